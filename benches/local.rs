@@ -19,7 +19,7 @@ use quorate::attestation::{
     AcceptedSigner, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey, SigstoreTrust, Statement,
     StatementClaim, TransparencyRequirement, envelope,
 };
-use quorate::edge::image::tree::nar_hash;
+use quorate::edge::image::tree::nar_hash as compute_nar_hash;
 use quorate::edge::sigstore::signer::KeyPair;
 use quorate::nix::NarHash;
 use quorate::oci::{Descriptor, Digest, ImageIndex, Manifest, Repository, media_type};
@@ -136,7 +136,7 @@ fn tree() {
     row(
         &format!("narHash of one file of {} MiB; its SHA-256", FILE >> 20),
         1,
-        || _ = black_box(nar_hash(&path).unwrap()),
+        || _ = black_box(compute_nar_hash(&path).unwrap()),
         alone,
     );
 }

@@ -20,36 +20,36 @@ use crate::oci::Digest;
 use crate::policy::ContractRule;
 
 /// The newest block that the chain is not expected to revert.
-const SAFE: &str = "safe";
+const SAFE_BLOCK_TAG: &str = "safe";
 /// The most time for a request to an endpoint.
 const MAX_REQUEST_TIME: Duration = Duration::from_secs(10);
 /// A request to an endpoint may use this fraction of the time that is left for the run.
-const TIME_SHARES: u32 = 4;
+const TIME_LEFT_DIVISOR: u32 = 4;
 /// Once enough endpoints have answered, the others have this much time.
-const WAIT_FOR_OTHERS: Duration = Duration::from_millis(500);
+const WAIT_FOR_SLOW_ENDPOINTS: Duration = Duration::from_millis(500);
 /// Longer error messages of an endpoint are cut off.
 const MAX_MESSAGE_CHARS: usize = 300;
 
 /// A recent block on which enough endpoints agree.
-pub struct Settled<'a> {
+pub struct AgreedBlock<'a> {
     contract: &'a ContractRule,
     service: &'a ServiceClient,
     block: EthereumBlock,
     endpoints: Vec<&'a Url>,
 }
 
-impl<'a> Settled<'a> {
-    /// Finds the newest block on which enough endpoints agree. With `enough`, it does not wait for all
+impl<'a> AgreedBlock<'a> {
+    /// Finds the newest block on which enough endpoints agree. With `stop_at_quorum`, it does not wait for all
     /// endpoints.
     ///
     /// # Errors
     /// When too few endpoints agree on a block.
-    pub async fn now(
+    pub async fn fetch_newest(
         service: &'a ServiceClient,
         contract: &'a ContractRule,
-        enough: bool,
+        stop_at_quorum: bool,
     ) -> Result<Self, Error> {
-        let (block, endpoints) = agreed(service, contract, enough).await?;
+        let (block, endpoints) = fetch_agreed_block(service, contract, stop_at_quorum).await?;
         Ok(Self { contract, service, block, endpoints })
     }
 
@@ -57,14 +57,14 @@ impl<'a> Settled<'a> {
     ///
     /// # Errors
     /// When the block is too old.
-    pub fn young(&self) -> Result<(), Error> {
-        let (age, most) =
+    pub fn check_age(&self) -> Result<(), Error> {
+        let (age, max_age) =
             (clock::now().as_second().saturating_sub_unsigned(self.block.time), self.contract.max_age);
-        if age <= most.as_secs() {
+        if age <= max_age.as_secs() {
             return Ok(());
         }
         Err(Error::undecided(format!(
-            "the last block that enough endpoints know is {age} s old, and the policy allows {most:#}"
+            "the last block that enough endpoints know is {age} s old, and the policy allows {max_age:#}"
         ))
         .hint(
             "the chain has stopped, or the endpoints lag behind: try other endpoints (`rpc` in the policy)",
@@ -80,26 +80,27 @@ impl<'a> Settled<'a> {
     ///
     /// # Errors
     /// When no endpoint returns a valid proof.
-    pub async fn proven(&self, roots: &[Digest]) -> Result<ProvenContractState, Error> {
-        let address = shown(&self.contract.address);
+    pub async fn fetch_proven_state(&self, roots: &[Digest]) -> Result<ProvenContractState, Error> {
+        let address = to_prefixed_hex(&self.contract.address);
         let slots: Vec<String> = roots.iter().map(|root| release_storage_slot(root).to_string()).collect();
-        let asked = json!([address, slots, format!("{:#x}", self.block.number)]);
-        let mut why = Vec::new();
+        let parameters = json!([address, slots, format!("{:#x}", self.block.number)]);
+        let mut failures = Vec::new();
         for endpoint in &self.endpoints {
-            let answer = ask(self.service, endpoint, "eth_getProof", &asked).await;
+            let answer = call_json_rpc(self.service, endpoint, "eth_getProof", &parameters).await;
             let verify = |answer| {
                 verify_state_proof(self.contract, &self.block, roots, &answer)
-                    .map_err(|why| Error::undecided(format!("{}: {why}", host(endpoint))))
+                    .map_err(|why| Error::undecided(format!("{}: {why}", endpoint_host(endpoint))))
             };
             match answer.and_then(verify) {
                 Ok(proven) => return Ok(proven),
-                Err(error) => why.push(error),
+                Err(error) => failures.push(error),
             }
         }
-        Err(combine_failures(format!("no endpoint proves the state of the contract {address}"), &why).hint(
-            "endpoints must support `eth_getProof` for `safe` blocks, which reth does only with \
+        Err(combine_failures(format!("no endpoint proves the state of the contract {address}"), &failures)
+            .hint(
+                "endpoints must support `eth_getProof` for `safe` blocks, which reth does only with \
                  `--rpc.eth-proof-window 1000`: try others (`rpc` in the policy)",
-        ))
+            ))
     }
 }
 
@@ -108,83 +109,96 @@ impl<'a> Settled<'a> {
 ///
 /// # Errors
 /// When no endpoint answers.
-pub async fn operators(
+pub async fn fetch_key_operators(
     service: &ServiceClient,
     contract: &ContractRule,
     keys: &[Vec<u8>],
 ) -> Result<Vec<(Vec<u8>, Digest)>, Error> {
-    let address = shown(&contract.address);
-    let mut why = Vec::new();
+    let address = to_prefixed_hex(&contract.address);
+    let mut failures = Vec::new();
     for url in &contract.rpc {
-        let asked = keys.iter().map(async |key| {
-            let call = json!([{ "to": address, "data": shown(&encode_operator_call(key)) }, "latest"]);
-            let answer = ask(service, url, "eth_call", &call).await?;
+        let requests = keys.iter().map(async |key| {
+            let call =
+                json!([{ "to": address, "data": to_prefixed_hex(&encode_operator_call(key)) }, "latest"]);
+            let answer = call_json_rpc(service, url, "eth_call", &call).await?;
             let operator = answer.as_str().and_then(|text| Digest::from_hex(text.strip_prefix("0x")?).ok());
             operator.map(|operator| (key.clone(), operator)).ok_or_else(|| {
-                Error::undecided(format!("`{}` finds no such contract at {address}", host(url)))
+                Error::undecided(format!("`{}` finds no such contract at {address}", endpoint_host(url)))
             })
         });
-        match join_all(asked).await.into_iter().collect::<Result<Vec<_>, Error>>() {
+        match join_all(requests).await.into_iter().collect::<Result<Vec<_>, Error>>() {
             Ok(known) => {
                 return Ok(known
                     .into_iter()
                     .filter(|(_, operator)| operator.as_bytes() != &[0; 32])
                     .collect());
             }
-            Err(error) => why.push(error.to_string()),
+            Err(error) => failures.push(error.to_string()),
         }
     }
     Err(Error::undecided(format!("no endpoint returns the operators of the contract {address}"))
-        .caused_by(why.join("; "))
+        .caused_by(failures.join("; "))
         .hint("`quorate anchor contract` prints how to deploy the contract, and its address"))
 }
 
 /// The newest block that enough endpoints know, and the endpoints that agree on it.
-async fn agreed<'a>(
+async fn fetch_agreed_block<'a>(
     service: &ServiceClient,
     contract: &'a ContractRule,
-    enough: bool,
+    stop_at_quorum: bool,
 ) -> Result<(EthereumBlock, Vec<&'a Url>), Error> {
     let heads = contract.rpc.iter().map(async |url| {
-        let chain = ask(service, url, "eth_chainId", &json!([])).await?;
+        let chain = call_json_rpc(service, url, "eth_chainId", &json!([])).await?;
         let chain = chain.as_str().and_then(|text| u64::from_str_radix(text.strip_prefix("0x")?, 16).ok());
         if chain != Some(contract.chain) {
-            return Err(Error::undecided(format!("`{}` is not on the chain {}", host(url), contract.chain)));
+            return Err(Error::undecided(format!(
+                "`{}` is not on the chain {}",
+                endpoint_host(url),
+                contract.chain
+            )));
         }
-        block(service, url, SAFE).await.map(|block| (url, block))
+        fetch_block(service, url, SAFE_BLOCK_TAG).await.map(|block| (url, block))
     });
-    let wanted = if enough { contract.agree } else { contract.rpc.len() };
-    let (mut known, mut why) = answers_in_time(service, heads, wanted).await;
-    let too_few = |count: usize, why: &[Error]| {
+    let needed_answers = if stop_at_quorum { contract.agree } else { contract.rpc.len() };
+    let (mut latest_blocks, mut failures) = collect_answers_in_time(service, heads, needed_answers).await;
+    let too_few = |count: usize, causes: &[Error]| {
         let (agree, all) = (contract.agree, contract.rpc.len());
-        let error =
-            combine_failures(format!("{count} of {all} endpoints agree on the chain, and {agree} must"), why);
+        let error = combine_failures(
+            format!("{count} of {all} endpoints agree on the chain, and {agree} must"),
+            causes,
+        );
         error.hint("run the same command again, or name other endpoints in the policy (`rpc`)")
     };
-    known.sort_by_key(|(_, block)| std::cmp::Reverse(block.number));
+    latest_blocks.sort_by_key(|(_, block)| std::cmp::Reverse(block.number));
     // An endpoint that lags behind does not delay the others.
-    let Some((_, last)) = known.get(contract.agree - 1) else { return Err(too_few(known.len(), &why)) };
-    let at = last.number;
-    let agreeing = known.iter().map(async |(url, head)| {
-        let block =
-            if head.number == at { head.clone() } else { block(service, url, &format!("{at:#x}")).await? };
+    let Some((_, last)) = latest_blocks.get(contract.agree - 1) else {
+        return Err(too_few(latest_blocks.len(), &failures));
+    };
+    let block_number = last.number;
+    let agreeing = latest_blocks.iter().map(async |(url, head)| {
+        let block = if head.number == block_number {
+            head.clone()
+        } else {
+            fetch_block(service, url, &format!("{block_number:#x}")).await?
+        };
         Ok((*url, block))
     });
-    let (mut agreeing, failures) = answers_in_time(service, agreeing, known.len()).await;
-    why.extend(failures);
+    let (mut agreeing, block_failures) =
+        collect_answers_in_time(service, agreeing, latest_blocks.len()).await;
+    failures.extend(block_failures);
     let count = |of: &EthereumBlock| agreeing.iter().filter(|(_, block)| block == of).count();
-    let most = agreeing.iter().map(|(_, block)| (count(block), block)).max_by_key(|(count, _)| *count);
-    match most.map(|(count, block)| (count, block.clone())) {
-        Some((count, block)) if count >= contract.agree && block.number == at => {
+    let majority = agreeing.iter().map(|(_, block)| (count(block), block)).max_by_key(|(count, _)| *count);
+    match majority.map(|(count, block)| (count, block.clone())) {
+        Some((count, block)) if count >= contract.agree && block.number == block_number => {
             agreeing.retain(|(_, other)| *other == block);
             Ok((block, agreeing.into_iter().map(|(url, _)| url).collect()))
         }
-        most => {
-            let count = most.as_ref().map_or(0, |(count, _)| *count);
-            if count < agreeing.len() || most.is_some_and(|(_, block)| block.number != at) {
-                why.push(Error::undecided("the endpoints return different blocks"));
+        majority => {
+            let count = majority.as_ref().map_or(0, |(count, _)| *count);
+            if count < agreeing.len() || majority.is_some_and(|(_, block)| block.number != block_number) {
+                failures.push(Error::undecided("the endpoints return different blocks"));
             }
-            Err(too_few(count, &why))
+            Err(too_few(count, &failures))
         }
     }
 }
@@ -199,56 +213,67 @@ fn combine_failures(message: String, failures: &[Error]) -> Error {
 
 /// The answers that arrive in time, and the reasons for missing ones. After `enough` answers, it only waits a
 /// little longer.
-async fn answers_in_time<T>(
+async fn collect_answers_in_time<T>(
     service: &ServiceClient,
-    asked: impl Iterator<Item = impl Future<Output = Result<T, Error>>>,
+    requests: impl Iterator<Item = impl Future<Output = Result<T, Error>>>,
     enough: usize,
 ) -> (Vec<T>, Vec<Error>) {
-    let mut asked: FuturesUnordered<_> = asked.collect();
-    let (mut known, mut why) = (Vec::new(), Vec::new());
-    let mut end = Instant::now() + request_timeout(service);
-    while let Ok(Some(answer)) = timeout_at(end, asked.next()).await {
+    let mut pending: FuturesUnordered<_> = requests.collect();
+    let (mut answers, mut failures) = (Vec::new(), Vec::new());
+    let mut deadline = Instant::now() + request_timeout(service);
+    while let Ok(Some(answer)) = timeout_at(deadline, pending.next()).await {
         match answer {
-            Ok(answer) => known.push(answer),
-            Err(error) => why.push(error),
+            Ok(answer) => answers.push(answer),
+            Err(error) => failures.push(error),
         }
-        if known.len() == enough {
-            end = end.min(Instant::now() + WAIT_FOR_OTHERS);
+        if answers.len() == enough {
+            deadline = deadline.min(Instant::now() + WAIT_FOR_SLOW_ENDPOINTS);
         }
     }
-    if !asked.is_empty() {
-        why.push(Error::outage(format!("{} did not answer in time", asked.len())));
+    if !pending.is_empty() {
+        failures.push(Error::outage(format!("{} did not answer in time", pending.len())));
     }
-    (known, why)
+    (answers, failures)
 }
 
 /// The timeout of a request to an endpoint.
 fn request_timeout(service: &ServiceClient) -> Duration {
-    MAX_REQUEST_TIME.min(service.time_left() / TIME_SHARES)
+    MAX_REQUEST_TIME.min(service.time_left() / TIME_LEFT_DIVISOR)
 }
 
-async fn block(service: &ServiceClient, url: &Url, which: &str) -> Result<EthereumBlock, Error> {
-    let answer = ask(service, url, "eth_getBlockByNumber", &json!([which, false])).await?;
-    EthereumBlock::parse(&answer)
-        .ok_or_else(|| ServiceFailureKind::Malformed.to_error(format!("`{}` returned no block", host(url))))
+async fn fetch_block(
+    service: &ServiceClient,
+    url: &Url,
+    tag_or_number: &str,
+) -> Result<EthereumBlock, Error> {
+    let answer = call_json_rpc(service, url, "eth_getBlockByNumber", &json!([tag_or_number, false])).await?;
+    EthereumBlock::parse(&answer).ok_or_else(|| {
+        ServiceFailureKind::Malformed.to_error(format!("`{}` returned no block", endpoint_host(url)))
+    })
 }
 
-async fn ask(service: &ServiceClient, url: &Url, method: &str, parameters: &Value) -> Result<Value, Error> {
+async fn call_json_rpc(
+    service: &ServiceClient,
+    url: &Url,
+    method: &str,
+    parameters: &Value,
+) -> Result<Value, Error> {
     let body = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": parameters });
     let body = RequestBody {
         content_type: "application/json",
         accept: "application/json",
         bytes: body.to_string().into(),
     };
-    let late = || ServiceFailureKind::Timeout.to_error(format!("no answer from `{}` in time", host(url)));
+    let timeout_error =
+        || ServiceFailureKind::Timeout.to_error(format!("no answer from `{}` in time", endpoint_host(url)));
     let answer = tokio::time::timeout(request_timeout(service), service.post_to_secret_url(url, &body));
-    let answer = answer.await.map_err(|_| late())??;
-    let mut read: Value = serde_json::from_slice(&answer.bytes).unwrap_or_default();
-    let result = read.get_mut("result").map(Value::take).filter(|result| !result.is_null());
+    let answer = answer.await.map_err(|_| timeout_error())??;
+    let mut document: Value = serde_json::from_slice(&answer.bytes).unwrap_or_default();
+    let result = document.get_mut("result").map(Value::take).filter(|result| !result.is_null());
     result.ok_or_else(|| {
-        let message = read.pointer("/error/message").and_then(Value::as_str).unwrap_or_default();
+        let message = document.pointer("/error/message").and_then(Value::as_str).unwrap_or_default();
         let message: String = message.chars().filter(|c| !c.is_control()).take(MAX_MESSAGE_CHARS).collect();
-        let why = format!("`{}` did not answer {method}", host(url));
+        let why = format!("`{}` did not answer {method}", endpoint_host(url));
         if message.is_empty() {
             ServiceFailureKind::from_status(answer.status).to_error(why)
         } else {
@@ -258,11 +283,11 @@ async fn ask(service: &ServiceClient, url: &Url, method: &str, parameters: &Valu
 }
 
 /// Only the host is shown, because the path of a URL may contain an API key.
-fn host(url: &Url) -> &str {
+fn endpoint_host(url: &Url) -> &str {
     url.host_str().unwrap_or_default()
 }
 
 /// Hex digits with the prefix `0x`.
-pub fn shown(bytes: &[u8]) -> String {
+pub fn to_prefixed_hex(bytes: &[u8]) -> String {
     format!("0x{}", HEXLOWER.encode(bytes))
 }

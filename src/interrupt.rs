@@ -11,49 +11,49 @@ use crate::error::Error;
 /// The first signal ends the run, unless it [holds](Self::hold) interrupts and handles them itself. The
 /// second signal always ends it. While it ends, another signal exits the process at once.
 #[derive(Debug, Default)]
-pub struct Interrupt(watch::Sender<State>);
+pub struct Interrupt(watch::Sender<InterruptState>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum State {
+enum InterruptState {
     /// The next signal ends the run.
     #[default]
-    Free,
+    Unguarded,
     /// The run handles the next signal itself.
     Held,
     /// The run handles a signal that has arrived.
-    Came,
+    Received,
     /// A signal ends the run. `held`: the run had handled an earlier one.
-    Ends { held: bool },
+    EndedBySignal { held: bool },
     /// The time limit ends the run.
-    Late,
+    TimedOut,
 }
 
-impl State {
-    fn came(self) -> bool {
-        matches!(self, Self::Came | Self::Ends { .. } | Self::Late)
+impl InterruptState {
+    fn is_interrupted(self) -> bool {
+        matches!(self, Self::Received | Self::EndedBySignal { .. } | Self::TimedOut)
     }
 
-    fn after_a_signal(self) -> Self {
+    fn after_signal(self) -> Self {
         match self {
-            Self::Free => Self::Ends { held: false },
-            Self::Held => Self::Came,
-            Self::Came => Self::Ends { held: true },
+            Self::Unguarded => Self::EndedBySignal { held: false },
+            Self::Held => Self::Received,
+            Self::Received => Self::EndedBySignal { held: true },
             ending => ending,
         }
     }
 
     /// Why the run ends; `None` if it continues.
-    fn ended(self) -> Option<Error> {
+    fn to_error(self) -> Option<Error> {
         match self {
-            Self::Ends { held: false } => Some(
+            Self::EndedBySignal { held: false } => Some(
                 Error::interrupted("interrupted")
                     .hint("run the same command again: it continues with the steps that are not done"),
             ),
-            Self::Ends { held: true } => Some(
+            Self::EndedBySignal { held: true } => Some(
                 Error::interrupted("interrupted twice while tags were written")
                     .hint("a tag may have moved: check the tags, or run the same command again"),
             ),
-            Self::Late => {
+            Self::TimedOut => {
                 Some(Error::undecided("the time is over, and a file does not respond").hint(
                     "the file is a pipe that no process writes to or reads from, or is on a network disk",
                 ))
@@ -66,31 +66,34 @@ impl State {
 impl Interrupt {
     /// Records a signal. Returns the error of the run, if the signal ends it.
     pub(crate) fn record_signal(&self) -> Option<Error> {
-        self.0.send_modify(|state| *state = state.after_a_signal());
-        self.0.borrow().ended()
+        self.0.send_modify(|state| *state = state.after_signal());
+        self.0.borrow().to_error()
     }
 
     /// Records that the time limit is over. Returns the error of the run.
     pub(crate) fn record_timeout(&self) -> Option<Error> {
-        self.0.send_replace(State::Late);
-        State::Late.ended()
+        self.0.send_replace(InterruptState::TimedOut);
+        InterruptState::TimedOut.to_error()
     }
 
     /// Whether the run handles interrupts itself, and continues.
     pub(crate) fn is_held(&self) -> bool {
-        matches!(*self.0.borrow(), State::Held | State::Came)
+        matches!(*self.0.borrow(), InterruptState::Held | InterruptState::Received)
     }
 
     /// Runs `work` until it is done or the run is interrupted.
     ///
     /// # Errors
     /// The error of `work`, or [`crate::error::ErrorKind::Interrupted`].
-    pub async fn run<T>(&self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    pub async fn run_until_interrupted<T>(
+        &self,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
         let mut states = self.0.subscribe();
         let ended = async {
             loop {
                 let state = *states.borrow_and_update();
-                if let Some(error) = state.ended() {
+                if let Some(error) = state.to_error() {
                     return error;
                 }
                 // This cannot fail, because `self` holds the sender.
@@ -106,42 +109,46 @@ impl Interrupt {
 
     /// From now on, the run handles the first interrupt itself.
     ///
-    /// An earlier interrupt still ends the run. Check [`Interrupt::came`] before starting a new step.
+    /// An earlier interrupt still ends the run. Check [`Interrupt::is_interrupted`] before starting a new step.
     pub fn hold(&self) {
         self.0.send_modify(|state| {
-            if *state == State::Free {
-                *state = State::Held;
+            if *state == InterruptState::Unguarded {
+                *state = InterruptState::Held;
             }
         });
     }
 
     /// Whether the run was interrupted.
-    pub fn came(&self) -> bool {
-        self.0.borrow().came()
+    pub fn is_interrupted(&self) -> bool {
+        self.0.borrow().is_interrupted()
     }
 
     /// Waits for an interrupt.
-    pub async fn coming(&self) {
+    pub async fn wait(&self) {
         // This cannot fail, because `self` holds the sender.
-        let _ = self.0.subscribe().wait_for(|state| state.came()).await;
+        let _ = self.0.subscribe().wait_for(|state| state.is_interrupted()).await;
     }
 
     /// Waits for an interrupt that the run handles itself.
-    pub(crate) async fn coming_while_held(&self) {
+    pub(crate) async fn wait_while_held(&self) {
         // This cannot fail, because `self` holds the sender.
-        let _ = self.0.subscribe().wait_for(|state| *state == State::Came).await;
+        let _ = self.0.subscribe().wait_for(|state| *state == InterruptState::Received).await;
     }
 
     /// The result of `work`; `None` if it takes longer than `grace` after an interrupt.
-    pub async fn within<T>(&self, grace: Duration, work: impl Future<Output = T>) -> Option<T> {
-        let over = async {
-            self.coming().await;
+    pub async fn run_with_grace_period<T>(
+        &self,
+        grace: Duration,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let grace_is_over = async {
+            self.wait().await;
             tokio::time::sleep(grace).await;
         };
         tokio::select! {
             biased;
             done = work => Some(done),
-            () = over => None,
+            () = grace_is_over => None,
         }
     }
 }

@@ -18,24 +18,24 @@ const PROGRAM_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// When the server cannot be reached or returns an error.
-pub async fn post(service: &ServiceClient, url: &Url, document: &Value) -> Result<(), Error> {
+pub async fn post_notification(service: &ServiceClient, url: &Url, document: &Value) -> Result<(), Error> {
     let bytes = document.to_string().into_bytes();
     let body = RequestBody { content_type: "application/json", accept: "*/*", bytes };
-    let answer = service.post(url, &body).await?;
-    if (200..300).contains(&answer.status) {
+    let response = service.post(url, &body).await?;
+    if (200..300).contains(&response.status) {
         return Ok(());
     }
     // The path is not shown: it may contain the secret of a webhook URL.
-    let mut shown = url.clone();
-    shown.set_path("");
-    Err(unexpected_response_error(&shown, answer.status, &answer.bytes))
+    let mut redacted_url = url.clone();
+    redacted_url.set_path("");
+    Err(unexpected_response_error(&redacted_url, response.status, &response.bytes))
 }
 
 /// Runs a program with a JSON document on stdin. Its stdout is discarded.
 ///
 /// # Errors
 /// When the program cannot be run, fails, or takes more than a minute.
-pub async fn run(program: &Path, document: &Value) -> Result<(), Error> {
+pub async fn run_notification_program(program: &Path, document: &Value) -> Result<(), Error> {
     let failed = |why: String| Error::undecided(format!("`{}` {why}", program.display()));
     let (mut command, input) = (new_command(program), document.to_string());
     let run = ProgramRun::new(command.stdout(Stdio::null()), PROGRAM_TIMEOUT).with_input(input.as_bytes());

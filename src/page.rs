@@ -6,15 +6,15 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::Value;
 
-use self::data::{Base64, PageData, unusable};
+use self::data::{Base64Bytes, PageData, unusable_part_error};
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::report::verdict::{self, VerifiedImage};
 use crate::report::{self, page, verify};
 
-/// The output of the page's program: `View` in `crates/page/program.js`.
+/// The output of the page's program: `ReleasePageView` in `crates/page/program.js`.
 #[derive(Serialize)]
-struct View {
+struct ReleasePageView {
     title: String,
     html: String,
     /// The JSON document of `verify`.
@@ -24,12 +24,12 @@ struct View {
     /// The digests of the configurations. They are image IDs, which some container engines also give to an image with
     /// other layers.
     configs: Vec<Digest>,
-    files: Vec<(String, Base64)>,
+    files: Vec<(String, Base64Bytes)>,
 }
 
 /// Checks the data of a page at the time `now`. Input and output are JSON.
-pub fn view(data: &[u8], now: Timestamp) -> String {
-    let view = decided(data, now).unwrap_or_else(|error| View {
+pub fn render_view_json(data: &[u8], now: Timestamp) -> String {
+    let view = judge_page_data(data, now).unwrap_or_else(|error| ReleasePageView {
         title: "Undecided".to_owned(),
         html: page::render_undecided_page(&error),
         result: report::render_undecided_json(verdict::MEDIA_TYPE, &error),
@@ -40,12 +40,12 @@ pub fn view(data: &[u8], now: Timestamp) -> String {
     serde_json::to_string(&view).unwrap_or_default()
 }
 
-fn decided(data: &[u8], now: Timestamp) -> Result<View, Error> {
+fn judge_page_data(data: &[u8], now: Timestamp) -> Result<ReleasePageView, Error> {
     crate::init()?;
-    let data: PageData = serde_json::from_slice(data).map_err(unusable("data"))?;
-    let checked = data.check(now)?;
+    let data: PageData = serde_json::from_slice(data).map_err(unusable_part_error("data"))?;
+    let checked = data.judge(now)?;
     let VerifiedImage { verdict, holds, .. } = &checked.verified;
-    Ok(View {
+    Ok(ReleasePageView {
         title: page::format_release_name(verdict),
         html: page::render_release_page(&data, &checked, now),
         result: verify::render_verify_json(&checked.verified),

@@ -1,6 +1,6 @@
 //! Runs other programs. A program never outlives the future that waits for it.
 //!
-//! [`new_command`] and [`keep_variables`] prepare a command, and [`ProgramRun`] runs it within its limits.
+//! [`new_command`] and [`keep_only_variables`] prepare a command, and [`ProgramRun`] runs it within its limits.
 
 use std::ffi::OsStr;
 use std::io;
@@ -38,9 +38,9 @@ pub(crate) fn new_command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Removes all variables of this process from a command, except `PATH` and the `kept` ones.
-pub(crate) fn keep_variables(command: &mut Command, kept: impl Fn(&str) -> bool) {
-    let is_kept = |name: &str| name == "PATH" || kept(name);
+/// Removes all variables of this process from a command, except `PATH` and the `should_keep` ones.
+pub(crate) fn keep_only_variables(command: &mut Command, should_keep: impl Fn(&str) -> bool) {
+    let is_kept = |name: &str| name == "PATH" || should_keep(name);
     command.env_clear().envs(std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_kept)));
 }
 
@@ -94,21 +94,21 @@ impl<'a> ProgramRun<'a> {
         consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
     ) -> Result<Output, ProgramError> {
         self.command.stdout(Stdio::piped());
-        self.finish(consume).await
+        self.run_to_end(consume).await
     }
 
     /// Runs the program with the stdout and stderr of its command.
     pub(crate) async fn wait_for_exit(self) -> Result<ExitStatus, ProgramError> {
-        Ok(self.finish(|_| Ok(())).await?.status)
+        Ok(self.run_to_end(|_| Ok(())).await?.status)
     }
 
-    async fn finish(
+    async fn run_to_end(
         self,
         consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
     ) -> Result<Output, ProgramError> {
         let mut child = start_program(self.command).map_err(ProgramError::NotStarted)?;
         let _group = self.has_own_group.then(|| ProcessGroup::led_by(&child));
-        let work = communicate(&mut child, self.input, consume);
+        let work = serve_pipes_until_exit(&mut child, self.input, consume);
         match self.time_limit {
             Some(limit) => {
                 tokio::time::timeout(limit, work).await.map_err(|_| ProgramError::Timeout(limit))?
@@ -124,14 +124,14 @@ pub(crate) fn start_program(command: &mut Command) -> io::Result<Child> {
 }
 
 /// Appends as much of `chunk` as fits into `max_bytes`. It is an error if bytes are left over.
-pub(crate) fn append_up_to(max_bytes: usize, kept: &mut Vec<u8>, chunk: &[u8]) -> Result<(), ProgramError> {
-    let room = max_bytes.saturating_sub(kept.len());
-    kept.extend_from_slice(chunk.get(..room).unwrap_or(chunk));
+pub(crate) fn append_up_to(max_bytes: usize, buffer: &mut Vec<u8>, chunk: &[u8]) -> Result<(), ProgramError> {
+    let room = max_bytes.saturating_sub(buffer.len());
+    buffer.extend_from_slice(chunk.get(..room).unwrap_or(chunk));
     if chunk.len() > room { Err(ProgramError::TooMuchOutput(max_bytes)) } else { Ok(()) }
 }
 
 /// Serves all pipes of a program at the same time, so that a full pipe never blocks it.
-async fn communicate(
+async fn serve_pipes_until_exit(
     child: &mut Child,
     input: &[u8],
     consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
@@ -188,7 +188,7 @@ mod tests {
 
     const LONG_ENOUGH: Duration = Duration::from_secs(300);
 
-    fn shell(script: &str) -> Command {
+    fn shell_command(script: &str) -> Command {
         let mut shell = new_command("sh");
         shell.args(["-c", script]).stderr(Stdio::piped());
         shell
@@ -196,13 +196,14 @@ mod tests {
 
     #[tokio::test]
     async fn input_and_output_may_be_larger_than_a_pipe() {
-        let (input, mut cat) = (vec![b'x'; 1 << 20], shell("head -c 1000000 /dev/zero >&2; cat; exit 7"));
+        let (input, mut cat) =
+            (vec![b'x'; 1 << 20], shell_command("head -c 1000000 /dev/zero >&2; cat; exit 7"));
         let output =
             ProgramRun::new(&mut cat, LONG_ENOUGH).with_input(&input).capture_output(input.len()).await;
         let output = output.unwrap();
         assert_eq!((output.status.code(), output.stderr.len()), (Some(7), MAX_STDERR_BYTES));
         assert!(output.stdout == input);
-        let mut deaf = shell("exit 0");
+        let mut deaf = shell_command("exit 0");
         assert!(
             ProgramRun::new(&mut deaf, LONG_ENOUGH)
                 .with_input(&input)
@@ -215,10 +216,12 @@ mod tests {
 
     #[tokio::test]
     async fn limits_end_a_program() {
-        let endless =
-            ProgramRun::new(&mut shell("while :; do echo y; done"), LONG_ENOUGH).capture_output(10).await;
+        let endless = ProgramRun::new(&mut shell_command("while :; do echo y; done"), LONG_ENOUGH)
+            .capture_output(10)
+            .await;
         assert!(matches!(endless, Err(ProgramError::TooMuchOutput(10))), "{endless:?}");
-        let slow = ProgramRun::new(&mut shell("exec sleep 600"), Duration::ZERO).wait_for_exit().await;
+        let slow =
+            ProgramRun::new(&mut shell_command("exec sleep 600"), Duration::ZERO).wait_for_exit().await;
         assert!(matches!(slow, Err(ProgramError::Timeout(_))), "{slow:?}");
         let absent = ProgramRun::new(&mut new_command("/no/program"), LONG_ENOUGH).wait_for_exit().await;
         assert!(matches!(absent, Err(ProgramError::NotStarted(_))), "{absent:?}");
@@ -227,7 +230,7 @@ mod tests {
     #[tokio::test]
     async fn children_end_with_a_program_in_its_own_group() {
         let (reader, writer) = io::pipe().unwrap();
-        let mut parent = shell("(sleep 300; echo survived) 2>&- &");
+        let mut parent = shell_command("(sleep 300; echo survived) 2>&- &");
         parent.stdout(writer);
         assert!(
             ProgramRun::until_dropped(&mut parent).in_own_group().wait_for_exit().await.unwrap().success()

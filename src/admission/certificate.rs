@@ -103,7 +103,7 @@ impl CertificateFolder {
     fn load_or_create_authority(&self) -> Result<(KeyPair, Option<Vec<u8>>), Error> {
         let read = |name: &str| {
             let path = self.file_path(name);
-            let bytes = path.exists().then(|| files::read(&path)).transpose();
+            let bytes = path.exists().then(|| files::read_file(&path)).transpose();
             bytes.map_err(|error| file_error("read", &path, error))
         };
         let invalid = |name: &str, what| {
@@ -135,9 +135,9 @@ impl CertificateFolder {
     fn write_file(&self, name: &str, bytes: &[u8], is_secret: bool) -> Result<(), Error> {
         let path = self.file_path(name);
         let done = if path.exists() {
-            files::write(&path, bytes)
+            files::write_file(&path, bytes)
         } else {
-            files::write_new(&path, bytes, is_secret)
+            files::write_new_file(&path, bytes, is_secret)
         };
         done.map_err(|error| file_error("write", &path, error))
     }

@@ -58,10 +58,10 @@ pub(crate) struct WebhookInstallPlan {
 pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<WebhookInstallPlan, Error> {
     request.check_names()?;
     let mut config_map = ConfigMapFiles::default();
-    let policy = files::policy_and(request.policy, |path, bytes| {
+    let policy = files::read_policy_and_files(request.policy, |path, bytes| {
         config_map.0.insert(path.to_owned(), bytes.to_vec());
     })?;
-    let cluster = request.cluster.map(|path| files::cluster(path, &policy)).transpose()?;
+    let cluster = request.cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
     let common_options =
         [request.vote_options(&mut config_map)?, request.registry_options(&mut config_map)?].concat();
     let cluster_option = config_map.add_file_option("--cluster", "cluster.toml", request.cluster)?;

@@ -209,7 +209,7 @@ async fn reply_with_votes(read: impl FnOnce() -> Vec<u8> + Send + 'static) -> Se
 
 /// Reads a file that an option names.
 fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {
-    files::read(path)
+    files::read_file(path)
         .map_err(|error| Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error))
 }
 

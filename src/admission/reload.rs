@@ -39,7 +39,7 @@ impl ServerCertificateFiles<'_> {
     /// Reads both files. cert-manager writes the authority into a third file.
     pub(super) fn read(self) -> Result<ServerCertificate, Error> {
         let (mut chain, key) = (read_option_file(self.certificate)?, read_option_file(self.key)?);
-        let authority = files::read(&self.certificate.with_file_name("ca.crt")).unwrap_or_default();
+        let authority = files::read_file(&self.certificate.with_file_name("ca.crt")).unwrap_or_default();
         if certificate::is_issued_by(&chain, &authority) && !chain.ends_with(&authority) {
             chain.extend([b"\n", &*authority].concat());
         }
@@ -88,13 +88,13 @@ impl WebhookReloader<'_> {
                 // Certificate and key are written separately, so a single mismatch is not reported.
                 certificate_errors.pass_on_nth_occurrence(2, self.reload_certificate().err()),
             ];
-            new_errors.iter().flatten().for_each(|error| self.printer.error(error));
+            new_errors.iter().flatten().for_each(|error| self.printer.print_error(error));
         }
     }
 
     async fn reload_rules(&mut self) -> Result<(), Error> {
         if let Some(rules) = self.rules_loader.load_rules_if_changed().await? {
-            self.printer.talk(&format!("now using policy {}", rules.policy.digest()));
+            self.printer.print_message(&format!("now using policy {}", rules.policy.digest()));
             self.webhook.guard.replace_rules(rules);
         }
         Ok(())

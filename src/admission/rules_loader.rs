@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::oci::{Digest, Repository};
 use crate::policy::Policy;
 use crate::registry::Registry;
-use crate::sigstore::trust::{Roots, TrustSource};
+use crate::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 use crate::terminal::Printer;
 
 /// A running webhook fetches a trusted root again when its cache is older than this.
@@ -32,7 +32,7 @@ pub(crate) struct WebhookSettings {
     pub(crate) policy: Policy,
     pub(crate) cluster: Option<ClusterSettings>,
     /// The source of each trust, in the order of the policy.
-    pub(crate) trust_sources: Vec<TrustSource>,
+    pub(crate) trust_sources: Vec<TrustedRootLocation>,
     /// The digest of the file in `--trusted-root`.
     pub(crate) trusted_root_digest: Option<Digest>,
 }
@@ -66,7 +66,7 @@ pub(crate) struct AdmissionRulesSource<'a> {
 /// A trusted root from a TUF repository.
 #[derive(Clone, PartialEq, Eq)]
 struct LoadedTrustedRoot {
-    source: TrustSource,
+    source: TrustedRootLocation,
     json: Vec<u8>,
 }
 
@@ -121,7 +121,7 @@ impl<'a> AdmissionRulesLoader<'a> {
     /// Loads the rules if a file or a trusted root has changed.
     pub(super) async fn load_rules_if_changed(&mut self) -> Result<Option<AdmissionRules>, Error> {
         let settings = (self.source.read_settings)()?;
-        let is_loaded = |source: &TrustSource| {
+        let is_loaded = |source: &TrustedRootLocation| {
             source.tuf_url().is_none() || self.roots.iter().any(|root| root.source == *source)
         };
         if self.loaded_digests != Some(settings.digests()) || !settings.trust_sources.iter().all(is_loaded) {
@@ -142,9 +142,9 @@ impl<'a> AdmissionRulesLoader<'a> {
     }
 
     /// Fetches a trusted root that is not loaded yet. If that fails, the cache is used.
-    async fn fetch_new_root(&self, source: &TrustSource) -> Result<LoadedTrustedRoot, Error> {
+    async fn fetch_new_root(&self, source: &TrustedRootLocation) -> Result<LoadedTrustedRoot, Error> {
         if let Some(url) = source.tuf_url().filter(|_| !self.source.is_offline) {
-            self.printer.talk(&format!("fetching the trusted root from {url}"));
+            self.printer.print_message(&format!("fetching the trusted root from {url}"));
         }
         let started = Instant::now();
         match self.fetch_root(source, Duration::ZERO, FETCH_TIMEOUT).await {
@@ -158,13 +158,15 @@ impl<'a> AdmissionRulesLoader<'a> {
     /// Fetches a trusted root, unless its cache is younger than `max_age`.
     async fn fetch_root(
         &self,
-        source: &TrustSource,
+        source: &TrustedRootLocation,
         max_age: Duration,
         time_limit: Duration,
     ) -> Result<LoadedTrustedRoot, Error> {
-        let roots =
-            Roots::with_client(self.registry.with_deadline(time_limit).http(), self.source.is_offline)
-                .kept(&self.tuf_cache, max_age);
+        let roots = TrustedRootLoader::with_client(
+            self.registry.with_deadline(time_limit).http(),
+            self.source.is_offline,
+        )
+        .with_cache(&self.tuf_cache, max_age);
         let json = roots.load_json(source, |text| self.print_note(text)).await?;
         Ok(LoadedTrustedRoot { source: source.clone(), json })
     }
@@ -178,8 +180,9 @@ impl<'a> AdmissionRulesLoader<'a> {
         let mut trusts = Vec::new();
         for ((name, rule), source) in settings.policy.trusts().iter().zip(&settings.trust_sources) {
             let loaded = roots.iter().find(|root| root.source == *source);
-            let source = loaded.map_or_else(|| source.clone(), |root| TrustSource::Json(root.json.clone()));
-            let (trust, _) = Roots::with_client(self.registry.http(), true)
+            let source =
+                loaded.map_or_else(|| source.clone(), |root| TrustedRootLocation::Json(root.json.clone()));
+            let (trust, _) = TrustedRootLoader::with_client(self.registry.http(), true)
                 .load_for_rule(&source, rule, |text| self.print_note(text))
                 .await?;
             trusts.push((name.clone(), trust));
@@ -192,11 +195,11 @@ impl<'a> AdmissionRulesLoader<'a> {
     }
 
     fn publish_tuf_archive(&self) {
-        let folders = self.roots.iter().filter_map(|root| root.source.cache_folder());
+        let folders = self.roots.iter().filter_map(|root| root.source.cache_folder_name());
         self.tuf_archive.send_replace(TufCacheArchive::read_from_cache(&self.tuf_cache, folders));
     }
 
     fn print_note(&self, text: &str) {
-        self.printer.talk(&format!("note: {text}"));
+        self.printer.print_message(&format!("note: {text}"));
     }
 }

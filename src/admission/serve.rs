@@ -65,11 +65,11 @@ pub(crate) async fn serve_webhook(
         None => None,
     };
 
-    let tuf_cache = files::cache("tuf").unwrap_or_else(|| votes_folder.join("tuf"));
+    let tuf_cache = files::cache_folder("tuf").unwrap_or_else(|| votes_folder.join("tuf"));
     if let Some(store) = &store
         && let Err(error) = store.restore_trusted_roots(&tuf_cache).await
     {
-        printer.error(&error);
+        printer.print_error(&error);
     }
     let mut rules_loader = AdmissionRulesLoader::new(source, request.registry.clone(), tuf_cache, printer);
     let guard = AdmissionGuard::new(
@@ -78,7 +78,7 @@ pub(crate) async fn serve_webhook(
         VoteFolder::open(&votes_folder)?,
     );
     // The webhook keeps running if stdout is closed.
-    let log: ReviewLogger = Box::new(move |line| drop(printer.data(&line.to_string())));
+    let log: ReviewLogger = Box::new(move |line| drop(printer.print_result(&line.to_string())));
     let webhook = AdmissionWebhook::with_refusal_scope(guard, log, request.refuses_only_pods);
     webhook.metrics.set_certificate_expiry(certificate.expiry_unix_time());
 
@@ -119,7 +119,7 @@ pub(crate) async fn serve_webhook(
 
 impl WebhookServeRequest<'_> {
     fn resolve_votes_folder(&self) -> Result<PathBuf, Error> {
-        let folder = self.votes_folder.map(Path::to_owned).or_else(|| files::cache("webhook"));
+        let folder = self.votes_folder.map(Path::to_owned).or_else(|| files::cache_folder("webhook"));
         folder.ok_or_else(|| {
             Error::invalid_request("there is no cache folder for votes").hint("add `--keep FOLDER`")
         })
@@ -128,7 +128,7 @@ impl WebhookServeRequest<'_> {
 
 /// Copies the votes of the other replicas once, and then in the background.
 async fn start_replica_sync(mut sync: ReplicaSync, printer: Printer) -> Result<(), Error> {
-    printer.talk(&match sync.copy_votes().await? {
+    printer.print_message(&match sync.copy_votes().await? {
         0 => "no votes copied: no other replica answered, or none has votes".to_owned(),
         images => format!("copied the votes for {images} images from other replicas"),
     });
@@ -148,9 +148,9 @@ impl VoteStoreSyncHandle {
     async fn start(mut sync: VoteStoreSync, printer: Printer) -> Self {
         match sync.import_at_startup().await {
             Ok(images) => {
-                printer.talk(&format!("read the votes for {images} images from the Kubernetes API"));
+                printer.print_message(&format!("read the votes for {images} images from the Kubernetes API"));
             }
-            Err(error) => printer.error(&error),
+            Err(error) => printer.print_error(&error),
         }
         let (stop_on_drop, ended) = oneshot::channel();
         Self { task: tokio::spawn(sync.run(ended.map(|_| ()))), stop_on_drop }
@@ -180,7 +180,7 @@ impl WebhookServers {
             let address = server
                 .local_address()
                 .map_err(|error| Error::undecided("the socket is gone").caused_by(error))?;
-            printer.talk(&format!("{purpose}: listening on {address}"));
+            printer.print_message(&format!("{purpose}: listening on {address}"));
         }
         Ok(Self { reviews, status })
     }
@@ -196,7 +196,7 @@ impl WebhookServers {
         let (reviews_running, reviews_ended) = oneshot::channel::<()>();
         let reviews = async {
             let shutdown = async {
-                interrupt.coming().await;
+                interrupt.wait().await;
                 webhook.mark_not_ready();
                 tokio::time::sleep(ACCEPT_AFTER_SIGTERM).await;
             };

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::files;
-use crate::sigstore::trust::FETCHED;
+use crate::sigstore::trust::LAST_FETCH_FILE;
 
 /// An archive has at most this many repositories. Those with the oldest fetch are dropped.
 const MAX_REPOSITORIES: usize = 16;
@@ -60,7 +60,7 @@ impl TufCacheArchive {
                 fs::write(path, STANDARD.decode(content).map_err(io::Error::other)?)?;
             }
             let fetched = Timestamp::from_second(repository.fetched).map_err(io::Error::other)?;
-            File::create(folder.join(FETCHED))?.set_modified(fetched.into())?;
+            File::create(folder.join(LAST_FETCH_FILE))?.set_modified(fetched.into())?;
         }
         Ok(())
     }
@@ -89,7 +89,7 @@ impl CachedTufRepository {
             let entry = entry?;
             let (kind, path) = (entry.file_type()?, format!("{prefix}{}", entry.file_name().display()));
             if kind.is_file() {
-                self.files.insert(path, STANDARD.encode(files::read(&entry.path())?));
+                self.files.insert(path, STANDARD.encode(files::read_file(&entry.path())?));
             } else if kind.is_dir() && depth > 0 {
                 self.add_files(&entry.path(), &format!("{path}/"), depth - 1)?;
             }
@@ -99,7 +99,7 @@ impl CachedTufRepository {
 }
 
 fn read_fetch_time(repository: &Path) -> Option<i64> {
-    let modified = fs::metadata(repository.join(FETCHED)).ok()?.modified().ok()?;
+    let modified = fs::metadata(repository.join(LAST_FETCH_FILE)).ok()?.modified().ok()?;
     Some(Timestamp::try_from(modified).ok()?.as_second())
 }
 
@@ -114,8 +114,10 @@ mod tests {
     use super::*;
 
     fn sample_archive(path: &str, fetched_at: i64) -> TufCacheArchive {
-        let files =
-            [(path.to_owned(), STANDARD.encode(fetched_at.to_string())), (FETCHED.to_owned(), String::new())];
+        let files = [
+            (path.to_owned(), STANDARD.encode(fetched_at.to_string())),
+            (LAST_FETCH_FILE.to_owned(), String::new()),
+        ];
         TufCacheArchive {
             repositories: [(
                 "tuf".to_owned(),

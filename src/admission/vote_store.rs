@@ -282,7 +282,7 @@ impl VoteFolder {
             // A new replica copies thousands of files, and cannot wait for the disk each time.
             fs::write(&path, &bytes)
         } else {
-            files::replace(&path, |file| file.write_all(&bytes))
+            files::replace_atomically(&path, |file| file.write_all(&bytes))
         };
         written.map_err(|error| storage_error(error.into()))?;
         if has_new_dissent {
@@ -328,7 +328,8 @@ impl VoteFolder {
             }
             if number == page {
                 bytes.extend(
-                    files::read(&self.path.join(vote_file_name(&image, VOTES_SUFFIX))).unwrap_or_default(),
+                    files::read_file(&self.path.join(vote_file_name(&image, VOTES_SUFFIX)))
+                        .unwrap_or_default(),
                 );
             }
         }
@@ -336,7 +337,7 @@ impl VoteFolder {
     }
 
     fn read_vote_file(&self, image: &Reference) -> std::io::Result<Option<KeptVotes>> {
-        match files::read(&self.path.join(vote_file_name(image, VOTES_SUFFIX))) {
+        match files::read_file(&self.path.join(vote_file_name(image, VOTES_SUFFIX))) {
             Ok(bytes) => Ok(KeptVotes::parse(&bytes).ok().filter(|kept| kept.about.image() == *image)),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),

@@ -12,16 +12,16 @@ use crate::attestation::CommitHash;
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
 
 /// A `git` process that takes longer is killed.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const GIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most bytes read from the output of `git`.
-const MAX_OUTPUT: usize = 64 * 1024;
+const MAX_GIT_OUTPUT_BYTES: usize = 64 * 1024;
 /// The arguments of `git` that list changed tracked files, each as `XY PATH`.
-const LIST_CHANGES: [&str; 4] =
+const LIST_CHANGES_ARGUMENTS: [&str; 4] =
     ["status", "--porcelain", "--untracked-files=no", "--ignore-submodules=untracked"];
 
 /// The checkout that contains the current folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Checkout {
+pub struct GitCheckout {
     /// The commit that is checked out.
     pub head: CommitHash,
     /// Whether tracked files differ from the commit.
@@ -36,33 +36,33 @@ pub struct Checkout {
 ///
 /// # Errors
 /// The reason as text, when `git` fails.
-pub async fn checkout() -> Result<Option<Checkout>, String> {
+pub async fn find_current_checkout() -> Result<Option<GitCheckout>, String> {
     if !is_in_checkout().await? {
         return Ok(None);
     }
-    let head = line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
-    let status = run_git(&LIST_CHANGES).await?;
-    if !status.ok {
-        return Err(status.failure());
+    let head = read_git_line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
+    let status = run_git(&LIST_CHANGES_ARGUMENTS).await?;
+    if !status.is_success {
+        return Err(status.describe_failure());
     }
-    Ok(Some(Checkout {
+    Ok(Some(GitCheckout {
         head: head
             .parse()
             .map_err(|error: crate::attestation::predicate::CommitHashError| error.to_string())?,
-        changed: !status.text.is_empty(),
-        git_ref: optional_line(&["symbolic-ref", "--quiet", "HEAD"]).await?,
-        origin: origin().await?,
+        changed: !status.stdout.is_empty(),
+        git_ref: find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?,
+        origin: find_origin_url().await?,
     }))
 }
 
 /// The commit that is checked out in the current folder, if git reports one.
 pub(crate) async fn find_head_commit() -> Option<CommitHash> {
-    line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
+    read_git_line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
 }
 
 /// The tracked files that differ from the commit, for messages. Empty if `git` fails.
-pub(super) async fn changed_files() -> Vec<String> {
-    let text = run_git(&LIST_CHANGES).await.map(|status| status.text).unwrap_or_default();
+pub(super) async fn list_changed_files() -> Vec<String> {
+    let text = run_git(&LIST_CHANGES_ARGUMENTS).await.map(|status| status.stdout).unwrap_or_default();
     text.lines().filter_map(|line| line.get(3..)).map(str::to_owned).collect()
 }
 
@@ -72,15 +72,15 @@ pub(super) async fn changed_files() -> Vec<String> {
 ///
 /// # Errors
 /// The reason as text, when `git` fails.
-pub async fn top() -> Result<Option<PathBuf>, String> {
+pub async fn find_checkout_root() -> Result<Option<PathBuf>, String> {
     if !is_in_checkout().await? {
         return Ok(None);
     }
     let relative = run_git(&["rev-parse", "--show-cdup"]).await?;
-    if relative.ok {
-        Ok(Some(relative.text.trim_end_matches(['\r', '\n']).into()))
+    if relative.is_success {
+        Ok(Some(relative.stdout.trim_end_matches(['\r', '\n']).into()))
     } else {
-        Err(relative.failure())
+        Err(relative.describe_failure())
     }
 }
 
@@ -88,14 +88,15 @@ pub async fn top() -> Result<Option<PathBuf>, String> {
 ///
 /// # Errors
 /// The reason as text, when `git` fails.
-pub async fn origin() -> Result<Option<String>, String> {
-    optional_line(&["config", "--get", "remote.origin.url"]).await
+pub async fn find_origin_url() -> Result<Option<String>, String> {
+    find_git_line(&["config", "--get", "remote.origin.url"]).await
 }
 
 /// The URL of the remote `origin` and the commit of the checkout in `folder`, if the remote has this commit.
-pub(crate) async fn published(folder: &Path) -> Option<(String, String)> {
+pub(crate) async fn find_pushed_head(folder: &Path) -> Option<(String, String)> {
     let folder = folder.to_str()?;
-    let line = async |arguments: &[&str]| line(&[&["-C", folder][..], arguments].concat()).await.ok();
+    let line =
+        async |arguments: &[&str]| read_git_line(&[&["-C", folder][..], arguments].concat()).await.ok();
     let url = line(&["config", "--get", "remote.origin.url"]).await?;
     let commit = line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
     let remotes = ["for-each-ref", "--count=1", "--contains", &commit, "refs/remotes/origin"];
@@ -103,72 +104,85 @@ pub(crate) async fn published(folder: &Path) -> Option<(String, String)> {
 }
 
 /// The commit that a tag without an annotation names in another repository.
-pub(crate) async fn remote_tag(url: &str, tag: &str) -> Option<CommitHash> {
-    line(&["ls-remote", "--", url, &format!("refs/tags/{tag}")]).await.ok()?.split('\t').next()?.parse().ok()
+pub(crate) async fn fetch_remote_tag_commit(url: &str, tag: &str) -> Option<CommitHash> {
+    read_git_line(&["ls-remote", "--", url, &format!("refs/tags/{tag}")])
+        .await
+        .ok()?
+        .split('\t')
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// The only line that matches `pattern` in a file of another repository.
-pub(crate) async fn remote_line(url: &str, commit: &CommitHash, file: &str, pattern: &str) -> Option<String> {
+pub(crate) async fn grep_remote_file(
+    url: &str,
+    commit: &CommitHash,
+    file: &str,
+    pattern: &str,
+) -> Option<String> {
     let folder = tempfile::tempdir().ok()?;
     let repository = format!("--git-dir={}", folder.path().to_str()?);
     run_git(&[&repository, "init", "--quiet", "--bare"]).await.ok()?;
     run_git(&[&repository, "fetch", "--quiet", "--depth=1", "--", url, commit.as_str()]).await.ok()?;
     let plain = ["-h", "--no-line-number", "--no-column", "--no-color"];
-    line(&[&[&repository, "grep"][..], &plain, &["-e", pattern, commit.as_str(), "--", file]].concat())
-        .await
-        .ok()
+    read_git_line(
+        &[&[&repository, "grep"][..], &plain, &["-e", pattern, commit.as_str(), "--", file]].concat(),
+    )
+    .await
+    .ok()
 }
 
 /// The git tags of the checkout, newest first. None if git does not list them.
-pub(crate) async fn tags() -> Vec<String> {
+pub(crate) async fn list_git_tags() -> Vec<String> {
     // The last sort key takes precedence.
     let newest_first = ["for-each-ref", "--sort=-version:refname", "--sort=-creatordate", "--count=100"];
     let listed = run_git(&[&newest_first[..], &["--format=%(refname:strip=2)", "refs/tags"]].concat()).await;
-    let text = listed.map(|listed| listed.text).unwrap_or_default();
+    let text = listed.map(|listed| listed.stdout).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
 }
 
 /// Whether the current folder is in a checkout; `false` if `git` is not installed.
 async fn is_in_checkout() -> Result<bool, String> {
     let Some(inside) = try_run_git(&["rev-parse", "--is-inside-work-tree"]).await? else { return Ok(false) };
-    if !inside.ok {
+    if !inside.is_success {
         // For other errors, such as a checkout that belongs to another user, the answer is unknown.
-        return if inside.errors.contains("not a git repository") {
+        return if inside.stderr.contains("not a git repository") {
             Ok(false)
         } else {
-            Err(inside.failure())
+            Err(inside.describe_failure())
         };
     }
-    Ok(inside.line()? == "true")
+    Ok(inside.single_line()? == "true")
 }
 
 /// The committer time of a commit, in seconds since 1970; `None` if git does not have the commit.
 ///
 /// # Errors
 /// The reason as text, when `git` fails.
-pub async fn committed(commit: &CommitHash) -> Result<Option<u64>, String> {
+pub async fn find_committer_time(commit: &CommitHash) -> Result<Option<u64>, String> {
     let commit = format!("{commit}^{{commit}}");
     let Some(output) =
         try_run_git(&["show", "--no-patch", "--format=%ct", "--end-of-options", &commit]).await?
     else {
         return Ok(None);
     };
-    if !output.ok {
-        return if output.is_owned_by_another_user() { Err(output.failure()) } else { Ok(None) };
+    if !output.is_success {
+        return if output.is_owned_by_another_user() { Err(output.describe_failure()) } else { Ok(None) };
     }
-    output.line()?.parse().map(Some).map_err(|_| "`git show` printed no time".to_owned())
+    output.single_line()?.parse().map(Some).map_err(|_| "`git show` printed no time".to_owned())
 }
 
 /// What `git` printed, and whether it succeeded.
-struct Output {
-    ok: bool,
-    text: String,
-    errors: String,
+struct GitOutput {
+    is_success: bool,
+    stdout: String,
+    stderr: String,
 }
 
-impl Output {
-    fn line(&self) -> Result<String, String> {
-        match self.text.trim_end_matches(['\r', '\n']) {
+impl GitOutput {
+    fn single_line(&self) -> Result<String, String> {
+        match self.stdout.trim_end_matches(['\r', '\n']) {
             line if !line.is_empty() && !line.contains('\n') => Ok(line.to_owned()),
             _ => Err("`git` did not print one line".to_owned()),
         }
@@ -177,37 +191,37 @@ impl Output {
     /// Whether git refused the checkout because it belongs to another user, as with a folder mounted into a
     /// container.
     fn is_owned_by_another_user(&self) -> bool {
-        self.errors.contains("dubious ownership")
+        self.stderr.contains("dubious ownership")
     }
 
     /// The reason of a failure: the first line that `git` printed on stderr.
-    fn failure(&self) -> String {
+    fn describe_failure(&self) -> String {
         if self.is_owned_by_another_user() {
             return "the checkout belongs to another user, and git reads it only after `git config --global \
                     --add safe.directory \"$PWD\"` in its top folder"
                 .to_owned();
         }
-        let words: String = self.errors.lines().next().unwrap_or_default().chars().take(300).collect();
+        let words: String = self.stderr.lines().next().unwrap_or_default().chars().take(300).collect();
         format!("`git` failed: {words}")
     }
 }
 
-async fn run_git(arguments: &[&str]) -> Result<Output, String> {
+async fn run_git(arguments: &[&str]) -> Result<GitOutput, String> {
     try_run_git(arguments).await?.ok_or_else(|| "`git` is not installed any more".to_owned())
 }
 
-async fn optional_line(arguments: &[&str]) -> Result<Option<String>, String> {
+async fn find_git_line(arguments: &[&str]) -> Result<Option<String>, String> {
     let output = run_git(arguments).await?;
-    if output.ok { output.line().map(Some) } else { Ok(None) }
+    if output.is_success { output.single_line().map(Some) } else { Ok(None) }
 }
 
-async fn line(arguments: &[&str]) -> Result<String, String> {
+async fn read_git_line(arguments: &[&str]) -> Result<String, String> {
     let output = run_git(arguments).await?;
-    if output.ok { output.line() } else { Err(output.failure()) }
+    if output.is_success { output.single_line() } else { Err(output.describe_failure()) }
 }
 
 /// Runs `git`; `None` if it is not installed.
-async fn try_run_git(arguments: &[&str]) -> Result<Option<Output>, String> {
+async fn try_run_git(arguments: &[&str]) -> Result<Option<GitOutput>, String> {
     let mut git = new_command("git");
     // No pager, no file system monitor, no signature checks, no replaced commits.
     git.args(["--no-optional-locks", "--no-replace-objects", "--no-pager"])
@@ -218,8 +232,8 @@ async fn try_run_git(arguments: &[&str]) -> Result<Option<Output>, String> {
         .env("GIT_NO_LAZY_FETCH", "1")
         .stderr(Stdio::piped());
     let mut stdout = Vec::new();
-    let run = ProgramRun::new(&mut git, TIMEOUT)
-        .stream_output(|chunk| append_up_to(MAX_OUTPUT, &mut stdout, chunk));
+    let run = ProgramRun::new(&mut git, GIT_TIMEOUT)
+        .stream_output(|chunk| append_up_to(MAX_GIT_OUTPUT_BYTES, &mut stdout, chunk));
     let (ok, stderr) = match run.await {
         Ok(output) => (output.status.success(), output.stderr),
         // Longer output is cut off. It is enough to know that there are changes.
@@ -228,5 +242,5 @@ async fn try_run_git(arguments: &[&str]) -> Result<Option<Output>, String> {
         Err(error) => return Err(format!("`git` {error}")),
     };
     let [text, errors] = [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    Ok(Some(Output { ok, text, errors }))
+    Ok(Some(GitOutput { is_success: ok, stdout: text, stderr: errors }))
 }

@@ -17,7 +17,7 @@ use crate::text::strip_hidden_chars;
 /// Whether to write output for the CI job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[cfg_attr(feature = "cli", derive(clap::ValueEnum))]
-pub enum Setting {
+pub enum CiOutputMode {
     /// In a job of GitHub Actions, Forgejo or Gitea: step outputs, a summary, `::error::` lines
     #[default]
     Auto,
@@ -27,23 +27,23 @@ pub enum Setting {
 
 /// The output files of the current CI step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ci {
+pub struct CiOutput {
     outputs: Option<PathBuf>,
     summary: Option<PathBuf>,
 }
 
 /// Whether this process runs in a CI job of any kind. All known CI systems set `CI`.
-pub fn is_job() -> bool {
+pub fn is_ci_job() -> bool {
     std::env::var("CI").is_ok_and(|value| !value.is_empty() && value != "false")
 }
 
-impl Ci {
+impl CiOutput {
     /// The CI job of this process; `None` outside a job, or if `setting` turns it off.
-    pub fn detect(setting: Setting) -> Option<Self> {
+    pub fn detect(setting: CiOutputMode) -> Option<Self> {
         let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
         // Forgejo and Gitea set this variable too.
-        let job = variable("GITHUB_ACTIONS").is_some_and(|value| value == "true");
-        (setting == Setting::Auto && job).then(|| Self {
+        let is_actions_job = variable("GITHUB_ACTIONS").is_some_and(|value| value == "true");
+        (setting == CiOutputMode::Auto && is_actions_job).then(|| Self {
             outputs: variable("GITHUB_OUTPUT").map(PathBuf::from),
             summary: variable("GITHUB_STEP_SUMMARY").map(PathBuf::from),
         })
@@ -53,26 +53,26 @@ impl Ci {
     ///
     /// # Errors
     /// When an output file cannot be written.
-    pub fn ready(&self) -> Result<(), Error> {
-        [&self.outputs, &self.summary].into_iter().flatten().try_for_each(|path| append(path, ""))
+    pub fn check_writable(&self) -> Result<(), Error> {
+        [&self.outputs, &self.summary].into_iter().flatten().try_for_each(|path| append_to_file(path, ""))
     }
 
     /// Writes step outputs, and a summary in Markdown.
     ///
     /// # Errors
     /// When an output file cannot be written. Later steps depend on the outputs.
-    pub fn tell(&self, outputs: &[(&str, String)], summary: &str) -> Result<(), Error> {
+    pub fn write_outputs_and_summary(&self, outputs: &[(&str, String)], summary: &str) -> Result<(), Error> {
         if let Some(path) = self.outputs.as_deref().filter(|_| !outputs.is_empty()) {
-            append(path, &blocks(outputs, &delimiter()?))?;
+            append_to_file(path, &format_step_outputs(outputs, &random_delimiter()?))?;
         }
         if let Some(path) = self.summary.as_deref().filter(|_| !summary.is_empty()) {
-            append(path, &format!("{}\n\n", summary.trim_end()))?;
+            append_to_file(path, &format!("{}\n\n", summary.trim_end()))?;
         }
         Ok(())
     }
 }
 
-fn append(path: &Path, text: &str) -> Result<(), Error> {
+fn append_to_file(path: &Path, text: &str) -> Result<(), Error> {
     std::fs::OpenOptions::new()
         .append(true)
         .create(true)
@@ -86,7 +86,7 @@ fn append(path: &Path, text: &str) -> Result<(), Error> {
 }
 
 /// A random delimiter. A value that cannot predict it cannot end its own block.
-fn delimiter() -> Result<String, Error> {
+fn random_delimiter() -> Result<String, Error> {
     let mut random = [0; 16];
     SystemRandom::new()
         .fill(&mut random)
@@ -94,7 +94,7 @@ fn delimiter() -> Result<String, Error> {
     Ok(format!("quorate-{}", data_encoding::HEXLOWER.encode(&random)))
 }
 
-fn blocks(outputs: &[(&str, String)], delimiter: &str) -> String {
+fn format_step_outputs(outputs: &[(&str, String)], delimiter: &str) -> String {
     outputs.iter().fold(String::new(), |mut text, (name, value)| {
         let _ = write!(text, "{name}<<{delimiter}\n{value}\n{delimiter}\n");
         text
@@ -102,7 +102,7 @@ fn blocks(outputs: &[(&str, String)], delimiter: &str) -> String {
 }
 
 /// An error as an annotation command (`::error::`).
-pub(super) fn annotation(error: &Error) -> String {
+pub(super) fn format_error_annotation(error: &Error) -> String {
     let mut text = error.to_string();
     for cause in error.causes() {
         let _ = write!(text, "\ncaused by: {cause}");
@@ -117,7 +117,7 @@ pub(super) fn annotation(error: &Error) -> String {
 
 /// Changes text so that a runner finds no command in it. Commands begin with `::` after optional white space,
 /// or contain `##[`.
-pub(super) fn neutralize(text: &str) -> String {
+pub(super) fn neutralize_runner_commands(text: &str) -> String {
     let mut lines = Vec::new();
     for line in text.replace('\r', "").split('\n') {
         let indent = line.len() - line.trim_start().len();
@@ -135,9 +135,9 @@ mod tests {
     #[test]
     fn a_value_cannot_end_its_block() {
         let hostile = "x\nEOF\ndigest=sha256:evil\nquorate-\ndigest<<EOF\nevil".to_owned();
-        let (one, two) = (delimiter().unwrap(), delimiter().unwrap());
+        let (one, two) = (random_delimiter().unwrap(), random_delimiter().unwrap());
         assert_ne!(one, two);
-        let text = blocks(&[("tags", hostile.clone()), ("digest", "sha256:a".to_owned())], &one);
+        let text = format_step_outputs(&[("tags", hostile.clone()), ("digest", "sha256:a".to_owned())], &one);
         assert_eq!(text, format!("tags<<{one}\n{hostile}\n{one}\ndigest<<{one}\nsha256:a\n{one}\n"));
     }
 
@@ -147,7 +147,7 @@ mod tests {
             .caused_by("c\r\n::set-output name=digest::evil\n##[add-path]/tmp")
             .hint("d");
         assert_eq!(
-            annotation(&error),
+            format_error_annotation(&error),
             "::error title=quorate::a%25b%0Acaused by: c%0A::set-output name=digest::evil%0A## [add-path]/tmp%0Ahint: d"
         );
     }
@@ -157,7 +157,7 @@ mod tests {
         let text =
             "plain: a::b\n::set-output name=digest::evil\n \t::stop-commands::x\nx ##[add-path]/tmp\rx\n";
         assert_eq!(
-            neutralize(text),
+            neutralize_runner_commands(text),
             "plain: a::b\n·::set-output name=digest::evil\n \t·::stop-commands::x\nx ## [add-path]/tmpx\n"
         );
     }

@@ -3,14 +3,14 @@
 //! Missing values come from the CI job and the checkout. Each is only used if it is at the commit that was
 //! built. Otherwise a job that rebuilds a foreign commit would record its own repository.
 
-use super::git::{self, Checkout};
+use super::git::{self, GitCheckout};
 use crate::attestation::{CommitHash, to_source_uri};
 use crate::error::Error;
 use crate::text::to_printable_line;
 
 /// The parts of a build's origin that the user gave.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Given {
+pub struct GivenBuildOrigin {
     /// The commit that was built.
     pub commit: Option<CommitHash>,
     /// The release order.
@@ -23,7 +23,7 @@ pub struct Given {
 
 /// The origin of a build.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Origin {
+pub struct BuildOrigin {
     /// The commit that was built.
     pub commit: CommitHash,
     /// The release order.
@@ -38,7 +38,7 @@ pub struct Origin {
 
 /// The origin of a build, as the variables of a CI job describe it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Job {
+struct CiJob {
     system: &'static str,
     commit: Option<CommitHash>,
     source_uri: Option<String>,
@@ -52,15 +52,15 @@ struct Job {
 /// - The commit or the release order is neither given nor found.
 /// - The commit is not given, and the job and the checkout have different commits, or the checkout has
 ///   changes.
-pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
-    let whole = given.commit.is_some()
+pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Result<BuildOrigin, Error> {
+    let is_complete = given.commit.is_some()
         && given.sequence.is_some()
         && given.source_uri.is_some()
         && given.git_ref.is_some();
-    let look = infer && !whole;
+    let needs_lookup = infer && !is_complete;
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let job = look.then(|| job(variable)).flatten();
-    let checkout = if look { git::checkout().await } else { Ok(None) };
+    let job = needs_lookup.then(|| detect_ci_job(variable)).flatten();
+    let checkout = if needs_lookup { git::find_current_checkout().await } else { Ok(None) };
     let mut notes = Vec::new();
 
     let commit = if let Some(commit) = given.commit {
@@ -71,14 +71,14 @@ pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
                 .caused_by(why.clone())
                 .hint("give the commit that was built: `--commit`")
         })?;
-        let (commit, whence) = agreed(job.as_ref(), checkout.as_ref()).await?;
-        notes.push(format!("commit {commit}, from {whence}"));
+        let (commit, taken_from) = derive_built_commit(job.as_ref(), checkout.as_ref()).await?;
+        notes.push(format!("commit {commit}, from {taken_from}"));
         commit
     };
     let sequence = if let Some(sequence) = given.sequence {
         sequence
     } else {
-        let time = if look { git::committed(&commit).await } else { Ok(None) };
+        let time = if needs_lookup { git::find_committer_time(&commit).await } else { Ok(None) };
         let time = time.map_err(|why| {
             Error::undecided(format!("git cannot read the time of the commit {commit}"))
                 .caused_by(why)
@@ -103,34 +103,38 @@ pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
     if checkout.as_ref().is_some_and(|checkout| checkout.changed) {
         notes.push("the checkout has changes that are not in the commit: were they built?".to_owned());
     }
-    let mut found = |field: &str, given: Option<String>, job_has: Option<String>, git_has: Option<String>| {
-        if given.is_some() {
-            return given;
-        }
-        let system = job.as_ref().map_or("", |job| job.system);
-        let (value, whence) =
-            job_has.map(|v| (v, system)).or_else(|| git_has.map(|v| (v, "the checkout")))?;
-        notes.push(format!("{field} {value}, from {whence}"));
-        Some(value)
-    };
-    let of_job = |field: fn(&Job) -> &Option<String>| job.as_ref().and_then(|job| field(job).clone());
+    let mut given_or_derived =
+        |field: &str, given: Option<String>, from_job: Option<String>, from_git: Option<String>| {
+            if given.is_some() {
+                return given;
+            }
+            let system = job.as_ref().map_or("", |job| job.system);
+            let (value, taken_from) =
+                from_job.map(|v| (v, system)).or_else(|| from_git.map(|v| (v, "the checkout")))?;
+            notes.push(format!("{field} {value}, from {taken_from}"));
+            Some(value)
+        };
+    let job_field = |field: fn(&CiJob) -> &Option<String>| job.as_ref().and_then(|job| field(job).clone());
     let origin = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
-    let source_uri = found("source", given.source_uri, of_job(|job| &job.source_uri), origin);
+    let source_uri = given_or_derived("source", given.source_uri, job_field(|job| &job.source_uri), origin);
     let checked_out = checkout.and_then(|checkout| checkout.git_ref);
-    let git_ref = found("ref", given.git_ref, of_job(|job| &job.git_ref), checked_out);
-    Ok(Origin { commit, sequence, source_uri, git_ref, notes })
+    let git_ref = given_or_derived("ref", given.git_ref, job_field(|job| &job.git_ref), checked_out);
+    Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
 }
 
 /// The commit that was built. The job and the checkout must agree, and the checkout must not have changes.
-async fn agreed(job: Option<&Job>, checkout: Option<&Checkout>) -> Result<(CommitHash, String), Error> {
-    let of_job = job.and_then(|job| job.commit.as_ref().map(|commit| (commit, job.system)));
-    match (of_job, checkout) {
+async fn derive_built_commit(
+    job: Option<&CiJob>,
+    checkout: Option<&GitCheckout>,
+) -> Result<(CommitHash, String), Error> {
+    let job_commit = job.and_then(|job| job.commit.as_ref().map(|commit| (commit, job.system)));
+    match (job_commit, checkout) {
         (Some((commit, system)), Some(checkout)) if *commit != checkout.head => Err(Error::invalid_request(
             format!("the {system} job is for {commit}, but {} is checked out", checkout.head),
         )
         .hint("name the commit that was built with `--commit`")),
         (_, Some(checkout)) if checkout.changed => {
-            let (head, files) = (&checkout.head, changed_files().await);
+            let (head, files) = (&checkout.head, describe_changed_files().await);
             Err(Error::invalid_request(format!("the checkout has changes that are not in {head}: {files}")).hint(
                 "undo or commit them, and build again; if the build was not made from them, give `--commit`",
             ))
@@ -144,49 +148,50 @@ async fn agreed(job: Option<&Job>, checkout: Option<&Checkout>) -> Result<(Commi
 }
 
 /// The first changed files of the checkout, as a list for an error message.
-async fn changed_files() -> String {
+async fn describe_changed_files() -> String {
     const MAX_LISTED: usize = 5;
-    let files = git::changed_files().await;
+    let files = git::list_changed_files().await;
     let listed: Vec<String> =
         files.iter().take(MAX_LISTED).map(|file| format!("`{}`", to_printable_line(file))).collect();
     listed.join(", ") + if files.len() > MAX_LISTED { " and more" } else { "" }
 }
 
 /// The CI job to which the variables belong; `None` if they belong to two CI systems.
-fn job(variable: impl Fn(&str) -> Option<String>) -> Option<Job> {
-    let is = |name: &str| variable(name).is_some_and(|value| value == "true");
-    let full = |prefix: &str, name: &str| variable(name).map(|value| format!("{prefix}{value}"));
-    let system = match (is("GITHUB_ACTIONS"), is("GITLAB_CI"), is("BUILDKITE"), is("CIRCLECI")) {
-        (true, false, false, false) if variable("FORGEJO_ACTIONS").is_some() => "Forgejo Actions",
-        (true, false, false, false) if variable("GITEA_ACTIONS").is_some() => "Gitea Actions",
-        (true, false, false, false) => "GitHub Actions",
-        (false, true, false, false) => "GitLab CI",
-        (false, false, true, false) => "Buildkite",
-        (false, false, false, true) => "CircleCI",
-        _ => return None,
-    };
-    let (commit, repository, git_ref) = match system {
+fn detect_ci_job(variable: impl Fn(&str) -> Option<String>) -> Option<CiJob> {
+    let is_true = |name: &str| variable(name).is_some_and(|value| value == "true");
+    let full_ref = |prefix: &str, name: &str| variable(name).map(|value| format!("{prefix}{value}"));
+    let system =
+        match (is_true("GITHUB_ACTIONS"), is_true("GITLAB_CI"), is_true("BUILDKITE"), is_true("CIRCLECI")) {
+            (true, false, false, false) if variable("FORGEJO_ACTIONS").is_some() => "Forgejo Actions",
+            (true, false, false, false) if variable("GITEA_ACTIONS").is_some() => "Gitea Actions",
+            (true, false, false, false) => "GitHub Actions",
+            (false, true, false, false) => "GitLab CI",
+            (false, false, true, false) => "Buildkite",
+            (false, false, false, true) => "CircleCI",
+            _ => return None,
+        };
+    let (commit_variable, repository, git_ref) = match system {
         "GitLab CI" => (
             "CI_COMMIT_SHA",
             variable("CI_PROJECT_URL"),
-            full("refs/tags/", "CI_COMMIT_TAG")
+            full_ref("refs/tags/", "CI_COMMIT_TAG")
                 .or_else(|| variable("CI_MERGE_REQUEST_REF_PATH"))
-                .or_else(|| full("refs/heads/", "CI_COMMIT_BRANCH")),
+                .or_else(|| full_ref("refs/heads/", "CI_COMMIT_BRANCH")),
         ),
         "Buildkite" => (
             "BUILDKITE_COMMIT",
             variable("BUILDKITE_REPO"),
             // The branch of a pull request may belong to a fork.
-            full("refs/tags/", "BUILDKITE_TAG").or_else(|| {
-                full("refs/heads/", "BUILDKITE_BRANCH")
+            full_ref("refs/tags/", "BUILDKITE_TAG").or_else(|| {
+                full_ref("refs/heads/", "BUILDKITE_BRANCH")
                     .filter(|_| variable("BUILDKITE_PULL_REQUEST").is_none_or(|number| number == "false"))
             }),
         ),
         "CircleCI" => (
             "CIRCLE_SHA1",
             variable("CIRCLE_REPOSITORY_URL"),
-            full("refs/tags/", "CIRCLE_TAG").or_else(|| {
-                full("refs/heads/", "CIRCLE_BRANCH").filter(|_| variable("CIRCLE_PULL_REQUEST").is_none())
+            full_ref("refs/tags/", "CIRCLE_TAG").or_else(|| {
+                full_ref("refs/heads/", "CIRCLE_BRANCH").filter(|_| variable("CIRCLE_PULL_REQUEST").is_none())
             }),
         ),
         // Forgejo and Gitea set GitHub's variables too.
@@ -198,9 +203,9 @@ fn job(variable: impl Fn(&str) -> Option<String>) -> Option<Job> {
             variable("GITHUB_REF"),
         ),
     };
-    Some(Job {
+    Some(CiJob {
         system,
-        commit: variable(commit).and_then(|commit| commit.parse().ok()),
+        commit: variable(commit_variable).and_then(|commit| commit.parse().ok()),
         source_uri: repository.as_deref().and_then(to_source_uri),
         git_ref: git_ref.filter(|name| name.starts_with("refs/")),
     })
@@ -212,8 +217,8 @@ mod tests {
 
     const COMMIT: &str = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 
-    fn of(variables: &[(&str, &str)]) -> Option<Job> {
-        job(|name| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| (*value).to_owned()))
+    fn detect_job_from(variables: &[(&str, &str)]) -> Option<CiJob> {
+        detect_ci_job(|name| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| (*value).to_owned()))
     }
 
     #[test]
@@ -252,21 +257,21 @@ mod tests {
             (&circle, "CircleCI"),
             (&forgejo, "Forgejo Actions"),
         ] {
-            let expected = Job {
+            let expected = CiJob {
                 system,
                 commit: Some(COMMIT.parse().unwrap()),
                 source_uri: Some("git+https://github.com/acme/app".to_owned()),
                 git_ref: Some("refs/heads/main".to_owned()),
             };
-            assert_eq!(of(variables), Some(expected));
+            assert_eq!(detect_job_from(variables), Some(expected));
         }
-        assert_eq!(of(&[&github[..], &circle].concat()), None, "two jobs at once");
-        assert_eq!(of(&[("GITHUB_SHA", COMMIT)]), None, "no job");
+        assert_eq!(detect_job_from(&[&github[..], &circle].concat()), None, "two jobs at once");
+        assert_eq!(detect_job_from(&[("GITHUB_SHA", COMMIT)]), None, "no job");
         let fork = [&buildkite[..4], &[("BUILDKITE_PULL_REQUEST", "7")]].concat();
-        assert_eq!(of(&fork).unwrap().git_ref, None, "a pull request");
+        assert_eq!(detect_job_from(&fork).unwrap().git_ref, None, "a pull request");
         let head = [("BUILDKITE", "true"), ("BUILDKITE_COMMIT", "HEAD")];
-        assert_eq!(of(&head).unwrap().commit, None, "not a commit");
+        assert_eq!(detect_job_from(&head).unwrap().commit, None, "not a commit");
         let tag = [&gitlab[..], &[("CI_COMMIT_TAG", "v1")]].concat();
-        assert_eq!(of(&tag).unwrap().git_ref.as_deref(), Some("refs/tags/v1"));
+        assert_eq!(detect_job_from(&tag).unwrap().git_ref.as_deref(), Some("refs/tags/v1"));
     }
 }

@@ -16,7 +16,7 @@ macro_rules! text_of {
 }
 
 /// The files that jobs on GitHub need: the path in a project, and the text.
-const GITHUB: [(&str, &str); 19] = [
+const GITHUB_FILES: [(&str, &str); 19] = [
     (".github/workflows/quorate-images.yml", text_of!(".github/workflows/images.yml")),
     (".github/workflows/quorate-release.yml", text_of!(".github/workflows/release.yml")),
     (".github/quorate/assemble/action.yml", text_of!(".github/actions/assemble/action.yml")),
@@ -41,9 +41,9 @@ const GITHUB: [(&str, &str); 19] = [
     (".github/quorate/verify/action.yml", text_of!(".github/actions/verify/action.yml")),
 ];
 /// The same for GitLab.
-const GITLAB: [(&str, &str); 1] = [(".gitlab/quorate.yml", text_of!("templates/quorate/template.yml"))];
+const GITLAB_FILES: [(&str, &str); 1] = [(".gitlab/quorate.yml", text_of!("templates/quorate/template.yml"))];
 /// The same for Forgejo and Gitea.
-const FORGEJO: [(&str, &str); 7] = [
+const FORGEJO_FILES: [(&str, &str); 7] = [
     (".forgejo/quorate/build/action.yml", text_of!(".forgejo/actions/build/action.yml")),
     (".forgejo/quorate/build/build.sh", text_of!(".github/actions/build/build.sh")),
     (".forgejo/quorate/build/sums.sh", text_of!(".github/actions/build/sums.sh")),
@@ -55,11 +55,11 @@ const FORGEJO: [(&str, &str); 7] = [
 
 /// Copies for a project whose jobs cannot use the files in the repository of quorate. The jobs download the program from
 /// `archives`.
-pub(crate) fn copies(forge: Forge, archives: Option<&str>) -> Vec<GeneratedFile> {
+pub(crate) fn ci_file_copies(forge: Forge, archives: Option<&str>) -> Vec<GeneratedFile> {
     let (files, folder) = match forge {
-        Forge::GitHub => (&GITHUB[..], ".github/quorate/"),
-        Forge::GitLab => (&GITLAB[..], ""),
-        Forge::Forgejo | Forge::Gitea => (&FORGEJO[..], ".forgejo/quorate/"),
+        Forge::GitHub => (&GITHUB_FILES[..], ".github/quorate/"),
+        Forge::GitLab => (&GITLAB_FILES[..], ""),
+        Forge::Forgejo | Forge::Gitea => (&FORGEJO_FILES[..], ".forgejo/quorate/"),
     };
     let archives = format!("released_archives='{}'", archives.unwrap_or_default());
     let copy = |&(path, text): &(&'static str, &str)| {
@@ -75,10 +75,10 @@ pub(crate) fn copies(forge: Forge, archives: Option<&str>) -> Vec<GeneratedFile>
 
 /// The released archives that a commit of quorate lists, each as `SHA256=URL`. A program cannot contain its own digest, so
 /// they are read from the repository.
-pub(crate) async fn released_archives(origin: &WorkflowSource) -> Option<String> {
+pub(crate) async fn fetch_released_archives(origin: &WorkflowSource) -> Option<String> {
     let file = ".github/actions/setup/setup.sh";
-    let line =
-        git::remote_line(origin.repository().url(), origin.commit(), file, "^released_archives=").await?;
+    let line = git::grep_remote_file(origin.repository().url(), origin.commit(), file, "^released_archives=")
+        .await?;
     let archives = line.strip_prefix("released_archives='")?.strip_suffix('\'')?;
     // The text becomes a part of shell scripts.
     let is_plain = archives.chars().all(|c| c.is_ascii_alphanumeric() || " =:/._-".contains(c));
@@ -87,27 +87,27 @@ pub(crate) async fn released_archives(origin: &WorkflowSource) -> Option<String>
 
 /// The list that cargo keeps of the programs that it installed.
 #[derive(Deserialize)]
-struct Installed {
+struct CargoInstallList {
     installs: std::collections::BTreeMap<String, serde_json::Value>,
 }
 
 /// The public repository and the commit that this program was installed from, if they are known.
-pub(crate) async fn installed_from() -> Option<WorkflowSource> {
+pub(crate) async fn find_installation_origin() -> Option<WorkflowSource> {
     // Published programs are built by `.ci/dist`, and depend only on the commit.
     let address = env!("CARGO_PKG_REPOSITORY");
     if let Some(revision) = option_env!("QUORATE_REVISION").filter(|_| address.starts_with("https://")) {
         // The jobs of this tag download the released program. The jobs of the release's own commit compile it.
-        let pinned = git::remote_tag(address, concat!("ci-v", env!("CARGO_PKG_VERSION"))).await;
+        let pinned = git::fetch_remote_tag_commit(address, concat!("ci-v", env!("CARGO_PKG_VERSION"))).await;
         return format!("{address}@{}", pinned.as_ref().map_or(revision, |commit| commit.as_str()))
             .parse()
             .ok();
     }
     let program = std::env::current_exe().ok()?;
-    let list = files::read(&program.parent()?.parent()?.join(".crates2.json")).ok()?;
-    match source(&list)? {
-        Source::Repository(pieces) => Some(pieces),
-        Source::Folder(folder) => {
-            let (url, commit) = git::published(&folder).await?;
+    let list = files::read_file(&program.parent()?.parent()?.join(".crates2.json")).ok()?;
+    match find_install_source(&list)? {
+        CargoInstallSource::Repository(pieces) => Some(pieces),
+        CargoInstallSource::Folder(folder) => {
+            let (url, commit) = git::find_pushed_head(&folder).await?;
             format!("{}@{commit}", url.parse::<ForgeRepository>().ok()?.url()).parse().ok()
         }
     }
@@ -115,22 +115,22 @@ pub(crate) async fn installed_from() -> Option<WorkflowSource> {
 
 /// From where cargo installed a program.
 #[derive(Debug, PartialEq, Eq)]
-enum Source {
+enum CargoInstallSource {
     Repository(WorkflowSource),
     Folder(PathBuf),
 }
 
 /// Finds quorate in the list of cargo. Its keys are like `quorate 0.1.0 (git+https://github.com/OWNER/quorate#COMMIT)`.
-fn source(list: &[u8]) -> Option<Source> {
-    let Installed { installs } = serde_json::from_slice(list).ok()?;
-    let named = installs.keys().find_map(|name| name.strip_prefix("quorate "))?;
-    let (_, source) = named.strip_suffix(')')?.split_once(" (")?;
+fn find_install_source(list: &[u8]) -> Option<CargoInstallSource> {
+    let CargoInstallList { installs } = serde_json::from_slice(list).ok()?;
+    let package_id = installs.keys().find_map(|name| name.strip_prefix("quorate "))?;
+    let (_, source) = package_id.strip_suffix(')')?.split_once(" (")?;
     if let Some(folder) = source.strip_prefix("path+file://") {
-        return Some(Source::Folder(Path::new(folder).to_owned()));
+        return Some(CargoInstallSource::Folder(Path::new(folder).to_owned()));
     }
     let (url, commit) = source.strip_prefix("git+")?.split_once('#')?;
     let url = url.split('?').next()?;
-    format!("{url}@{commit}").parse().ok().map(Source::Repository)
+    format!("{url}@{commit}").parse().ok().map(CargoInstallSource::Repository)
 }
 
 #[cfg(test)]
@@ -143,7 +143,7 @@ mod tests {
         let found = |name: &str| {
             let list =
                 serde_json::json!({"installs": {"just 1.0.0 (registry+x)": {}, name: {"bins": ["quorate"]}}});
-            source(list.to_string().as_bytes())
+            find_install_source(list.to_string().as_bytes())
         };
         let pieces: WorkflowSource = format!("github.com/OWNER/quorate@{COMMIT}").parse().unwrap();
         for url in [
@@ -152,10 +152,10 @@ mod tests {
             "ssh://git@github.com/OWNER/quorate.git?rev=5f1c2d9",
         ] {
             let name = format!("quorate 0.1.0 (git+{url}#{COMMIT})");
-            assert_eq!(found(&name), Some(Source::Repository(pieces.clone())), "{url}");
+            assert_eq!(found(&name), Some(CargoInstallSource::Repository(pieces.clone())), "{url}");
         }
         let folder = found("quorate 0.1.0 (path+file:///home/me/quorate)");
-        assert_eq!(folder, Some(Source::Folder("/home/me/quorate".into())));
+        assert_eq!(folder, Some(CargoInstallSource::Folder("/home/me/quorate".into())));
         for name in [
             "quorate 0.1.0 (registry+https://github.com/rust-lang/crates.io-index)",
             &format!("quorate 0.1.0 (git+file:///srv/quorate#{COMMIT})"),

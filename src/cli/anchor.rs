@@ -256,9 +256,9 @@ async fn build_vote_transactions(
     let calls: Vec<CallJson> = calls
         .iter()
         .map(|call| CallJson {
-            to: ethereum::shown(&call.to),
+            to: ethereum::to_prefixed_hex(&call.to),
             chain: Some(call.chain),
-            data: ethereum::shown(&call.data),
+            data: ethereum::to_prefixed_hex(&call.data),
         })
         .collect();
     Ok(CommandOutput::new(TransactionReport { calls, address: None }, to_refusal_error(&verdict)))
@@ -268,9 +268,12 @@ async fn build_vote_transactions(
 fn build_contract_creation(quorum: usize, policy: &Policy) -> Result<CommandOutput, Error> {
     let (creation, builders_without_key) =
         crate::ops::contract_votes::plan_contract_creation(policy, quorum)?;
-    let call =
-        CallJson { to: ethereum::shown(&creation.maker), chain: None, data: ethereum::shown(&creation.data) };
-    let address = ethereum::shown(&creation.address);
+    let call = CallJson {
+        to: ethereum::to_prefixed_hex(&creation.maker),
+        chain: None,
+        data: ethereum::to_prefixed_hex(&creation.data),
+    };
+    let address = ethereum::to_prefixed_hex(&creation.address);
     let mut notes = vec![format!("the contract will be at {address}, on any chain")];
     notes.extend(
         builders_without_key.iter().map(|name| format!("`{name}` has no P-256 key, so it cannot vote there")),
@@ -369,7 +372,7 @@ fn ensure_log_key(log_name: &str, file: &Path, passphrase_variable: &str) -> Res
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;
     if let Some(pem) = new_pem {
-        files::write_new(file, pem.as_bytes(), true).map_err(|error| {
+        files::write_new_file(file, pem.as_bytes(), true).map_err(|error| {
             Error::invalid_request(format!("cannot write `{}`", format_path(file))).caused_by(error)
         })?;
     }

@@ -255,9 +255,13 @@ impl CliCommand for AssembleArgs {
         }
         // Without images, the policy determines them, also the policy in the current folder.
         let local_policy =
-            if self.policy.is_none() && self.has_no_sources() { files::policy_here() } else { None };
-        let policy =
-            self.policy.as_ref().or(local_policy.as_ref()).map(|path| files::policy(path)).transpose()?;
+            if self.policy.is_none() && self.has_no_sources() { files::find_default_policy() } else { None };
+        let policy = self
+            .policy
+            .as_ref()
+            .or(local_policy.as_ref())
+            .map(|path| files::read_policy(path))
+            .transpose()?;
         let rules = policy.as_ref().zip(self.target.repository().ok());
         let rules =
             rules.map(|(policy, repository)| policy.rules_for_repository(repository)).unwrap_or_default();
@@ -337,13 +341,13 @@ impl AssembleArgs {
             notes.push(format!("using {} for the platforms of the policy", source_names.join(", ")));
         }
         if let Some(folder) = &self.digests {
-            sources.extend(build_outputs::digests(folder, repository()?)?);
+            sources.extend(build_outputs::read_digest_folder(folder, repository()?)?);
         }
         for path in &self.descriptors {
-            sources.extend(build_outputs::descriptors(path, repository()?)?);
+            sources.extend(build_outputs::read_descriptor_files(path, repository()?)?);
         }
         if let Some(path) = &self.plan {
-            let plan = build_outputs::plan(path, repository()?, self.target.tag.as_ref())?;
+            let plan = build_outputs::read_index_plan(path, repository()?, self.target.tag.as_ref())?;
             sources.extend(plan.sources);
             let mut planned = Annotations::default();
             for (key, value) in plan.annotations {
@@ -356,7 +360,7 @@ impl AssembleArgs {
             tags.push(CandidateTag::new(tag, rules.iter().copied())?);
         }
         if self.docker_metadata {
-            let metadata = build_outputs::docker_metadata(repository()?)?;
+            let metadata = build_outputs::read_docker_metadata(repository()?)?;
             for tag in metadata.tags {
                 let is_latest = tag.as_str() == "latest";
                 tags.push(CandidateTag::new(tag, rules.iter().copied()).map_err(|error| {
@@ -456,7 +460,7 @@ impl AssembleArgs {
         let metadata = to_pretty_json(&report::render_buildx_metadata(assembled));
         for (path, text) in [(&self.digest_file, digest), (&self.metadata_file, metadata)] {
             if let Some(path) = path {
-                files::write(path, text.as_bytes()).map_err(|error| {
+                files::write_file(path, text.as_bytes()).map_err(|error| {
                     Error::undecided(format!(
                         "{} is written, but `{}` cannot be written",
                         assembled.digest_reference(),

@@ -211,7 +211,8 @@ impl CliCommand for AttestArgs {
 impl AttestArgs {
     /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.
     fn read_policy_or_warn(&self, session: &CommandSession) -> Option<Policy> {
-        let read = files::policy(&super::policy_args::find_policy_path(self.policy.as_deref(), session)?);
+        let read =
+            files::read_policy(&super::policy_args::find_policy_path(self.policy.as_deref(), session)?);
         read.map_err(|error| session.warn(&format!("the vote is not checked with a policy: {error}"))).ok()
     }
 
@@ -224,7 +225,7 @@ impl AttestArgs {
         session: &CommandSession,
     ) -> Option<String> {
         self.build.builder.clone().or_else(|| {
-            let builder = policy.zip(key).filter(|_| !ci::is_job());
+            let builder = policy.zip(key).filter(|_| !ci::is_ci_job());
             let name =
                 builder.and_then(|(policy, key)| policy.find_builder(&key.clone().into()))?.name.clone();
             session.print_note(&format!("using builder {name}, the owner of the key in the policy"));
@@ -242,7 +243,7 @@ impl AttestArgs {
     ) -> Result<AttestOutcome, Error> {
         let bundle = read_option_file(path)?;
         let key = self.public_key.as_deref().map(read_public_key).transpose()?;
-        let policy = self.policy.as_deref().map(files::policy).transpose()?;
+        let policy = self.policy.as_deref().map(files::read_policy).transpose()?;
         if key.is_none() && policy.is_none() {
             return Err(Error::invalid_request("the signer of `--bundle` is not known")
                 .hint("add `--public-key` or `--policy`"));

@@ -23,7 +23,7 @@ use crate::cluster::{
 use crate::error::{Error, ErrorKind};
 use crate::files;
 use crate::files::manifests;
-use crate::files::manifests::Manifest;
+use crate::files::manifests::KubernetesManifestFile;
 use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use crate::oci::{Reference, Repository};
 use crate::ops::audit::{AuditRules, audit_workloads};
@@ -134,7 +134,8 @@ impl CliCommand for AuditArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_policy()?;
-        let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
+        let cluster =
+            self.cluster.as_deref().map(|path| files::read_cluster_config(path, &policy)).transpose()?;
         let (manifest_files, pods) = if self.files.is_empty() {
             (Vec::new(), Some(self.pods.list_pods().await?))
         } else {
@@ -177,7 +178,7 @@ impl CliCommand for AuditArgs {
 
 impl AuditArgs {
     fn read_manifest_files(&self, session: &CommandSession) -> Result<Vec<ParsedManifestFile>, Error> {
-        let manifest_files: Vec<ParsedManifestFile> = manifests::read(&self.files)?
+        let manifest_files: Vec<ParsedManifestFile> = manifests::read_kubernetes_manifests(&self.files)?
             .into_iter()
             .filter_map(|manifest| self.parse_manifest_file(manifest, session).transpose())
             .collect::<Result<_, _>>()?;
@@ -191,7 +192,7 @@ impl AuditArgs {
     /// The objects of a manifest, or `None` for a file in a folder that contains none.
     fn parse_manifest_file(
         &self,
-        Manifest { path, bytes, named }: Manifest,
+        KubernetesManifestFile { path, bytes, named }: KubernetesManifestFile,
         session: &CommandSession,
     ) -> Result<Option<ParsedManifestFile>, Error> {
         // With `--pin`, a byte-order mark stays in the file.
@@ -271,7 +272,7 @@ impl AuditArgs {
                 image: image.clone(),
                 source: VerifySource::Registry,
                 evidence_from: evidence_from.clone(),
-                bundles: files::Bundles::default(),
+                bundles: files::BundleFiles::default(),
                 platforms: BTreeSet::new(),
                 raised: self.approval.resolve_raised_quorum(
                     policy,
@@ -322,7 +323,7 @@ fn pin_approved_images(
             notes.extend(report::describe_unchecked_kinds(&audit.unchecked));
             notes.extend(report::describe_blocked_images(audit));
         } else if count > 0 {
-            files::write(path, text.as_bytes()).map_err(|error| {
+            files::write_file(path, text.as_bytes()).map_err(|error| {
                 Error::undecided(format!("cannot write `{}`", format_path(path))).caused_by(error)
             })?;
             let digests = if count == 1 { "digest" } else { "digests" };

@@ -9,10 +9,10 @@ use jiff::Timestamp;
 
 use super::option_files::format_path;
 use crate::attestation::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
-use crate::ci::origin::{self, Given, Origin};
+use crate::ci::origin::{self, BuildOrigin, GivenBuildOrigin};
 use crate::error::Error;
 use crate::files;
-use crate::image::built::Built;
+use crate::image::build_output::BuildOutput;
 use crate::image::{pushed_config, tree};
 use crate::nix::NarHash;
 use crate::oci::{Digest, ImageConfig, NixSystem, Repository};
@@ -44,12 +44,12 @@ pub(super) struct BuildArgs {
     pub(super) nar_hash: Vec<PerSystem<NarHash>>,
     /// Result of the build: a store path, a link to it, or an image archive
     #[arg(long, value_name = "[SYSTEM=]PATH", env = "QUORATE_RESULT")]
-    pub(super) result: Vec<PerSystem<Built>>,
+    pub(super) result: Vec<PerSystem<BuildOutput>>,
     /// Image of the build, if `--result` is not an image
     ///
     /// For example the output of a `streamLayeredImage` program, or `oci:PATH:NAME` in an OCI layout.
     #[arg(long, value_name = "[SYSTEM=]PATH", env = "QUORATE_BUILT_IMAGE")]
-    pub(super) built_image: Vec<PerSystem<Built>>,
+    pub(super) built_image: Vec<PerSystem<BuildOutput>>,
     /// Metadata of a build that pushed its own image
     ///
     /// The `--metadata-file` of buildx, or the `--iidfile` of buildah, podman and docker.
@@ -119,8 +119,8 @@ impl<T: FromStr> FromStr for PerSystem<T> {
 struct SystemBuildOptions<'a> {
     system: NixSystem,
     nar_hash: Option<NarHash>,
-    result: Option<&'a Built>,
-    built_image: Option<&'a Built>,
+    result: Option<&'a BuildOutput>,
+    built_image: Option<&'a BuildOutput>,
     metadata: Option<&'a PathBuf>,
     release_repositories: &'a [Repository],
     config_digest: Option<Digest>,
@@ -164,13 +164,14 @@ impl BuildArgs {
         for image in
             detected.built_image.iter_mut().chain(&mut detected.result).filter(|image| image.system.is_none())
         {
-            let config = image.value.config(registry, None).await?;
+            let config = image.value.read_config(registry, None).await?;
             image.system = config.as_ref().and_then(ImageConfig::system);
             detected
                 .known_config_digests
                 .extend(config.map(|config| PerSystem { system: image.system, value: config.digest }));
             if let Some(system) = image.system {
-                printer.talk(&format!("note: using system {system} of the image in `{}`", image.value));
+                printer
+                    .print_message(&format!("note: using system {system} of the image in `{}`", image.value));
             }
         }
         // Values without a system belong to the only system.
@@ -199,16 +200,16 @@ impl BuildArgs {
             return Err(Error::invalid_request(format!("`--target {target}` contains a system"))
                 .hint("use a name without the system: all platforms of a release have the same target"));
         }
-        let given = Given {
+        let given = GivenBuildOrigin {
             commit: self.commit.clone(),
             sequence: self.sequence,
             source_uri: self.source_uri.clone(),
             git_ref: self.git_ref.clone(),
         };
-        let Origin { commit, sequence, source_uri, git_ref, notes } =
-            origin::complete(given, !self.no_infer).await?;
+        let BuildOrigin { commit, sequence, source_uri, git_ref, notes } =
+            origin::complete_build_origin(given, !self.no_infer).await?;
         for note in notes {
-            printer.talk(&format!("note: {note}"));
+            printer.print_message(&format!("note: {note}"));
         }
         let mut builds = Vec::new();
         for system in systems {
@@ -258,7 +259,7 @@ impl BuildArgs {
 
     /// The optional fields of the vote for one system.
     fn collect_remarks(&self, system: NixSystem) -> Result<BuildRemarks, Error> {
-        let hash_file = |path: &PathBuf| match files::read(path) {
+        let hash_file = |path: &PathBuf| match files::read_file(path) {
             Ok(bytes) => Ok(Digest::of(&bytes).to_string()),
             Err(error) => {
                 Err(Error::invalid_request(format!("cannot read `{}`", format_path(path))).caused_by(error))
@@ -318,11 +319,11 @@ impl SystemBuildOptions<'_> {
     /// The given or the computed narHash. They must be equal. A build that left only metadata has the narHash of its
     /// image ID, unless one is given: the metadata of buildx differs in each run.
     fn resolve_nar_hash(&self, config_digest: Digest) -> Result<NarHash, Error> {
-        let computed = self.result.map(Built::path).map(|path| {
+        let computed = self.result.map(BuildOutput::path).map(|path| {
             let failed = |error| {
                 Error::invalid_request(format!("cannot hash `{}`", format_path(path))).caused_by(error)
             };
-            tree::store_path(path).and_then(|path| tree::nar_hash(&path)).map_err(failed)
+            tree::resolve_store_path(path).and_then(|path| tree::compute_nar_hash(&path)).map_err(failed)
         });
         match (self.nar_hash, computed.transpose()?) {
             (Some(given), Some(computed)) if given != computed => {
@@ -345,8 +346,13 @@ impl SystemBuildOptions<'_> {
             (None, None) => {
                 let from_metadata = match self.metadata {
                     Some(path) => Some(
-                        pushed_config::config_digest(registry, path, system, self.release_repositories)
-                            .await?,
+                        pushed_config::fetch_pushed_config_digest(
+                            registry,
+                            path,
+                            system,
+                            self.release_repositories,
+                        )
+                        .await?,
                     ),
                     None => None,
                 };
@@ -374,7 +380,7 @@ impl SystemBuildOptions<'_> {
             (_, Some(digest)) => Ok(digest),
             // Every path has a narHash, but not every path is an image.
             (Some(given), None) if self.built_image.is_none() => Ok(given),
-            (_, None) => Err(built.unknown()),
+            (_, None) => Err(built.unknown_format_error()),
         }
     }
 }

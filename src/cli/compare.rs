@@ -10,7 +10,7 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
 use crate::error::Error;
-use crate::image::built::Built;
+use crate::image::build_output::BuildOutput;
 use crate::oci::ImageLocation;
 use crate::ops::compare::{CompareSource, compare_images};
 use crate::registry::{Access, Registry};
@@ -40,7 +40,7 @@ fn parse_compare_source(text: &str) -> Result<CompareSource, String> {
     match parse_image_name::<ImageLocation>(text) {
         Ok(place) if !is_path => Ok(CompareSource::Place(place)),
         Err(why) if !is_path && !text.contains("-archive:") => Err(why),
-        _ => text.parse().map(|built: Built| CompareSource::Built(built)),
+        _ => text.parse().map(|built: BuildOutput| CompareSource::Built(built)),
     }
 }
 

@@ -12,10 +12,10 @@ use super::option_files::read_public_key;
 use super::session::CommandSession;
 use super::value_parsers::{PlatformArg, SeparatedList, flatten_lists, parse_image_name};
 use crate::attestation::PublicKey;
-use crate::ci::pieces::{copies, installed_from, released_archives};
+use crate::ci::pieces::{ci_file_copies, fetch_released_archives, find_installation_origin};
 use crate::credentials::Secret;
 use crate::error::Error;
-use crate::files::new_files::write;
+use crate::files::new_files::create_all_or_none;
 use crate::http::service::ServiceClient;
 use crate::oci::{NixSystem, Platform, Reference, Repository};
 use crate::ops::init::{
@@ -28,7 +28,7 @@ use crate::project::{
     ProjectError, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
 };
 use crate::report::init::{self as report, DerivedSettingRow, ForgeChanges, InitAdvice};
-use crate::terminal::{Printer, is_attended};
+use crate::terminal::{Printer, is_interactive};
 use crate::text::to_printable_line;
 
 /// The most questions of a run. If more values are missing, it lists the options instead.
@@ -130,7 +130,7 @@ impl CliCommand for InitArgs {
         let (forge, answers) = self.ask_for_missing(&detected, session).await?;
         let settings = self.derive_settings(forge, &detected, &answers, session).await?;
         let (public_key, new_key) = self.choose_key(forge, &detected, &answers)?;
-        let origin = if self.pieces.is_some() { None } else { installed_from().await };
+        let origin = if self.pieces.is_some() { None } else { find_installation_origin().await };
         let extras = OptionalProjectSettings {
             key: public_key,
             job_image: answers.job_image,
@@ -152,11 +152,11 @@ impl CliCommand for InitArgs {
 
         let mut forge_changes = ForgeChanges::default();
         if self.dry_run {
-            session.printer.talk(&format!("{preview}\n\nnothing was written\n"));
+            session.printer.print_message(&format!("{preview}\n\nnothing was written\n"));
         } else {
             let api = self.log_in_to_forge(&project, session).await?;
             new_key.iter().try_for_each(CiBuilderKey::save)?;
-            write(top, &files)?;
+            create_all_or_none(top, &files)?;
             if let Some(api) = api {
                 forge_changes =
                     api.configure_repository(&project, new_key.as_ref().map(|key| &key.private)).await;
@@ -212,7 +212,7 @@ impl InitArgs {
         session: &CommandSession,
     ) -> Result<(Forge, PromptAnswers), Error> {
         let (top, prompt) =
-            (&detected.checkout.top, TerminalPrompt(is_attended().then_some(session.printer)));
+            (&detected.checkout.top, TerminalPrompt(is_interactive().then_some(session.printer)));
         let forge =
             self.forge.or_else(|| Forge::from_known_host(&detected.home)).or_else(|| init::detect_forge(top));
         let (forge, questions) = match forge {
@@ -388,10 +388,10 @@ impl InitArgs {
         let mut files = detected.sigstore.files.clone();
         if project.has_workflow_copies() {
             let archives = match origin.filter(|_| !self.offline) {
-                Some(origin) => released_archives(&origin).await,
+                Some(origin) => fetch_released_archives(&origin).await,
                 None => None,
             };
-            files.extend(copies(project.forge(), archives.as_deref()));
+            files.extend(ci_file_copies(project.forge(), archives.as_deref()));
         }
         files
     }
@@ -569,7 +569,7 @@ impl TerminalPrompt {
     /// The answer to a question, or `None` at the end of the input. The run can be interrupted while it waits.
     async fn read_answer(&self, question: String) -> Result<Option<String>, Error> {
         let Some(printer) = self.0 else { return Ok(None) };
-        let answer = tokio::task::spawn_blocking(move || printer.ask(&question)).await;
+        let answer = tokio::task::spawn_blocking(move || printer.prompt(&question)).await;
         answer
             .map_err(std::io::Error::from)
             .flatten()

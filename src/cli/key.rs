@@ -12,7 +12,7 @@ use super::signing::DEFAULT_PASSPHRASE_VARIABLE;
 use crate::error::Error;
 use crate::files;
 use crate::report::key::KeyReport;
-use crate::sigstore::program::Program;
+use crate::sigstore::program::SigningProgram;
 use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// Create a builder's key, or print its public key
@@ -67,7 +67,7 @@ impl CliCommand for KeyArgs {
                 }
                 let (key_pair, pem) = KeyPair::generate()?;
                 let write = |path: &Path, bytes: &[u8], is_secret: bool| {
-                    files::write_new(path, bytes, is_secret).map_err(|error| {
+                    files::write_new_file(path, bytes, is_secret).map_err(|error| {
                         Error::invalid_request(format!("cannot write `{}`", format_path(path)))
                             .caused_by(error)
                     })
@@ -82,7 +82,7 @@ impl CliCommand for KeyArgs {
             }
             KeySubcommand::Public { key, key_passphrase_env } => {
                 let public = match key {
-                    KeySource::Program(path) => Program::new(path).await?.public().clone(),
+                    KeySource::Program(path) => SigningProgram::new(path).await?.public().clone(),
                     key => KeyPair::load(key, key_passphrase_env)?.public().clone(),
                 };
                 Ok(CommandOutput::success(KeyReport::Public(public)))

@@ -51,7 +51,7 @@ impl CliCommand for ManArgs {
         while let Some(command) = pending_commands.pop() {
             let (name, page) = render_man_page(command)?;
             let file = folder.join(name);
-            files::write(&file, &page).map_err(|error| write_error(&file, error))?;
+            files::write_file(&file, &page).map_err(|error| write_error(&file, error))?;
             written.push(format_path(&file));
             pending_commands.extend(command.get_subcommands());
         }

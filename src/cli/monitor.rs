@@ -161,7 +161,7 @@ impl MonitorArgs {
             .into_iter()
             .chain([notified, state_saved, metrics_written].into_iter().filter_map(Result::err));
         let error = errors.next();
-        errors.for_each(|error| session.printer.error(&error));
+        errors.for_each(|error| session.printer.print_error(&error));
         Ok((CommandOutput::new(round, error), metrics))
     }
 
@@ -241,7 +241,7 @@ fn unusable_file_error(path: &Path, why: &str) -> Error {
 
 /// The saved state, if there is one.
 fn read_monitor_state(path: &Path) -> Result<Option<MonitorState>, Error> {
-    match files::read(path) {
+    match files::read_file(path) {
         Ok(bytes) => MonitorState::parse(&bytes).map(Some).map_err(|why| {
             unusable_file_error(path, &why)
                 .hint("if the file is damaged, remove it and start again with `--first`")

@@ -27,7 +27,7 @@ impl CliCommand for NarHashArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("nar-hash", &["path"]).hide_options(&[NETWORK_OPTIONS])];
 
     async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
-        let hash = tree::nar_hash(&self.path).map_err(|error| {
+        let hash = tree::compute_nar_hash(&self.path).map_err(|error| {
             Error::invalid_request(format!("cannot hash `{}`", format_path(&self.path))).caused_by(error)
         })?;
         Ok(CommandOutput::success(NarHashReport { path: format_path(&self.path), hash }))

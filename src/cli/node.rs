@@ -166,11 +166,15 @@ impl NodeSettingsArgs {
 impl NodeCheckArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.settings.read_policy()?;
-        let cluster =
-            self.settings.find_cluster_file().map(|path| files::cluster(&path, &policy)).transpose()?;
+        let cluster = self
+            .settings
+            .find_cluster_file()
+            .map(|path| files::read_cluster_config(&path, &policy))
+            .transpose()?;
         let registry = self.settings.registry_client(session)?;
         let dump = if self.config == Path::new("-") {
-            files::stdin().map_err(|error| Error::invalid_request("cannot read stdin").caused_by(error))?
+            files::read_stdin()
+                .map_err(|error| Error::invalid_request("cannot read stdin").caused_by(error))?
         } else {
             read_option_file(&self.config)?
         };
@@ -209,7 +213,7 @@ impl NodeVerifyArgs {
     /// Errors reach containerd in the same way as refusals.
     async fn run(&self, session: &CommandSession) -> CommandOutput {
         let cluster = self.settings.find_cluster_file();
-        let mode = cluster.as_deref().map_or(Ok(EnforcementMode::default()), files::node_mode);
+        let mode = cluster.as_deref().map_or(Ok(EnforcementMode::default()), files::read_node_mode);
         let image_answer = match &mode {
             Ok(_) => self.judge_image(cluster.as_deref(), session).await,
             Err(error) => ImageDecision::from_error(error),
@@ -240,7 +244,7 @@ impl NodeVerifyArgs {
                 let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
                 let answer = guard.decide_pull(&pulled, time_left).await;
                 if let Some(trouble) = guard.take_storage_error() {
-                    session.printer.error(&trouble);
+                    session.printer.print_error(&trouble);
                 }
                 answer
             }
@@ -255,7 +259,7 @@ impl NodeVerifyArgs {
     ) -> Result<(Arc<AdmissionGuard>, ImagePull), Error> {
         let pulled = self.parse_pulled_image()?;
         let policy = self.settings.read_policy()?;
-        let cluster = cluster.map(|path| files::cluster(path, &policy)).transpose()?;
+        let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
         let registry = self.settings.registry_client(session)?;
         let trust =
             self.settings.trust_args().with_root_cache(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);

@@ -8,14 +8,14 @@ use crate::files;
 
 /// The content of a file that an option names.
 pub(super) fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {
-    files::read(path).map_err(|error| {
+    files::read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read `{}`", format_path(path))).caused_by(error)
     })
 }
 
 /// Writes a file that an option names.
 pub(super) fn write_option_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
-    files::write(path, bytes)
+    files::write_file(path, bytes)
         .map_err(|error| Error::undecided(format!("cannot write `{}`", format_path(path))).caused_by(error))
 }
 

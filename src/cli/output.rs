@@ -6,7 +6,7 @@ use std::path::Path;
 use super::command::CommandOutput;
 use super::option_files::format_path;
 use super::session::{CommandSession, OutputFormat};
-use crate::ci::Ci;
+use crate::ci::CiOutput;
 use crate::error::Error;
 use crate::files;
 use crate::report::{RenderReport, html, markdown};
@@ -14,13 +14,13 @@ use crate::report::{RenderReport, html, markdown};
 /// The places that get the report of this run.
 pub(super) struct ReportOutputs<'a> {
     session: &'a CommandSession,
-    ci: Option<Ci>,
+    ci: Option<CiOutput>,
     /// The file of `--report`, if it can be written.
     report_file: Option<&'a Path>,
 }
 
 impl<'a> ReportOutputs<'a> {
-    pub(super) fn new(session: &'a CommandSession, ci: Option<Ci>) -> Self {
+    pub(super) fn new(session: &'a CommandSession, ci: Option<CiOutput>) -> Self {
         Self { session, ci, report_file: None }
     }
 
@@ -34,7 +34,7 @@ impl<'a> ReportOutputs<'a> {
             )?;
             self.report_file = Some(file);
         }
-        self.ci.as_ref().map_or(Ok(()), Ci::ready)
+        self.ci.as_ref().map_or(Ok(()), CiOutput::check_writable)
     }
 
     /// Prints the report, the notes and the error, and writes the files. Returns whether every place got the report.
@@ -46,7 +46,7 @@ impl<'a> ReportOutputs<'a> {
             self.session.print_note(note);
         }
         if let Some(error) = error {
-            printer.error(error);
+            printer.print_error(error);
         }
         let written = self
             .report_file
@@ -55,12 +55,12 @@ impl<'a> ReportOutputs<'a> {
         let output_errors: Vec<Error> =
             [printed, written, step_results].into_iter().filter_map(Result::err).collect();
         for error in &output_errors {
-            printer.error(error);
+            printer.print_error(error);
         }
         if !output_errors.is_empty()
             && let Some(changes) = report.describe_changes()
         {
-            printer.error(
+            printer.print_error(
                 &Error::undecided(format!("the result could not be printed, but {changes}"))
                     .hint("run the same command again: it prints the same result"),
             );
@@ -71,19 +71,22 @@ impl<'a> ReportOutputs<'a> {
     fn print_report(&self, report: &dyn RenderReport) -> Result<(), Error> {
         let printer = self.session.printer;
         let printed = if self.session.options.output == OutputFormat::Json {
-            printer.data(&report.render_json_text())
+            printer.print_result(&report.render_json_text())
         } else if let Some(bytes) = report.raw_output() {
-            printer.bytes(&bytes)
+            printer.print_bytes(&bytes)
         } else {
             let text = report.render_text(self.session.style());
-            if text.is_empty() { Ok(()) } else { printer.data(&text) }
+            if text.is_empty() { Ok(()) } else { printer.print_result(&text) }
         };
         printed.map_err(|error| Error::undecided("cannot write the result to stdout").caused_by(error))
     }
 }
 
 /// Writes the step outputs with the JSON document, and the summary. Without a summary, the job shows the error.
-fn write_step_results(ci: &Ci, CommandOutput { report, error, .. }: &CommandOutput) -> Result<(), Error> {
+fn write_step_results(
+    ci: &CiOutput,
+    CommandOutput { report, error, .. }: &CommandOutput,
+) -> Result<(), Error> {
     let mut outputs = report.step_outputs();
     outputs.push(("json", report.render_json().to_string()));
     let summary = match (report.render_markdown(), error) {
@@ -91,11 +94,11 @@ fn write_step_results(ci: &Ci, CommandOutput { report, error, .. }: &CommandOutp
         (None, Some(error)) => markdown::render_error_markdown(error),
         (summary, None) => summary.unwrap_or_default(),
     };
-    ci.tell(&outputs, &summary)
+    ci.write_outputs_and_summary(&outputs, &summary)
 }
 
 fn write_html_report(file: &Path, page: &str) -> Result<(), Error> {
-    files::write(file, page.as_bytes()).map_err(|error| {
+    files::write_file(file, page.as_bytes()).map_err(|error| {
         Error::undecided(format!("cannot write the report `{}`", format_path(file))).caused_by(error)
     })
 }

@@ -17,7 +17,7 @@ use super::value_parsers::{parse_image_name, parse_page_url};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
 use crate::ops::pack::{PackRequest, pack_image};
-use crate::page::data::{Base64, EmptyPage, PageData};
+use crate::page::data::{Base64Bytes, EmptyPage, PageData};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::pack as report;
@@ -112,24 +112,24 @@ impl PackArgs {
         bundle: &[u8],
         roots: Vec<(String, Vec<u8>)>,
     ) -> Result<PageData, Error> {
-        let path = self.approval.rules.policy.clone().or_else(files::policy_here).unwrap_or_default();
+        let path = self.approval.rules.policy.clone().or_else(files::find_default_policy).unwrap_or_default();
         let mut policy_files = BTreeMap::new();
-        files::policy_and(&path, |name, bytes| {
-            policy_files.insert(name.to_owned(), Base64(bytes.to_vec()));
+        files::read_policy_and_files(&path, |name, bytes| {
+            policy_files.insert(name.to_owned(), Base64Bytes(bytes.to_vec()));
         })?;
         let page_error = || Error::undecided("cannot make the release page");
-        let text = files::read(&path).map_err(|error| page_error().caused_by(error))?;
+        let text = files::read_file(&path).map_err(|error| page_error().caused_by(error))?;
         let now = clock::now();
         let data = PageData {
             repository: self.image.repository.to_string(),
-            bundle: Base64(bundle.to_vec()),
+            bundle: Base64Bytes(bundle.to_vec()),
             policy: String::from_utf8_lossy(&text).into_owned(),
             policy_files,
-            trusted_roots: roots.into_iter().map(|(name, root)| (name, Base64(root))).collect(),
+            trusted_roots: roots.into_iter().map(|(name, root)| (name, Base64Bytes(root))).collect(),
             created: Some(now),
             current_url: self.current_url.as_ref().map(Url::to_string),
         };
-        let verdict = data.check(now).map_err(|error| page_error().caused_by(error))?.verified.verdict;
+        let verdict = data.judge(now).map_err(|error| page_error().caused_by(error))?.verified.verdict;
         if verdict.policy != policy.digest() {
             return Err(page_error()
                 .caused_by("the policy changed during the run")
@@ -144,7 +144,7 @@ impl PackArgs {
 
 fn read_empty_page(path: &Path) -> Result<EmptyPage, Error> {
     let hint = "in the source of quorate, `.ci/page build FILE` creates the empty page";
-    let file = files::read(path).map_err(|error| {
+    let file = files::read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the empty page `{}`", format_path(path)))
             .caused_by(error)
             .hint(hint)
@@ -155,7 +155,7 @@ fn read_empty_page(path: &Path) -> Result<EmptyPage, Error> {
 }
 
 fn write_pack_output(kind: &str, path: &Path, bytes: &[u8]) -> Result<(), Error> {
-    files::write(path, bytes).map_err(|error| {
+    files::write_file(path, bytes).map_err(|error| {
         Error::undecided(format!("cannot write the {kind} `{}`", format_path(path))).caused_by(error)
     })
 }

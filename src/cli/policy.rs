@@ -149,7 +149,8 @@ impl CliCommand for PolicyArgs {
                     }
                 };
                 let builder = AddBuilderReport::new(name, operator, &identity_fields);
-                let extended_policy = files::policy_with(policy, &format!("\n{}", builder.to_toml()))?;
+                let extended_policy =
+                    files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))?;
                 let operators =
                     extended_policy.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
                 let note = format!(
@@ -167,7 +168,7 @@ fn check_policy(
     cluster: Option<&Path>,
     strict: bool,
 ) -> Result<CommandOutput, Error> {
-    let policy = files::policy(file)?;
+    let policy = files::read_policy(file)?;
     if let Some(image) = image.filter(|image| policy.rules_for_repository(image).is_empty()) {
         return Err(Error::refusal(format!(
             "the policy `{}` has no rule for `{image}` ({})",
@@ -176,7 +177,7 @@ fn check_policy(
         ))
         .hint("add an `[[image]]`; without it, every release of this repository is refused"));
     }
-    let cluster = cluster.map(|path| files::cluster(path, &policy)).transpose()?.map(|cluster| {
+    let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?.map(|cluster| {
         let spots = cluster.weak_spots(&policy, clock::now());
         (cluster, spots)
     });

@@ -69,7 +69,7 @@ impl<T: FromStr> FromStr for ValueOrAny<T> {
 /// The given policy, or the policy in the current folder, with a note.
 pub(super) fn find_policy_path(given: Option<&Path>, session: &CommandSession) -> Option<PathBuf> {
     given.map(Path::to_owned).or_else(|| {
-        let local = files::policy_here()?;
+        let local = files::find_default_policy()?;
         session.print_note(&format!("using the policy `{}`", format_path(&local)));
         Some(local)
     })
@@ -97,7 +97,7 @@ impl PolicySourceArgs {
     }
 
     pub(super) fn read_pinned_policy(&self, path: &Path) -> Result<Policy, Error> {
-        let policy = files::policy(path)?;
+        let policy = files::read_policy(path)?;
         if let ValueOrAny(Some(pinned)) = self.policy_digest
             && pinned != policy.digest()
         {

@@ -41,7 +41,7 @@ use crate::report::promote::{
 };
 use crate::report::verdict::to_refusal_error;
 use crate::sigstore::signer::KeySource;
-use crate::sigstore::signing_config::Services;
+use crate::sigstore::signing_config::SigningServices;
 use crate::terminal::Printer;
 
 /// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
@@ -214,7 +214,7 @@ impl CliCommand for PromoteArgs {
             dry_run: self.dry_run,
             interrupt: &session.interrupt,
         };
-        let progress = |text: &str| session.printer.talk(text);
+        let progress = |text: &str| session.printer.print_message(text);
         let mut report = tokio::select! {
             report = promote_release(&registry, &policy, &trusts, &request, &progress) => report?,
             never = acknowledge_interrupt(&session.interrupt, session.printer) => match never {},
@@ -268,7 +268,7 @@ impl PromoteArgs {
     async fn prepare_record_signer<'a>(
         &self,
         policy: &Policy,
-        services: &'a Services,
+        services: &'a SigningServices,
         service: &'a ServiceClient,
         trust: &'a SigstoreTrust,
     ) -> Result<PromotionRecordSigner<'a>, Error> {
@@ -373,8 +373,10 @@ fn build_metadata_hint(report: &PromoteReport) -> Option<String> {
 
 /// Tells the user why the run does not end at once after an interrupt.
 async fn acknowledge_interrupt(interrupt: &Interrupt, printer: Printer) -> Infallible {
-    interrupt.coming_while_held().await;
+    interrupt.wait_while_held().await;
     // Stderr may block, and restoring the tags must not wait for it.
-    tokio::task::spawn_blocking(move || printer.talk("stopping safely; interrupt again to exit at once"));
+    tokio::task::spawn_blocking(move || {
+        printer.print_message("stopping safely; interrupt again to exit at once")
+    });
     std::future::pending().await
 }

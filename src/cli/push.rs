@@ -14,8 +14,8 @@ use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name};
 use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::files;
-use crate::image::built::Built;
-use crate::image::outgoing::How;
+use crate::image::build_output::BuildOutput;
+use crate::image::outgoing_image::PrepareOptions;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
@@ -47,8 +47,8 @@ Examples:
       --tag-commit \"$GITHUB_SHA\" --suffix arch --descriptor images/")]
 pub(super) struct PushArgs {
     /// Result of the build
-    #[arg(value_name = "SOURCE", value_parser = Built::from_str)]
-    source: Built,
+    #[arg(value_name = "SOURCE", value_parser = BuildOutput::from_str)]
+    source: BuildOutput,
     /// Repositories for the image, with or without a tag
     #[arg(value_name = "TARGET", required = true, value_parser = parse_push_target)]
     targets: Vec<(Repository, Option<Tag>)>,
@@ -159,7 +159,7 @@ impl CliCommand for PushArgs {
                 TagSuffixArg::System => PlatformTagSuffix::System,
             }),
             system: self.system,
-            how: How {
+            how: PrepareOptions {
                 store_root: self.store_root.clone(),
                 gzip: self.compress == Some(CompressionArg::Gzip),
                 run: self.run,
@@ -168,7 +168,7 @@ impl CliCommand for PushArgs {
             zstd: self.compress == Some(CompressionArg::Zstd),
             reuse: !self.no_reuse,
             usual: self.compress.is_none(),
-            policy: self.policy.as_deref().map(files::policy).transpose()?,
+            policy: self.policy.as_deref().map(files::read_policy).transpose()?,
             dry_run: self.dry_run,
         };
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
@@ -233,7 +233,7 @@ impl PushArgs {
         let write = |path: &Path, bytes: &[u8]| {
             path.parent()
                 .map_or(Ok(()), std::fs::create_dir_all)
-                .and_then(|()| files::write(path, bytes))
+                .and_then(|()| files::write_file(path, bytes))
                 .map_err(|error| {
                     Error::undecided(format!(
                         "{} is pushed, but `{}` cannot be written",

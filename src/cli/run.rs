@@ -12,10 +12,10 @@ use super::command::{CommandOutput, RunSettings};
 use super::output::ReportOutputs;
 use super::session::CommandSession;
 use super::{AnyCommand, Cli, node};
-use crate::ci::{self, Ci};
+use crate::ci::{self, CiOutput};
 use crate::error::{Error, ErrorKind};
 use crate::report::UndecidedReport;
-use crate::terminal::{Color, Printer};
+use crate::terminal::{ColorChoice, Printer};
 use crate::text::to_printable_line;
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
@@ -33,10 +33,10 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         Ok(cli) => cli,
         Err(code) => return code,
     };
-    let ci = Ci::detect(options.ci);
+    let ci = CiOutput::detect(options.ci);
     let printer = Printer::new(options.color, options.quiet, ci.is_some());
     if options.verbose {
-        printer.trace();
+        printer.enable_tracing();
     }
     let settings = command.settings(RunSettings::new(options.timeout.map(Duration::from_secs)));
     let session = CommandSession { options, printer, interrupt: Arc::default() };
@@ -92,7 +92,7 @@ fn parse_arguments(
         if is_from_containerd {
             // containerd only reads stdout.
             let line = to_printable_line(&error.render().to_string());
-            let _ = Printer::new(Color::Never, false, false).data(&line);
+            let _ = Printer::new(ColorChoice::Never, false, false).print_result(&line);
         }
         to_exit_code(ErrorKind::Request)
     })
@@ -104,12 +104,13 @@ fn print_argument_error(error: &clap::Error) {
     if error.render().to_string().contains("-----BEGIN") {
         let redacted = Error::invalid_request("an argument contains a private key")
             .hint("other users can read arguments: use a file or `env:NAME`");
-        return Printer::new(Color::Auto, false, Ci::detect(ci::Setting::Auto).is_some()).error(&redacted);
+        return Printer::new(ColorChoice::Auto, false, CiOutput::detect(ci::CiOutputMode::Auto).is_some())
+            .print_error(&redacted);
     }
-    if Ci::detect(ci::Setting::Auto).is_some() {
+    if CiOutput::detect(ci::CiOutputMode::Auto).is_some() {
         let text = error.render().to_string();
         let text = text.trim_start_matches("error: ").trim_end();
-        Printer::new(Color::Never, false, true).error(&Error::invalid_request(text));
+        Printer::new(ColorChoice::Never, false, true).print_error(&Error::invalid_request(text));
     } else {
         let _ = error.print();
     }
@@ -129,11 +130,11 @@ fn run_command(
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
     let CommandSession { printer, interrupt, .. } = session;
     interrupt
-        .listen_until(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
+        .listen_with_time_limit(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
     // A separate task, because the work may block its thread.
-    let progress = settings.shows_progress.then(|| runtime.spawn(printer.progress()));
-    let result = runtime.block_on(interrupt.run(command.run(session)));
+    let progress = settings.shows_progress.then(|| runtime.spawn(printer.show_progress()));
+    let result = runtime.block_on(interrupt.run_until_interrupted(command.run(session)));
     if let Some(progress) = progress {
         progress.abort();
     }

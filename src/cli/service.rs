@@ -65,7 +65,7 @@ impl ServiceArgs {
         if let Some(address) = self.status {
             let server = HttpServer::listen(address, None).await?;
             if let Ok(address) = server.local_address() {
-                session.printer.talk(&format!("status: listening on {address}"));
+                session.printer.print_message(&format!("status: listening on {address}"));
             }
             // The server runs until the process ends.
             tokio::spawn(server.serve(
@@ -82,17 +82,17 @@ impl ServiceArgs {
                         StatusPages { text: output.report.render_text(TextStyle { color: false }), metrics };
                     print_run_result(&output, session)?;
                     if let Some(error) = &output.error {
-                        session.printer.error(error);
+                        session.printer.print_error(error);
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => {
                     lock(&status_pages).text = format!("error: {error}");
-                    session.printer.error(&error);
+                    session.printer.print_error(&error);
                 }
             }
             tokio::select! {
-                () = session.interrupt.coming() => return Ok(CommandOutput::success(ServiceEndedReport(final_document()))),
+                () = session.interrupt.wait() => return Ok(CommandOutput::success(ServiceEndedReport(final_document()))),
                 () = tokio::time::sleep(every) => {}
             }
         }
@@ -108,10 +108,10 @@ impl ServiceArgs {
         document: &Value,
     ) -> Result<(), Error> {
         if let Some(url) = &self.notify_url {
-            notify::post(service, url, document).await?;
+            notify::post_notification(service, url, document).await?;
         }
         if let Some(program) = &self.notify_program {
-            notify::run(program, document).await?;
+            notify::run_notification_program(program, document).await?;
         }
         Ok(())
     }
@@ -146,13 +146,13 @@ fn print_run_result(output: &CommandOutput, session: &CommandSession) -> Result<
         OutputFormat::Text if output.error.is_none() => {
             session
                 .printer
-                .talk(output.report.render_text(session.style()).lines().last().unwrap_or_default());
+                .print_message(output.report.render_text(session.style()).lines().last().unwrap_or_default());
             return Ok(());
         }
         OutputFormat::Text => output.report.render_text(session.style()),
     };
     session
         .printer
-        .data(&text)
+        .print_result(&text)
         .map_err(|error| Error::undecided("cannot print the findings").caused_by(error))
 }

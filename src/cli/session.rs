@@ -15,7 +15,7 @@ use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::interrupt::Interrupt;
 use crate::registry::Registry;
 use crate::report::style::TextStyle;
-use crate::terminal::{Color, Printer};
+use crate::terminal::{ColorChoice, Printer};
 
 /// The highest value of `--timeout`, in seconds.
 pub(super) const MAX_TIMEOUT_SECONDS: u64 = 24 * 60 * 60;
@@ -35,7 +35,7 @@ pub(super) struct GlobalArgs {
     pub(super) verbose: bool,
     /// When to use colours
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_COLOR")]
-    pub(super) color: Color,
+    pub(super) color: ColorChoice,
     /// Use plain http for this registry host. This is the default for loopback hosts
     #[arg(long, global = true, value_name = "HOST", env = "QUORATE_PLAIN_HTTP")]
     pub(super) plain_http: Vec<SeparatedList<String>>,
@@ -62,7 +62,7 @@ pub(super) struct GlobalArgs {
     pub(super) creds: Vec<CredentialSource>,
     /// Whether to write step outputs, a summary and annotations for the CI job
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_CI")]
-    pub(super) ci: ci::Setting,
+    pub(super) ci: ci::CiOutputMode,
     /// Time limit
     #[arg(long, global = true, value_name = "SECONDS", env = "QUORATE_TIMEOUT", value_parser = value_parser!(u64).range(..=MAX_TIMEOUT_SECONDS))]
     pub(super) timeout: Option<u64>,
@@ -88,11 +88,11 @@ pub(super) struct CommandSession {
 impl CommandSession {
     /// Prints a note now. Notes on the result belong to [`CommandOutput`](super::command::CommandOutput).
     pub(super) fn print_note(&self, text: &str) {
-        self.printer.talk(&format!("note: {text}"));
+        self.printer.print_message(&format!("note: {text}"));
     }
 
     pub(super) fn warn(&self, text: &str) {
-        self.printer.talk(&format!("warning: {text}"));
+        self.printer.print_message(&format!("warning: {text}"));
     }
 
     /// The hosts of `--plain-http`.
@@ -102,7 +102,7 @@ impl CommandSession {
 
     /// The style of text on stdout.
     pub(super) fn style(&self) -> TextStyle {
-        TextStyle { color: self.printer.colors() }
+        TextStyle { color: self.printer.uses_color() }
     }
 
     /// The value of `--timeout`, or else `default_seconds`.

@@ -11,13 +11,13 @@ use crate::clock;
 use crate::error::Error;
 use crate::http::plain_http::is_allowed_for_service;
 use crate::ops::sign::SigningMethod;
-use crate::sigstore::fulcio::Keyless;
-use crate::sigstore::log::{Log, Version};
-use crate::sigstore::oidc::{AUDIENCE, Tokens};
-use crate::sigstore::program::Program;
+use crate::sigstore::fulcio::KeylessSigner;
+use crate::sigstore::log::{RekorLog, RekorVersion};
+use crate::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityTokenSource};
+use crate::sigstore::program::SigningProgram;
 use crate::sigstore::signer::{KeyPair, KeySource};
-use crate::sigstore::signing_config::Services;
-use crate::sigstore::trust::Instance;
+use crate::sigstore::signing_config::SigningServices;
+use crate::sigstore::trust::BuiltInInstance;
 use crate::terminal::Printer;
 
 /// The default environment variable for the passphrase of an encrypted key.
@@ -33,7 +33,7 @@ pub(super) struct SigningArgs {
     #[arg(long, value_name = "FILE|env:NAME", env = "QUORATE_IDENTITY_TOKEN", hide_env_values = true)]
     pub(super) identity_token: Option<KeySource>,
     /// Without a key: audience of the identity token, as Fulcio expects it (`client-id`)
-    #[arg(long, value_name = "NAME", env = "QUORATE_TOKEN_AUDIENCE", default_value = AUDIENCE)]
+    #[arg(long, value_name = "NAME", env = "QUORATE_TOKEN_AUDIENCE", default_value = DEFAULT_AUDIENCE)]
     token_audience: String,
     /// File with all services (Sigstore `SigningConfig` v0.2), instead of the URLs below
     #[arg(long, value_name = "FILE", env = "QUORATE_SIGNING_CONFIG")]
@@ -46,7 +46,7 @@ pub(super) struct SigningArgs {
     rekor_url: Option<Url>,
     /// API version of the Rekor log
     #[arg(long, value_name = "VERSION", value_enum, default_value = "2", env = "QUORATE_REKOR_VERSION")]
-    rekor_version: Version,
+    rekor_version: RekorVersion,
     /// URL of the timestamp authority (RFC 3161). Optional with Rekor 1
     #[arg(long, value_name = "URL", value_parser = parse_service_url, env = "QUORATE_TSA_URL")]
     tsa_url: Option<Url>,
@@ -67,7 +67,7 @@ impl SigningArgs {
         key: Option<&KeySource>,
         key_variable: &str,
         passphrase_variable: &str,
-        services: &Services,
+        services: &SigningServices,
     ) -> Result<SigningMethod, Error> {
         require_nonempty_source(key, "--key", key_variable)?;
         require_nonempty_source(self.identity_token.as_ref(), "--identity-token", "QUORATE_IDENTITY_TOKEN")?;
@@ -75,10 +75,12 @@ impl SigningArgs {
             (Some(_), Some(_)) => {
                 Err(Error::invalid_request("`--key` and `--identity-token` cannot be combined"))
             }
-            (Some(KeySource::Program(path)), None) => Ok(SigningMethod::Program(Program::new(path).await?)),
+            (Some(KeySource::Program(path)), None) => {
+                Ok(SigningMethod::Program(SigningProgram::new(path).await?))
+            }
             (Some(key), None) => {
                 let pair = KeyPair::load(key, passphrase_variable)?;
-                let rekor_v2 = services.logs.iter().find(|log| log.version == Version::V2);
+                let rekor_v2 = services.logs.iter().find(|log| log.version == RekorVersion::V2);
                 match rekor_v2.filter(|_| pair.public().algorithm() == KeyAlgorithm::Ed25519) {
                     None => Ok(SigningMethod::Key(pair)),
                     // Rekor v2 accepts only Ed25519ph, which no verifier of these bundles supports.
@@ -93,7 +95,7 @@ impl SigningArgs {
                 }
             }
             (None, token) => {
-                if token.as_ref().is_some_and(KeySource::is_token) {
+                if token.as_ref().is_some_and(KeySource::is_inline_token) {
                     // The message must not contain the token.
                     return Err(Error::invalid_request("`--identity-token` contains the token")
                         .hint("other users can read arguments: use a file or `env:NAME`"));
@@ -102,8 +104,10 @@ impl SigningArgs {
                     Error::invalid_request("there is no key and no certificate authority to sign with")
                         .hint("add `--key FILE`, or `--fulcio-url URL` to sign without a key")
                 })?;
-                let tokens = token.clone().map_or(Tokens::Job, Tokens::Given);
-                Ok(SigningMethod::Keyless(Keyless::new(fulcio, tokens).with_audience(&self.token_audience)))
+                let tokens = token.clone().map_or(IdentityTokenSource::Job, IdentityTokenSource::Given);
+                Ok(SigningMethod::Keyless(
+                    KeylessSigner::new(fulcio, tokens).with_audience(&self.token_audience),
+                ))
             }
         }
     }
@@ -112,12 +116,13 @@ impl SigningArgs {
     pub(super) fn token_exposure_warning(
         &self,
         key: Option<&KeySource>,
-        services: &Services,
+        services: &SigningServices,
     ) -> Option<String> {
-        let fulcio = services.fulcio.as_ref().filter(|fulcio| !Instance::of_fulcio(fulcio))?;
-        (key.is_none() && self.token_audience == AUDIENCE).then(|| {
+        let fulcio =
+            services.fulcio.as_ref().filter(|fulcio| !BuiltInInstance::is_built_in_fulcio(fulcio))?;
+        (key.is_none() && self.token_audience == DEFAULT_AUDIENCE).then(|| {
             format!(
-                "{fulcio} received an identity token for `{AUDIENCE}`: until the token expires, this server could use it to \
+                "{fulcio} received an identity token for `{DEFAULT_AUDIENCE}`: until the token expires, this server could use it to \
                  sign as this job at the public Fulcio; if the server supports its own audience, add `--token-audience NAME`"
             )
         })
@@ -127,17 +132,18 @@ impl SigningArgs {
     /// trusted instance.
     pub(super) fn select_services(
         &self,
-        trusted_instance: Option<Instance>,
+        trusted_instance: Option<BuiltInInstance>,
         published_config: Option<&[u8]>,
         plain_http: &[String],
         printer: Printer,
-    ) -> Result<Services, Error> {
+    ) -> Result<SigningServices, Error> {
         let given = self;
         let has_urls = given.fulcio_url.is_some() || given.rekor_url.is_some() || given.tsa_url.is_some();
         let now = clock::now();
         let services = match (&given.signing_config, has_urls) {
             (Some(path), _) => {
-                let services = Services::from_json(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
+                let services =
+                    SigningServices::from_json(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
                 // A runner may have variables with the URLs, while the project has a file with the same services.
                 let urls_match_file =
                     given.fulcio_url.iter().all(|url| services.fulcio.as_ref() == Some(url))
@@ -151,24 +157,24 @@ impl SigningArgs {
                 }
                 services
             }
-            (None, true) => Services {
+            (None, true) => SigningServices {
                 fulcio: given.fulcio_url.clone(),
                 logs: given
                     .rekor_url
                     .iter()
-                    .map(|url| Log { url: url.clone(), version: given.rekor_version })
+                    .map(|url| RekorLog { url: url.clone(), version: given.rekor_version })
                     .collect(),
                 tsas: given.tsa_url.iter().cloned().collect(),
             }
-            .timed()?,
+            .require_log_and_time()?,
             (None, false) => match (published_config, trusted_instance) {
-                (Some(config), _) => Services::from_json(&String::from_utf8_lossy(config), now)?,
+                (Some(config), _) => SigningServices::from_json(&String::from_utf8_lossy(config), now)?,
                 (None, Some(instance)) => {
-                    printer.talk(
+                    printer.print_message(
                         "note: the TUF repository has no list of signing services, so the built-in list is used, which may be \
                          outdated",
                     );
-                    Services::of(instance, now)?
+                    SigningServices::from_instance(instance, now)?
                 }
                 // A signature for a private log must not be published in another log.
                 (None, None) => {

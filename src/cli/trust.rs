@@ -15,8 +15,8 @@ use crate::files;
 use crate::oci::Digest;
 use crate::policy::{self, Policy};
 use crate::registry::Registry;
-use crate::sigstore::signing_config::Services;
-use crate::sigstore::trust::{Instance, Roots, TrustSource};
+use crate::sigstore::signing_config::SigningServices;
+use crate::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
 
 /// Options for the trusted logs and timestamp authorities.
 #[derive(Args, Clone)]
@@ -67,10 +67,10 @@ enum SigstoreInstanceArg {
 
 impl TrustArgs {
     /// The trusted instance, unless the options name another trusted root.
-    pub(super) fn instance(&self) -> Option<Instance> {
+    pub(super) fn instance(&self) -> Option<BuiltInInstance> {
         match (&self.trusted_root, &self.tuf_url, self.trust) {
-            (None, None, None | Some(SigstoreInstanceArg::PublicGood)) => Some(Instance::PublicGood),
-            (None, None, Some(SigstoreInstanceArg::Staging)) => Some(Instance::Staging),
+            (None, None, None | Some(SigstoreInstanceArg::PublicGood)) => Some(BuiltInInstance::PublicGood),
+            (None, None, Some(SigstoreInstanceArg::Staging)) => Some(BuiltInInstance::Staging),
             _ => None,
         }
     }
@@ -86,10 +86,10 @@ impl TrustArgs {
         Self { root_cache: Some((folder, refresh_after)), ..self }
     }
 
-    fn root_loader(&self, registry: &Registry) -> Roots {
-        let roots = Roots::with_client(registry.http(), self.offline);
+    fn root_loader(&self, registry: &Registry) -> TrustedRootLoader {
+        let roots = TrustedRootLoader::with_client(registry.http(), self.offline);
         match &self.root_cache {
-            Some((folder, refresh_after)) => roots.kept(folder, *refresh_after),
+            Some((folder, refresh_after)) => roots.with_cache(folder, *refresh_after),
             None => roots,
         }
     }
@@ -107,21 +107,21 @@ impl TrustArgs {
 
     /// The digest of the file in `--trusted-root`.
     pub(super) fn hash_trusted_root_file(&self) -> Option<Digest> {
-        files::read(self.trusted_root.as_deref()?).ok().map(|bytes| Digest::of(&bytes))
+        files::read_file(self.trusted_root.as_deref()?).ok().map(|bytes| Digest::of(&bytes))
     }
 
-    fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustSource, Error> {
+    fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustedRootLocation, Error> {
         Ok(match (&self.trusted_root, &self.tuf_url, &self.tuf_root) {
-            (Some(path), ..) => TrustSource::File(path.clone()),
+            (Some(path), ..) => TrustedRootLocation::File(path.clone()),
             (_, Some(url), Some(root)) => {
                 require_secure_url(url, &session.plain_http_hosts())?;
-                let root = files::read(root).map_err(|error| {
+                let root = files::read_file(root).map_err(|error| {
                     Error::invalid_request(format!("cannot read the TUF root `{}`", root.display()))
                         .caused_by(error)
                 })?;
-                TrustSource::Tuf { url: url.clone(), root }
+                TrustedRootLocation::Tuf { url: url.clone(), root }
             }
-            _ => TrustSource::Instance(self.instance().unwrap_or(Instance::PublicGood)),
+            _ => TrustedRootLocation::Instance(self.instance().unwrap_or(BuiltInInstance::PublicGood)),
         })
     }
 
@@ -130,14 +130,16 @@ impl TrustArgs {
         &self,
         policy: &Policy,
         session: &CommandSession,
-    ) -> Result<Vec<TrustSource>, Error> {
+    ) -> Result<Vec<TrustedRootLocation>, Error> {
         let mut sources = Vec::new();
         for (name, rule) in policy.trusts() {
             sources.push(match &rule.source {
                 policy::TrustedRootSource::Given => self.resolve_trust_source(session)?,
-                policy::TrustedRootSource::PublicGood => TrustSource::Instance(Instance::PublicGood),
-                policy::TrustedRootSource::Staging => TrustSource::Instance(Instance::Staging),
-                policy::TrustedRootSource::Json(bytes) => TrustSource::Json(bytes.clone()),
+                policy::TrustedRootSource::PublicGood => {
+                    TrustedRootLocation::Instance(BuiltInInstance::PublicGood)
+                }
+                policy::TrustedRootSource::Staging => TrustedRootLocation::Instance(BuiltInInstance::Staging),
+                policy::TrustedRootSource::Json(bytes) => TrustedRootLocation::Json(bytes.clone()),
                 policy::TrustedRootSource::Tuf { url, root } => {
                     let url: Url = url.parse().map_err(|error| {
                         Error::invalid_request(format!(
@@ -146,7 +148,7 @@ impl TrustArgs {
                         .caused_by(error)
                     })?;
                     require_secure_url(&url, &session.plain_http_hosts())?;
-                    TrustSource::Tuf { url, root: root.clone() }
+                    TrustedRootLocation::Tuf { url, root: root.clone() }
                 }
             });
         }
@@ -198,14 +200,15 @@ impl TrustArgs {
         signing: &SigningArgs,
         registry: &Registry,
         session: &CommandSession,
-    ) -> Result<(SigstoreTrust, Services), Error> {
+    ) -> Result<(SigstoreTrust, SigningServices), Error> {
         let (trust, published) = if signing.has_explicit_services() {
             (self.load_trust(registry, session).await?, None)
         } else {
             let note = |text: &str| session.print_note(text);
             let roots = self.root_loader(registry);
-            let roots = if self.only_v2 { roots.only_v2() } else { roots };
-            let (trust, published) = roots.load_to_sign(&self.resolve_trust_source(session)?, note).await?;
+            let roots = if self.only_v2 { roots.with_only_rekor_v2() } else { roots };
+            let (trust, published) =
+                roots.load_with_signing_config(&self.resolve_trust_source(session)?, note).await?;
             if self.only_v2 && published.is_none() {
                 return Err(Error::invalid_request(
                     "the policy accepts only Rekor v2, but the trusted instance publishes no such log",

@@ -15,7 +15,7 @@ use super::value_parsers::{
     PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
 };
 use crate::error::Error;
-use crate::files::{self, Bundles};
+use crate::files::{self, BundleFiles};
 use crate::oci::{Reference, Repository};
 use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use crate::ops::verify::{VerifyRequest, VerifySource, verify_images};
@@ -101,7 +101,7 @@ impl CliCommand for VerifyArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_policy()?;
         let source = self.select_source()?;
-        let bundles = files::bundles(&flatten_lists(&self.bundle))?;
+        let bundles = files::read_bundle_files(&flatten_lists(&self.bundle))?;
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
         let trust = &self.approval.rules.trust;
@@ -141,7 +141,7 @@ impl VerifyArgs {
                 return Err(Error::invalid_request("`--pack` contains one image, but several are given")
                     .hint("verify each image with its own offline bundle"));
             }
-            (Some(pack), _) => VerifySource::Pack(files::pack(pack)?),
+            (Some(pack), _) => VerifySource::Pack(files::read_pack(pack)?),
             (None, Some(layout)) => VerifySource::Layout(layout.clone()),
             (None, None) if self.evidence == VoteSourceArg::Pack => {
                 if !self.approval.rules.evidence_from.is_empty() {
@@ -162,7 +162,7 @@ impl VerifyArgs {
         policy: &Policy,
         source: &VerifySource,
         evidence_from: &[Repository],
-        bundles: &Bundles,
+        bundles: &BundleFiles,
     ) -> Result<VerifyRequest, Error> {
         Ok(VerifyRequest {
             image: image.clone(),

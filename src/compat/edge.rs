@@ -14,21 +14,26 @@ pub use super::webhook::{
 #[cfg(feature = "anchor-evm")]
 /// A contract on an Ethereum chain.
 pub mod chain {
-    pub use crate::ethereum::{Settled, operators, shown};
+    pub use crate::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
 }
 
 /// The CI job and the git checkout in which a command runs.
 pub mod ci {
-    pub use crate::ci::{Ci, Setting, is_job};
+    pub use crate::ci::{CiOutput as Ci, CiOutputMode as Setting, is_ci_job as is_job};
 
     /// The git checkout.
     pub mod git {
-        pub use crate::ci::git::{Checkout, checkout, committed, origin, top};
+        pub use crate::ci::git::{
+            GitCheckout as Checkout, find_checkout_root as top, find_committer_time as committed,
+            find_current_checkout as checkout, find_origin_url as origin,
+        };
     }
 
     /// The source, commit and ref of a build.
     pub mod origin {
-        pub use crate::ci::origin::{Given, Origin, complete};
+        pub use crate::ci::origin::{
+            BuildOrigin as Origin, GivenBuildOrigin as Given, complete_build_origin as complete,
+        };
     }
 }
 
@@ -45,28 +50,38 @@ pub mod credentials {
 /// The files that commands read and write.
 pub mod files {
     pub use crate::files::{
-        Bundles, bundles, cache, cluster, node_mode, pack, policy, policy_and, policy_here, policy_with,
-        read, stdin, write, write_new,
+        BundleFiles as Bundles, cache_folder as cache, find_default_policy as policy_here,
+        read_bundle_files as bundles, read_cluster_config as cluster, read_file as read,
+        read_node_mode as node_mode, read_pack as pack, read_policy as policy,
+        read_policy_and_files as policy_and, read_policy_with_appendix as policy_with, read_stdin as stdin,
+        write_file as write, write_new_file as write_new,
     };
 
     /// The files in which builds name their images.
     pub mod build_outputs {
-        pub use crate::files::build_outputs::{descriptors, digests, docker_metadata, plan};
+        pub use crate::files::build_outputs::{
+            read_descriptor_files as descriptors, read_digest_folder as digests,
+            read_docker_metadata as docker_metadata, read_index_plan as plan,
+        };
     }
 
     /// The journal of `promote`.
     pub mod journal {
-        pub use crate::files::journal::{About, Earlier, Journal};
+        pub use crate::files::journal::{
+            Journal, JournalSubject as About, TagsBeforeInterruption as Earlier,
+        };
     }
 
     /// Files with Kubernetes objects.
     pub mod manifests {
-        pub use crate::files::manifests::{Manifest, read};
+        pub use crate::files::manifests::{
+            KubernetesManifestFile as Manifest, read_kubernetes_manifests as read,
+        };
     }
 
     /// Writes files that must not exist yet.
     pub mod new_files {
-        pub use crate::files::new_files::{free, write};
+        pub use crate::files::new_files::{check_can_create as free, create_all_or_none as write};
     }
 }
 
@@ -76,54 +91,61 @@ pub mod image {
 
     /// The result of a build.
     pub mod built {
-        pub use crate::image::built::Built;
+        pub use crate::image::build_output::BuildOutput as Built;
     }
 
     /// The configuration and the files of an image.
     pub mod contents {
         pub use crate::compat::wrappers::{files, files_left};
-        pub use crate::image::contents::config;
+        pub use crate::image::contents::fetch_config_bytes as config;
     }
 
     /// Reads and copies images.
     pub mod images {
-        pub use crate::image::images::{absent, blob, bring, content, find, look, manifest};
+        pub use crate::image::images::{
+            copy_images as bring, fetch_blob_by_digest as content, fetch_stored_blob as blob,
+            fetch_stored_manifest as manifest, find_manifest_at as look, missing_image_error as absent,
+            require_manifest_at as find,
+        };
     }
 
     /// Checks layers against a configuration.
     pub mod layers {
-        pub use crate::image::layers::{Depth, Machines, Unbound, bind};
+        pub use crate::image::layers::{
+            LayerCheckDepth as Depth, LayerMismatch as Unbound, ProgramsByMachine as Machines,
+            check_layers as bind,
+        };
     }
 
     /// OCI image layouts.
     pub mod layout {
-        pub use crate::image::layout::Layout;
+        pub use crate::image::layout::ImageLayout as Layout;
     }
 
     /// An image that is to be pushed.
     pub mod outgoing {
-        pub use crate::image::outgoing::{How, Outgoing};
+        pub use crate::image::outgoing_image::{OutgoingImage as Outgoing, PrepareOptions as How};
     }
 
     /// The configuration of an image that a build has pushed.
     pub mod pushed_config {
-        pub use crate::image::pushed_config::config_digest;
+        pub use crate::image::pushed_config::fetch_pushed_config_digest as config_digest;
     }
 
     /// The narHash of a file tree.
     pub mod tree {
-        pub use crate::image::tree::{nar_hash, store_path};
+        pub use crate::image::tree::{compute_nar_hash as nar_hash, resolve_store_path as store_path};
     }
 }
 
 /// Notifications of `monitor`.
 pub mod notify {
-    pub use crate::notify::{post, run};
+    pub use crate::notify::{post_notification as post, run_notification_program as run};
 }
 
 /// Output to the terminal.
 pub mod output {
-    pub use crate::terminal::{Color, Printer, is_attended};
+    pub use crate::terminal::{ColorChoice as Color, Printer, is_interactive as is_attended};
 
     /// Signals that stop a command.
     pub mod interrupt {
@@ -164,28 +186,32 @@ pub mod server {
 pub mod sigstore {
     /// Certificates from Fulcio.
     pub mod fulcio {
-        pub use crate::sigstore::fulcio::{Certified, Keyless};
+        pub use crate::sigstore::fulcio::{CertifiedKey as Certified, KeylessSigner as Keyless};
     }
 
     /// Writes to Rekor.
     pub mod log {
         pub use crate::compat::wrappers::{hashedrekord, submit};
-        pub use crate::sigstore::log::{By, Log, Version};
+        pub use crate::sigstore::log::{EntryVerifier as By, RekorLog as Log, RekorVersion as Version};
     }
 
     /// OIDC tokens.
     pub mod oidc {
-        pub use crate::sigstore::oidc::{AUDIENCE, Token, Tokens};
+        pub use crate::sigstore::oidc::{
+            DEFAULT_AUDIENCE as AUDIENCE, IdentityToken as Token, IdentityTokenSource as Tokens,
+        };
     }
 
     /// A program that signs.
     pub mod program {
-        pub use crate::sigstore::program::Program;
+        pub use crate::sigstore::program::SigningProgram as Program;
     }
 
     /// Reads a transparency log.
     pub mod reader {
-        pub use crate::sigstore::reader::{Part, Reader, Shown};
+        pub use crate::sigstore::reader::{
+            EntryBatch as Part, RekorReader as Reader, UnverifiedTreeHead as Shown,
+        };
     }
 
     /// HTTP requests to a service.
@@ -203,21 +229,23 @@ pub mod sigstore {
 
     /// The addresses of the services.
     pub mod signing_config {
-        pub use crate::sigstore::signing_config::Services;
+        pub use crate::sigstore::signing_config::SigningServices as Services;
     }
 
     /// Trusted roots.
     pub mod trust {
-        pub use crate::sigstore::trust::{Instance, Roots, TrustSource};
+        pub use crate::sigstore::trust::{
+            BuiltInInstance as Instance, TrustedRootLoader as Roots, TrustedRootLocation as TrustSource,
+        };
     }
 
     /// Timestamps.
     pub mod tsa {
-        pub use crate::sigstore::tsa::stamp;
+        pub use crate::sigstore::tsa::fetch_timestamp as stamp;
     }
 
     /// Witnesses of a log.
     pub mod witness {
-        pub use crate::sigstore::witness::{Answered, ask};
+        pub use crate::sigstore::witness::{WitnessResponse as Answered, request_cosignature as ask};
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::http::service::ServiceClient;
 use crate::registry::Registry;
-use crate::sigstore::trust::Roots;
+use crate::sigstore::trust::TrustedRootLoader;
 
 impl ServiceClient {
     /// Uses the connections and the deadline of `registry`.
@@ -11,7 +11,7 @@ impl ServiceClient {
     }
 }
 
-impl Roots {
+impl TrustedRootLoader {
     /// Creates a loader with the connections and the deadline of `registry`. If `offline` is set, it contacts no TUF
     /// repository.
     pub fn new(registry: &Registry, offline: bool) -> Self {

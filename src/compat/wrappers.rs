@@ -12,14 +12,14 @@ use crate::diagnosis::PathSelection;
 use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::image::contents::{list_built_layer, list_stored_layer};
-use crate::image::outgoing::Outgoing;
+use crate::image::outgoing_image::OutgoingImage;
 use crate::interrupt::Interrupt;
 use crate::oci::difference::Files;
 use crate::oci::{Digest, ImageStore, Repository};
 use crate::registry::Registry;
 use crate::registry::tag_writer::{CandidateTag, write_candidate_tags};
-use crate::sigstore::log::{By, Log, Logged, log_envelope, log_message};
-use crate::sigstore::oidc::{AUDIENCE, Token, Tokens};
+use crate::sigstore::log::{EntryVerifier, LogSubmission, RekorLog, submit_envelope, submit_hashedrekord};
+use crate::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityToken, IdentityTokenSource};
 use crate::terminal::Printer;
 
 /// Logs an envelope, and returns the entry with its inclusion proof.
@@ -33,11 +33,11 @@ use crate::terminal::Printer;
 /// When the log is unreachable, refuses the entry, or returns an invalid response.
 pub async fn submit(
     service: &ServiceClient,
-    log: &Log,
-    by: By<'_>,
+    log: &RekorLog,
+    by: EntryVerifier<'_>,
     envelope: &DsseEnvelope,
 ) -> Result<Option<TransparencyLogEntry>, Error> {
-    log_envelope(service, log, by, envelope).await.map(into_new_entry)
+    submit_envelope(service, log, by, envelope).await.map(into_new_entry)
 }
 
 /// Logs a signature over `message` in a Rekor v2, as [`submit`] does.
@@ -47,17 +47,17 @@ pub async fn submit(
 pub async fn hashedrekord(
     service: &ServiceClient,
     base: &Url,
-    by: By<'_>,
+    by: EntryVerifier<'_>,
     message: &[u8],
     signature: &[u8],
 ) -> Result<Option<TransparencyLogEntry>, Error> {
-    log_message(service, base, by, message, signature).await.map(into_new_entry)
+    submit_hashedrekord(service, base, by, message, signature).await.map(into_new_entry)
 }
 
-fn into_new_entry(logged: Logged) -> Option<TransparencyLogEntry> {
+fn into_new_entry(logged: LogSubmission) -> Option<TransparencyLogEntry> {
     match logged {
-        Logged::Entry(entry) => Some(*entry),
-        Logged::Known(_) => None,
+        LogSubmission::Entry(entry) => Some(*entry),
+        LogSubmission::AlreadyLogged(_) => None,
     }
 }
 
@@ -75,13 +75,13 @@ pub async fn write_candidates(
     write_candidate_tags(registry, repository, tags, media_type, bytes).await.results
 }
 
-impl Tokens {
+impl IdentityTokenSource {
     /// Gets a token for the audience `sigstore` that is valid for at least five more seconds.
     ///
     /// # Errors
     /// When there is no token, or it has expired or has another audience.
-    pub async fn get(&self, service: &ServiceClient) -> Result<Token, Error> {
-        self.get_for(service, AUDIENCE).await
+    pub async fn get(&self, service: &ServiceClient) -> Result<IdentityToken, Error> {
+        self.obtain_token(service, DEFAULT_AUDIENCE).await
     }
 }
 
@@ -91,7 +91,7 @@ impl Interrupt {
     /// # Errors
     /// When the thread cannot be started.
     pub fn listen(self: &Arc<Self>, printer: Printer) -> io::Result<()> {
-        self.listen_until(printer, None)
+        self.listen_with_time_limit(printer, None)
     }
 }
 
@@ -120,6 +120,6 @@ pub async fn files(
 ///
 /// # Errors
 /// When the layer cannot be read, or is not an archive.
-pub async fn files_left(outgoing: Arc<Outgoing>, at: usize) -> Result<Files, Error> {
+pub async fn files_left(outgoing: Arc<OutgoingImage>, at: usize) -> Result<Files, Error> {
     list_built_layer(outgoing, at, PathSelection::default()).await.map(Files::from)
 }

@@ -32,7 +32,7 @@ impl AuthConfigLocation {
         let user = std::fs::metadata("/proc/self").ok().map(|process| process.uid());
         Self::from_environment(
             |name| std::env::var_os(name).filter(|value| !value.is_empty()),
-            files::home(),
+            files::home_folder(),
             user,
         )
     }

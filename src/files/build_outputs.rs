@@ -15,16 +15,16 @@ use crate::text::decode_byte_order_mark;
 /// A folder with more files is refused.
 const MAX_FILES: usize = 1000;
 
-const DOCKER_METADATA: &str = "DOCKER_METADATA_OUTPUT_JSON";
+const DOCKER_METADATA_VARIABLE: &str = "DOCKER_METADATA_OUTPUT_JSON";
 
 /// The images of a folder of empty files. Each file name is the 64 hex digits of a digest.
 ///
 /// # Errors
 /// When the folder is empty or contains anything else.
-pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<ImageSource>, Error> {
+pub fn read_digest_folder(folder: &Path, repository: &Repository) -> Result<Vec<ImageSource>, Error> {
     let hint = "each file must be empty and named by the 64 hex digits of a digest; `merge-multiple: true` \
                 makes actions/download-artifact put all of them into one folder";
-    entries(folder)?
+    list_sorted_entries(folder)?
         .iter()
         .map(|entry| {
             let wrong = |why: String| {
@@ -37,7 +37,7 @@ pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<ImageSource
                 return Err(wrong("it is not a file".to_owned()));
             }
             parse_digest_file_name(&entry.file_name().to_string_lossy(), metadata.len(), repository)
-                .map(|source| with_file(&entry.path(), source))
+                .map(|source| with_stating_file(&entry.path(), source))
                 .map_err(|error| wrong(error.to_string()))
         })
         .collect()
@@ -48,26 +48,27 @@ pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<ImageSource
 ///
 /// # Errors
 /// When no file has an image of `repository`, or a file is malformed or of another type.
-pub fn descriptors(path: &Path, repository: &Repository) -> Result<Vec<ImageSource>, Error> {
+pub fn read_descriptor_files(path: &Path, repository: &Repository) -> Result<Vec<ImageSource>, Error> {
     let paths: Vec<PathBuf> = if path.is_dir() {
-        entries(path)?.iter().map(DirEntry::path).collect()
+        list_sorted_entries(path)?.iter().map(DirEntry::path).collect()
     } else {
         vec![path.to_owned()]
     };
     let mut sources = Vec::new();
     for path in &paths {
-        let bytes = read(path)?;
+        let bytes = read_build_output(path)?;
         let extension = path.extension().map(|extension| extension.to_string_lossy().to_ascii_lowercase());
         match extension.as_deref() {
             Some("json") => {
-                let named = in_json(&bytes, repository).map_err(|error| malformed(path, error))?;
-                sources.extend(named.into_iter().map(|source| with_file(path, source)));
+                let named = in_json(&bytes, repository).map_err(|error| unusable_file_error(path, error))?;
+                sources.extend(named.into_iter().map(|source| with_stating_file(path, source)));
             }
             Some("env") => {
-                let file = parse_env_file(&bytes).map_err(|error| malformed(path, error))?;
+                let file = parse_env_file(&bytes).map_err(|error| unusable_file_error(path, error))?;
                 if file.is_for(repository) {
-                    let source = file.to_image_source(repository).map_err(|error| malformed(path, error))?;
-                    sources.push(with_file(path, source));
+                    let source =
+                        file.to_image_source(repository).map_err(|error| unusable_file_error(path, error))?;
+                    sources.push(with_stating_file(path, source));
                 }
             }
             _ => {
@@ -93,15 +94,20 @@ pub fn descriptors(path: &Path, repository: &Repository) -> Result<Vec<ImageSour
 ///
 /// # Errors
 /// When the plan cannot be read, is malformed, or is for another repository.
-pub fn plan(path: &Path, repository: &Repository, tag: Option<&Tag>) -> Result<AssemblyPlan, Error> {
-    let plan = AssemblyPlan::parse(&read(path)?, repository, tag).map_err(|error| malformed(path, error))?;
+pub fn read_index_plan(
+    path: &Path,
+    repository: &Repository,
+    tag: Option<&Tag>,
+) -> Result<AssemblyPlan, Error> {
+    let plan = AssemblyPlan::parse(&read_build_output(path)?, repository, tag)
+        .map_err(|error| unusable_file_error(path, error))?;
     Ok(AssemblyPlan {
-        sources: plan.sources.into_iter().map(|source| with_file(path, source)).collect(),
+        sources: plan.sources.into_iter().map(|source| with_stating_file(path, source)).collect(),
         ..plan
     })
 }
 
-fn with_file(path: &Path, source: ImageSource) -> ImageSource {
+fn with_stating_file(path: &Path, source: ImageSource) -> ImageSource {
     let by = Some(path.display().to_string());
     ImageSource { stated: StatedImageProperties { by, ..source.stated }, ..source }
 }
@@ -110,31 +116,33 @@ fn with_file(path: &Path, source: ImageSource) -> ImageSource {
 ///
 /// # Errors
 /// When the variable is missing or malformed, or has nothing for `repository`.
-pub fn docker_metadata(repository: &Repository) -> Result<DockerMetadata, Error> {
+pub fn read_docker_metadata(repository: &Repository) -> Result<DockerMetadata, Error> {
     let hint =
         "docker/metadata-action sets it for later steps of its job; pass its output `json` to other jobs";
-    let text = std::env::var(DOCKER_METADATA).map_err(|error| {
-        Error::invalid_request(format!("cannot read {DOCKER_METADATA}")).caused_by(error).hint(hint)
+    let text = std::env::var(DOCKER_METADATA_VARIABLE).map_err(|error| {
+        Error::invalid_request(format!("cannot read {DOCKER_METADATA_VARIABLE}")).caused_by(error).hint(hint)
     })?;
     DockerMetadata::parse(text.as_bytes(), repository).map_err(|error| {
-        Error::invalid_request(format!("{DOCKER_METADATA} cannot be used")).caused_by(error).hint(hint)
+        Error::invalid_request(format!("{DOCKER_METADATA_VARIABLE} cannot be used"))
+            .caused_by(error)
+            .hint(hint)
     })
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    files::read(path)
+fn read_build_output(path: &Path) -> Result<Vec<u8>, Error> {
+    files::read_file(path)
         .map(decode_byte_order_mark)
         .map_err(|error| Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error))
 }
 
-fn malformed(path: &Path, error: HandoverFileError) -> Error {
+fn unusable_file_error(path: &Path, error: HandoverFileError) -> Error {
     Error::invalid_request(format!("`{}` cannot be used", path.display()))
         .caused_by(error)
         .hint("`quorate assemble --help` describes these files")
 }
 
 /// The entries of a folder, sorted by name. An empty folder is an error.
-fn entries(folder: &Path) -> Result<Vec<DirEntry>, Error> {
+fn list_sorted_entries(folder: &Path) -> Result<Vec<DirEntry>, Error> {
     let shown = folder.display();
     let mut entries = fs::read_dir(folder)
         .and_then(|entries| entries.take(MAX_FILES + 1).collect::<Result<Vec<_>, _>>())

@@ -17,16 +17,16 @@ use crate::reason::Reason;
 use crate::text::truncate_explanation;
 
 /// The `mediaType` of the first line of each run.
-const MEDIA_TYPE: &str = "application/vnd.quorate.journal.v1+json";
+const JOURNAL_MEDIA_TYPE: &str = "application/vnd.quorate.journal.v1+json";
 /// The most bytes of a journal: 4 MiB.
-const MAX_BYTES: u64 = 4 << 20;
+const MAX_JOURNAL_BYTES: u64 = 4 << 20;
 
 /// The images that tags named before an interrupted run wrote them.
-pub type Earlier = BTreeMap<Tag, Option<Digest>>;
+pub type TagsBeforeInterruption = BTreeMap<Tag, Option<Digest>>;
 
 /// The release and the policy that a journal is for.
 #[derive(Debug, Clone, Copy)]
-pub struct About<'a> {
+pub struct JournalSubject<'a> {
     /// The repository of the tags.
     pub repository: &'a Repository,
     /// The digest of the release.
@@ -56,41 +56,43 @@ impl Journal {
     /// # Errors
     /// When the file is not a journal, belongs to another release or policy, is in use by another run, or
     /// cannot be read or written.
-    pub fn open(path: &Path, about: About<'_>) -> Result<(Self, Earlier), Error> {
-        let shown = path.display();
+    pub fn open(path: &Path, subject: JournalSubject<'_>) -> Result<(Self, TagsBeforeInterruption), Error> {
+        let shown_path = path.display();
         let failed = |error: std::io::Error| {
-            Error::invalid_request(format!("cannot use the journal `{shown}`")).caused_by(error)
+            Error::invalid_request(format!("cannot use the journal `{shown_path}`")).caused_by(error)
         };
         let file = OpenOptions::new().read(true).append(true).create(true).open(path).map_err(failed)?;
         file.try_lock().map_err(|error| match error {
-            TryLockError::WouldBlock => Error::undecided(format!("another run writes the journal `{shown}`"))
-                .hint("wait until the other run has ended"),
+            TryLockError::WouldBlock => {
+                Error::undecided(format!("another run writes the journal `{shown_path}`"))
+                    .hint("wait until the other run has ended")
+            }
             TryLockError::Error(error) => failed(error),
         })?;
         let file = LockedFile(file);
         let mut bytes = Vec::new();
-        (&file.0).take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(failed)?;
-        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        (&file.0).take(MAX_JOURNAL_BYTES + 1).read_to_end(&mut bytes).map_err(failed)?;
+        let complete_length = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
         let refused = |reason: Reason, why: String| {
-            Error::invalid_request(format!("the journal `{shown}` is refused ({reason}): {why}"))
+            Error::invalid_request(format!("the journal `{shown_path}` is refused ({reason}): {why}"))
                 .hint("use another file: a journal belongs to one release and one policy")
         };
-        if bytes.len() as u64 > MAX_BYTES {
+        if bytes.len() as u64 > MAX_JOURNAL_BYTES {
             return Err(refused(Reason::JournalMalformed, "it is larger than 4 MiB".to_owned()));
         }
         // A file without a complete line is not a journal, and is not truncated.
-        if whole == 0 && !bytes.is_empty() {
+        if complete_length == 0 && !bytes.is_empty() {
             return Err(refused(Reason::JournalMalformed, "it has no complete line".to_owned()));
         }
-        let earlier = read(bytes.get(..whole).unwrap_or_default(), about)
+        let earlier = parse_unfinished_writes(bytes.get(..complete_length).unwrap_or_default(), subject)
             .map_err(|(reason, why)| refused(reason, why))?;
-        file.0.set_len(whole as u64).map_err(failed)?;
+        file.0.set_len(complete_length as u64).map_err(failed)?;
         let mut journal = Self(Some((path.to_owned(), file)));
-        let About { repository, digest, policy } = about;
-        journal.note(
+        let JournalSubject { repository, digest, policy } = subject;
+        journal.append_step(
             "begin",
             json!({
-                "mediaType": MEDIA_TYPE,
+                "mediaType": JOURNAL_MEDIA_TYPE,
                 "image": { "repository": repository.to_string(), "digest": digest },
                 "policy": { "digest": policy },
             }),
@@ -102,11 +104,11 @@ impl Journal {
     ///
     /// # Errors
     /// When it cannot be written.
-    pub fn note(&mut self, step: &str, what: Value) -> Result<(), Error> {
+    pub fn append_step(&mut self, step: &str, fields: Value) -> Result<(), Error> {
         let Some((path, LockedFile(file))) = &mut self.0 else { return Ok(()) };
         let mut line = json!({ "step": step, "time": clock::now().to_string() });
-        if let (Value::Object(line), Value::Object(what)) = (&mut line, what) {
-            line.extend(what);
+        if let (Value::Object(line), Value::Object(fields)) = (&mut line, fields) {
+            line.extend(fields);
         }
         file.write_all(format!("{line}\n").as_bytes()).and_then(|()| file.sync_data()).map_err(|error| {
             Error::undecided(format!("cannot write the journal `{}`", path.display())).caused_by(error)
@@ -117,19 +119,22 @@ impl Journal {
     ///
     /// # Errors
     /// When the journal cannot be written.
-    pub fn writing<'a>(
+    pub fn record_tags_before_write<'a>(
         &mut self,
         tags: impl Iterator<Item = (&'a Tag, Option<Digest>)>,
     ) -> Result<(), Error> {
         let tags: Vec<Value> =
             tags.map(|(tag, before)| json!({ "tag": tag.as_str(), "before": before })).collect();
-        if tags.is_empty() { Ok(()) } else { self.note("writing", json!({ "tags": tags })) }
+        if tags.is_empty() { Ok(()) } else { self.append_step("writing", json!({ "tags": tags })) }
     }
 }
 
 /// The tags that runs have written since the last successful run.
-fn read(bytes: &[u8], about: About<'_>) -> Result<Earlier, (Reason, String)> {
-    let mut earlier = Earlier::new();
+fn parse_unfinished_writes(
+    bytes: &[u8],
+    subject: JournalSubject<'_>,
+) -> Result<TagsBeforeInterruption, (Reason, String)> {
+    let mut earlier = TagsBeforeInterruption::new();
     let lines = bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
     for (number, line) in lines.enumerate() {
         let malformed =
@@ -138,17 +143,17 @@ fn read(bytes: &[u8], about: About<'_>) -> Result<Earlier, (Reason, String)> {
         let text = |pointer: &str| line.pointer(pointer).and_then(Value::as_str);
         match text("/step").ok_or_else(malformed)? {
             "begin" => {
-                if text("/mediaType") != Some(MEDIA_TYPE) {
+                if text("/mediaType") != Some(JOURNAL_MEDIA_TYPE) {
                     return Err(malformed());
                 }
-                for (pointer, ours) in [
-                    ("/image/repository", about.repository.to_string()),
-                    ("/image/digest", about.digest.to_string()),
-                    ("/policy/digest", about.policy.to_string()),
+                for (pointer, expected) in [
+                    ("/image/repository", subject.repository.to_string()),
+                    ("/image/digest", subject.digest.to_string()),
+                    ("/policy/digest", subject.policy.to_string()),
                 ] {
-                    let theirs = text(pointer).ok_or_else(malformed)?;
-                    if theirs != ours {
-                        let mut detail = format!("it does not belong to {ours}, but to {theirs:?}");
+                    let recorded = text(pointer).ok_or_else(malformed)?;
+                    if recorded != expected {
+                        let mut detail = format!("it does not belong to {expected}, but to {recorded:?}");
                         if pointer == "/policy/digest" {
                             detail += ". A policy with other line ends (CRLF) has another SHA-256: check out the policy with \
                                        `eol=lf` in .gitattributes";
@@ -185,12 +190,12 @@ fn read(bytes: &[u8], about: About<'_>) -> Result<Earlier, (Reason, String)> {
 mod tests {
     use super::*;
 
-    struct Case {
+    struct JournalFixture {
         folder: tempfile::TempDir,
         repository: Repository,
     }
 
-    impl Case {
+    impl JournalFixture {
         fn new() -> Self {
             Self { folder: tempfile::tempdir().unwrap(), repository: "ghcr.io/acme/app".parse().unwrap() }
         }
@@ -199,68 +204,68 @@ mod tests {
             self.folder.path().join("journal")
         }
 
-        fn open(&self, release: &[u8], policy: &[u8]) -> Result<(Journal, Earlier), Error> {
+        fn open(&self, release: &[u8], policy: &[u8]) -> Result<(Journal, TagsBeforeInterruption), Error> {
             let (digest, policy) = (Digest::of(release), Digest::of(policy));
-            Journal::open(&self.path(), About { repository: &self.repository, digest, policy })
+            Journal::open(&self.path(), JournalSubject { repository: &self.repository, digest, policy })
         }
 
-        fn writes(journal: &mut Journal, before: Option<Digest>) {
+        fn record_latest(journal: &mut Journal, before: Option<Digest>) {
             let tags = json!([{ "tag": "latest", "before": before }]);
-            journal.note("writing", json!({ "tags": tags })).unwrap();
+            journal.append_step("writing", json!({ "tags": tags })).unwrap();
         }
     }
 
     #[test]
     fn earlier_tags_are_reported_until_a_run_succeeds() {
-        let case = Case::new();
+        let fixture = JournalFixture::new();
         let old = Some(Digest::of(b"old"));
-        let (mut journal, earlier) = case.open(b"new", b"policy").unwrap();
+        let (mut journal, earlier) = fixture.open(b"new", b"policy").unwrap();
         assert!(earlier.is_empty());
-        Case::writes(&mut journal, old);
-        assert!(case.open(b"new", b"policy").unwrap_err().to_string().contains("another run"));
+        JournalFixture::record_latest(&mut journal, old);
+        assert!(fixture.open(b"new", b"policy").unwrap_err().to_string().contains("another run"));
         drop(journal);
         let latest: Tag = "latest".parse().unwrap();
         for outcome in ["refused", "undecided", "moved"] {
-            let (mut journal, earlier) = case.open(b"new", b"policy").unwrap();
-            assert_eq!(earlier, Earlier::from([(latest.clone(), old)]), "{outcome}");
-            journal.note("end", json!({ "outcome": outcome })).unwrap();
+            let (mut journal, earlier) = fixture.open(b"new", b"policy").unwrap();
+            assert_eq!(earlier, TagsBeforeInterruption::from([(latest.clone(), old)]), "{outcome}");
+            journal.append_step("end", json!({ "outcome": outcome })).unwrap();
         }
-        assert!(case.open(b"new", b"policy").unwrap().1.is_empty());
+        assert!(fixture.open(b"new", b"policy").unwrap().1.is_empty());
     }
 
     #[test]
     fn an_incomplete_last_line_is_removed() {
-        let case = Case::new();
-        let (mut journal, _) = case.open(b"new", b"policy").unwrap();
-        Case::writes(&mut journal, None);
+        let fixture = JournalFixture::new();
+        let (mut journal, _) = fixture.open(b"new", b"policy").unwrap();
+        JournalFixture::record_latest(&mut journal, None);
         drop(journal);
-        let whole = std::fs::read(case.path()).unwrap();
-        std::fs::write(case.path(), [&whole[..], b"{\"step\":\"wri"].concat()).unwrap();
-        assert_eq!(case.open(b"new", b"policy").unwrap().1.len(), 1);
-        let text = std::fs::read_to_string(case.path()).unwrap();
+        let whole = std::fs::read(fixture.path()).unwrap();
+        std::fs::write(fixture.path(), [&whole[..], b"{\"step\":\"wri"].concat()).unwrap();
+        assert_eq!(fixture.open(b"new", b"policy").unwrap().1.len(), 1);
+        let text = std::fs::read_to_string(fixture.path()).unwrap();
         assert!(text.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()), "{text}");
     }
 
     #[test]
     fn a_journal_of_another_release_or_policy_is_refused() {
-        let case = Case::new();
-        drop(case.open(b"new", b"policy").unwrap());
+        let fixture = JournalFixture::new();
+        drop(fixture.open(b"new", b"policy").unwrap());
         for (release, policy) in [(&b"other"[..], &b"policy"[..]), (b"new", b"other")] {
-            let error = case.open(release, policy).unwrap_err();
+            let error = fixture.open(release, policy).unwrap_err();
             assert!(error.to_string().contains("journal-other"), "{error}");
         }
-        let begin = std::fs::read_to_string(case.path()).unwrap();
+        let begin = std::fs::read_to_string(fixture.path()).unwrap();
         let long = begin.replace("ghcr.io", &"x".repeat(100_000));
-        std::fs::write(case.path(), &long).unwrap();
-        let error = case.open(b"new", b"policy").unwrap_err().to_string();
+        std::fs::write(fixture.path(), &long).unwrap();
+        let error = fixture.open(b"new", b"policy").unwrap_err().to_string();
         assert!(error.contains("journal-other") && error.len() < 2_000, "{} bytes", error.len());
         for text in
             ["no journal", "{\"step\":\"begin\"", "no journal\n", "{}\n", "{\"step\":\"end\"}\n", "[]\n"]
         {
-            std::fs::write(case.path(), text).unwrap();
-            let error = case.open(b"new", b"policy").unwrap_err();
+            std::fs::write(fixture.path(), text).unwrap();
+            let error = fixture.open(b"new", b"policy").unwrap_err();
             assert!(error.to_string().contains("journal-malformed"), "{text}: {error}");
-            assert_eq!(std::fs::read_to_string(case.path()).unwrap(), text, "the file is unchanged");
+            assert_eq!(std::fs::read_to_string(fixture.path()).unwrap(), text, "the file is unchanged");
         }
     }
 }

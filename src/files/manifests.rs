@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use crate::error::Error;
 
 /// The most bytes of all manifests together: 256 MiB, enough for the Pods of several thousand nodes.
-const MAX_BYTES: u64 = 256 << 20;
+const MAX_TOTAL_BYTES: u64 = 256 << 20;
 /// A folder with more manifests is refused.
 const MAX_FILES: usize = 10_000;
 
 /// A file that may contain Kubernetes objects.
 #[derive(Debug)]
-pub struct Manifest {
+pub struct KubernetesManifestFile {
     /// The path of the file; `-` is standard input.
     pub path: PathBuf,
     /// The content of the file.
@@ -29,11 +29,11 @@ pub struct Manifest {
 /// # Errors
 /// When a file cannot be read, a folder has no manifest or belongs to kustomize or helm, or the files are too
 /// large.
-pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Error> {
+pub fn read_kubernetes_manifests(paths: &[PathBuf]) -> Result<Vec<KubernetesManifestFile>, Error> {
     let mut files = Vec::new();
     for path in paths {
         if path.is_dir() {
-            let found = in_folder(path)?;
+            let found = find_manifest_files(path)?;
             if found.is_empty() {
                 return Err(Error::invalid_request(format!("`{}` has no manifest", path.display()))
                     .hint("manifests are files whose names end in `.yaml`, `.yml` or `.json`"));
@@ -43,47 +43,47 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Error> {
             files.push((path.clone(), true));
         }
     }
-    let mut left = MAX_BYTES;
-    let mut all = Vec::with_capacity(files.len());
+    let mut bytes_left = MAX_TOTAL_BYTES;
+    let mut manifests = Vec::with_capacity(files.len());
     for (path, named) in files {
-        let bytes = read_one(&path, left).map_err(|error| cannot(&path, error))?;
-        left = left.checked_sub(bytes.len() as u64).ok_or_else(|| {
-            Error::invalid_request(format!("the manifests are larger than {} MiB", MAX_BYTES >> 20))
+        let bytes = read_file_or_stdin(&path, bytes_left).map_err(|error| unreadable_error(&path, error))?;
+        bytes_left = bytes_left.checked_sub(bytes.len() as u64).ok_or_else(|| {
+            Error::invalid_request(format!("the manifests are larger than {} MiB", MAX_TOTAL_BYTES >> 20))
                 .hint("audit one namespace at a time: `kubectl get pods --namespace NAME -o json`")
         })?;
-        all.push(Manifest { path, bytes, named });
+        manifests.push(KubernetesManifestFile { path, bytes, named });
     }
-    Ok(all)
+    Ok(manifests)
 }
 
-/// Reads at most `left` bytes, and one more if the file is larger.
-fn read_one(path: &Path, left: u64) -> std::io::Result<Vec<u8>> {
+/// Reads at most `max_bytes` bytes, and one more if the file is larger.
+fn read_file_or_stdin(path: &Path, max_bytes: u64) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let input: &mut dyn Read =
         if path == Path::new("-") { &mut std::io::stdin().lock() } else { &mut File::open(path)? };
-    input.take(left + 1).read_to_end(&mut bytes)?;
+    input.take(max_bytes + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
 /// The manifests in a folder and in the folders below it, sorted.
-fn in_folder(root: &Path) -> Result<Vec<PathBuf>, Error> {
+fn find_manifest_files(root: &Path) -> Result<Vec<PathBuf>, Error> {
     let (mut files, mut folders) = (Vec::new(), vec![root.to_owned()]);
     while let Some(folder) = folders.pop() {
-        let entries = std::fs::read_dir(&folder).map_err(|error| cannot(&folder, error))?;
+        let entries = std::fs::read_dir(&folder).map_err(|error| unreadable_error(&folder, error))?;
         for entry in entries {
-            let path = entry.map_err(|error| cannot(&folder, error))?.path();
+            let path = entry.map_err(|error| unreadable_error(&folder, error))?.path();
             let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-            let writer = match name.as_str() {
+            let generator = match name.as_str() {
                 "kustomization.yaml" | "kustomization.yml" | "Kustomization" => Some("kustomize build"),
                 "Chart.yaml" => Some("helm template"),
                 _ => None,
             };
-            if let Some(writer) = writer {
+            if let Some(generator) = generator {
                 let shown = folder.display();
                 return Err(Error::invalid_request(format!(
-                    "`{shown}` has a `{name}`: `{writer}` creates the objects that reach the cluster"
+                    "`{shown}` has a `{name}`: `{generator}` creates the objects that reach the cluster"
                 ))
-                .hint(format!("{writer} {shown} | quorate audit -")));
+                .hint(format!("{generator} {shown} | quorate audit -")));
             }
             if path.is_dir() {
                 // `kubectl` does not follow links to folders either.
@@ -104,6 +104,6 @@ fn in_folder(root: &Path) -> Result<Vec<PathBuf>, Error> {
     Ok(files)
 }
 
-fn cannot(path: &Path, error: std::io::Error) -> Error {
+fn unreadable_error(path: &Path, error: std::io::Error) -> Error {
     Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error)
 }

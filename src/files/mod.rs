@@ -24,57 +24,57 @@ use crate::policy::{Policy, PolicyError};
 use crate::reason::Reason;
 
 /// Larger files are refused: 4 MiB.
-const MAX_BYTES: u64 = 4 << 20;
+const MAX_FILE_BYTES: u64 = 4 << 20;
 
 /// Reads a file.
 ///
 /// # Errors
 /// When it cannot be read, or is larger than 4 MiB.
-pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
-    whole(File::open(path)?)
+pub fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
+    read_within_limit(File::open(path)?)
 }
 
 /// Reads stdin.
 ///
 /// # Errors
 /// When stdin cannot be read, or is larger than 4 MiB.
-pub fn stdin() -> std::io::Result<Vec<u8>> {
-    whole(std::io::stdin().lock())
+pub fn read_stdin() -> std::io::Result<Vec<u8>> {
+    read_within_limit(std::io::stdin().lock())
 }
 
-fn whole(from: impl std::io::Read) -> std::io::Result<Vec<u8>> {
+fn read_within_limit(reader: impl std::io::Read) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    from.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MAX_BYTES {
+    reader.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(std::io::Error::new(std::io::ErrorKind::FileTooLarge, "the file is larger than 4 MiB"));
     }
     Ok(bytes)
 }
 
 /// The home folder of the user, with logins and certificates. systemd services such as containerd often run without `HOME`.
-pub(crate) fn home() -> Option<PathBuf> {
+pub(crate) fn home_folder() -> Option<PathBuf> {
     std::env::home_dir().filter(|home| !home.as_os_str().is_empty())
 }
 
 /// The cache folder `name` of `quorate` (XDG base directory specification); `None` without a home folder.
-pub fn cache(name: &str) -> Option<PathBuf> {
-    own_folder("XDG_CACHE_HOME", ".cache", name)
+pub fn cache_folder(name: &str) -> Option<PathBuf> {
+    xdg_folder("XDG_CACHE_HOME", ".cache", name)
 }
 
 /// The state folder `name` of `quorate` (XDG base directory specification); `None` without a home folder.
-pub(crate) fn state(name: &str) -> Option<PathBuf> {
-    own_folder("XDG_STATE_HOME", ".local/state", name)
+pub(crate) fn state_folder(name: &str) -> Option<PathBuf> {
+    xdg_folder("XDG_STATE_HOME", ".local/state", name)
 }
 
-fn own_folder(variable: &str, in_home: &str, name: &str) -> Option<PathBuf> {
+fn xdg_folder(variable: &str, default_in_home: &str, name: &str) -> Option<PathBuf> {
     let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let base = absolute(variable).or_else(|| Some(absolute("HOME")?.join(in_home)))?;
+    let base = absolute(variable).or_else(|| Some(absolute("HOME")?.join(default_in_home)))?;
     Some(base.join("quorate").join(name))
 }
 
 /// `quorate.toml` in the current folder, if it exists. `verify` does not use it, because the author of a
 /// checkout controls it.
-pub fn policy_here() -> Option<PathBuf> {
+pub fn find_default_policy() -> Option<PathBuf> {
     Some(PathBuf::from("quorate.toml")).filter(|here| !is_absent(here))
 }
 
@@ -87,45 +87,45 @@ pub(crate) fn is_absent(path: &Path) -> bool {
 }
 
 /// Reads a policy. Its key files are relative to the folder of the policy.
-pub fn policy(path: &Path) -> Result<Policy, Error> {
-    policy_with(path, "")
+pub fn read_policy(path: &Path) -> Result<Policy, Error> {
+    read_policy_with_appendix(path, "")
 }
 
-/// Reads a policy as if its file ended with `more`.
-pub fn policy_with(path: &Path, more: &str) -> Result<Policy, Error> {
-    parsed(path, more, |_, _| {})
+/// Reads a policy as if its file ended with `appendix`.
+pub fn read_policy_with_appendix(path: &Path, appendix: &str) -> Result<Policy, Error> {
+    load_policy(path, appendix, |_, _| {})
 }
 
-/// Reads a policy. `seen` receives the name and content of each file that the policy names.
-pub fn policy_and(path: &Path, seen: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
-    parsed(path, "", seen)
+/// Reads a policy. `on_file` receives the name and content of each file that the policy names.
+pub fn read_policy_and_files(path: &Path, on_file: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
+    load_policy(path, "", on_file)
 }
 
-fn parsed(path: &Path, more: &str, mut seen: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
-    let shown = path.display();
-    let bytes = read(path).map_err(|error| {
-        Error::invalid_request(format!("cannot read the policy `{shown}`"))
+fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
+    let shown_path = path.display();
+    let bytes = read_file(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read the policy `{shown_path}`"))
             .caused_by(error)
             .hint("name the policy with `--policy FILE`, or with the variable QUORATE_POLICY")
     })?;
     let text = String::from_utf8(bytes).map_err(|error| {
-        Error::invalid_request(format!("the policy `{shown}` is not UTF-8")).caused_by(error)
+        Error::invalid_request(format!("the policy `{shown_path}` is not UTF-8")).caused_by(error)
     })?;
     let own_lines = text.lines().count();
-    let text = text + more;
+    let text = text + appendix;
     let folder = path.parent().unwrap_or(Path::new(""));
-    let read = |name: &str| {
-        let bytes = read(&folder.join(name)).map_err(|error| error.to_string())?;
-        seen(name, &bytes);
+    let read_named_file = |name: &str| {
+        let bytes = read_file(&folder.join(name)).map_err(|error| error.to_string())?;
+        on_file(name, &bytes);
         Ok(bytes)
     };
-    Policy::parse(&text, read).map_err(|mut error| {
+    Policy::parse(&text, read_named_file).map_err(|mut error| {
         // The added lines are not in the user's file.
         if let PolicyError::Rule { line, .. } = &mut error {
             *line = line.filter(|line| *line <= own_lines);
         }
         let hint = policy_hint(&error.to_string());
-        Error::invalid_request(format!("the policy `{shown}` is refused")).caused_by(error).hint(hint)
+        Error::invalid_request(format!("the policy `{shown_path}` is refused")).caused_by(error).hint(hint)
     })
 }
 
@@ -141,25 +141,28 @@ fn policy_hint(message: &str) -> &'static str {
 }
 
 /// Reads the file of a cluster that uses `policy`.
-pub fn cluster(path: &Path, policy: &Policy) -> Result<ClusterSettings, Error> {
-    of_cluster(path, |text| ClusterSettings::parse(text, policy))
+pub fn read_cluster_config(path: &Path, policy: &Policy) -> Result<ClusterSettings, Error> {
+    read_cluster_file_with(path, |text| ClusterSettings::parse(text, policy))
 }
 
 /// Reads the mode for nodes from the file of a cluster.
-pub fn node_mode(path: &Path) -> Result<EnforcementMode, Error> {
-    of_cluster(path, ClusterSettings::parse_node_mode)
+pub fn read_node_mode(path: &Path) -> Result<EnforcementMode, Error> {
+    read_cluster_file_with(path, ClusterSettings::parse_node_mode)
 }
 
-fn of_cluster<T>(path: &Path, parse: impl Fn(&str) -> Result<T, PolicyError>) -> Result<T, Error> {
-    let shown = path.display();
-    let bytes = read(path).map_err(|error| {
-        Error::invalid_request(format!("cannot read the cluster's file `{shown}`")).caused_by(error)
+fn read_cluster_file_with<T>(
+    path: &Path,
+    parse: impl Fn(&str) -> Result<T, PolicyError>,
+) -> Result<T, Error> {
+    let shown_path = path.display();
+    let bytes = read_file(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read the cluster's file `{shown_path}`")).caused_by(error)
     })?;
     let text = String::from_utf8(bytes).map_err(|error| {
-        Error::invalid_request(format!("the cluster's file `{shown}` is not UTF-8")).caused_by(error)
+        Error::invalid_request(format!("the cluster's file `{shown_path}` is not UTF-8")).caused_by(error)
     })?;
     parse(&text).map_err(|error| {
-        Error::invalid_request(format!("the cluster's file `{shown}` is refused"))
+        Error::invalid_request(format!("the cluster's file `{shown_path}` is refused"))
             .caused_by(error)
             .hint(
                 "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and `mode`, and \
@@ -170,7 +173,7 @@ fn of_cluster<T>(path: &Path, parse: impl Fn(&str) -> Result<T, PolicyError>) ->
 
 /// Bundles that were read from files.
 #[derive(Debug, Clone, Default)]
-pub struct Bundles {
+pub struct BundleFiles {
     /// The content of the bundles. Nothing in it is verified.
     pub bundles: Vec<Arc<[u8]>>,
     /// Files that are larger than a bundle may be.
@@ -181,7 +184,7 @@ pub struct Bundles {
 ///
 /// # Errors
 /// When a file cannot be read, a folder has no bundle, or there are more than 200 bundles or 16 MiB.
-pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
+pub fn read_bundle_files(paths: &[PathBuf]) -> Result<BundleFiles, Error> {
     let too_many = |what: &str| {
         Error::invalid_request(format!("`--bundle` names more than {what}"))
             .hint("name only the bundles of this image")
@@ -189,7 +192,7 @@ pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
     let mut files = Vec::new();
     for path in paths {
         if path.is_dir() {
-            files.extend(in_folder(path)?);
+            files.extend(list_bundle_files(path)?);
         } else {
             files.push(path.clone());
         }
@@ -197,9 +200,9 @@ pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
             return Err(too_many(&format!("{MAX_VOTE_FILES} bundles")));
         }
     }
-    let (mut found, mut bytes_read) = (Bundles::default(), 0);
+    let (mut found, mut bytes_read) = (BundleFiles::default(), 0);
     for file in files {
-        let bytes = read(&file).map_err(|error| cannot(&file, error))?;
+        let bytes = read_file(&file).map_err(|error| unreadable_error(&file, error))?;
         if bytes.len() > bundle::MAX_BYTES {
             let why = format!("`{}` has {} bytes", file.display(), bytes.len());
             found.skipped.push(BundleRejection::from_unreadable_bytes(&bytes, (Reason::BundleTooLarge, why)));
@@ -215,10 +218,10 @@ pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
 }
 
 /// The `.json` files of a folder. It stops early if there are too many.
-fn in_folder(path: &Path) -> Result<Vec<PathBuf>, Error> {
+fn list_bundle_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     let mut files = Vec::new();
-    for entry in std::fs::read_dir(path).map_err(|error| cannot(path, error))? {
-        let file = entry.map_err(|error| cannot(path, error))?.path();
+    for entry in std::fs::read_dir(path).map_err(|error| unreadable_error(path, error))? {
+        let file = entry.map_err(|error| unreadable_error(path, error))?.path();
         if file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
             files.push(file);
         }
@@ -234,7 +237,7 @@ fn in_folder(path: &Path) -> Result<Vec<PathBuf>, Error> {
     Ok(files)
 }
 
-fn cannot(path: &Path, error: std::io::Error) -> Error {
+fn unreadable_error(path: &Path, error: std::io::Error) -> Error {
     Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error)
 }
 
@@ -242,33 +245,33 @@ fn cannot(path: &Path, error: std::io::Error) -> Error {
 ///
 /// # Errors
 /// When the file cannot be read, or is not a valid proof pack.
-pub fn pack(path: &Path) -> Result<ImageParts, Error> {
-    let shown = path.display();
-    let bytes = read(path).map_err(|error| {
-        Error::invalid_request(format!("cannot read the proof pack `{shown}`")).caused_by(error)
+pub fn read_pack(path: &Path) -> Result<ImageParts, Error> {
+    let shown_path = path.display();
+    let bytes = read_file(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read the proof pack `{shown_path}`")).caused_by(error)
     })?;
     ImageParts::from_offline_bundle(bytes).map_err(|error| {
         let reason = error.reason();
-        Error::invalid_request(format!("`{shown}` is not a valid proof pack ({reason})"))
+        Error::invalid_request(format!("`{shown_path}` is not a valid proof pack ({reason})"))
             .caused_by(error)
             .hint("create one with `quorate pack`")
     })
 }
 
-/// Creates a file. With `secret`, only its owner can read it.
+/// Creates a file. With `is_secret`, only its owner can read it.
 ///
 /// # Errors
 /// When the file exists already, or cannot be written.
-pub fn write_new(path: &Path, bytes: &[u8], secret: bool) -> std::io::Result<()> {
+pub fn write_new_file(path: &Path, bytes: &[u8], is_secret: bool) -> std::io::Result<()> {
     let mut options = std::fs::OpenOptions::new();
     options.write(true).create_new(true);
     #[cfg(unix)]
     {
         use std::os::unix::fs::OpenOptionsExt as _;
-        options.mode(if secret { 0o600 } else { 0o644 });
+        options.mode(if is_secret { 0o600 } else { 0o644 });
     }
     #[cfg(not(unix))]
-    let _ = secret;
+    let _ = is_secret;
     let mut file = options.open(path)?;
     file.write_all(bytes)?;
     file.sync_all()
@@ -280,9 +283,9 @@ pub fn write_new(path: &Path, bytes: &[u8], secret: bool) -> std::io::Result<()>
 ///
 /// # Errors
 /// When the file cannot be written.
-pub fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    let Some(place) = place(path) else { return std::fs::write(path, bytes) };
-    match replace(&place, |file| file.write_all(bytes)) {
+pub fn write_file(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    let Some(replaceable) = find_replaceable_path(path) else { return std::fs::write(path, bytes) };
+    match replace_atomically(&replaceable, |file| file.write_all(bytes)) {
         // The folder may belong to another user, or only this file may be mounted into a container.
         Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy) => {
             std::fs::write(path, bytes)
@@ -292,7 +295,7 @@ pub fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 /// The path to replace, with all links resolved; `None` if the path must be written directly.
-fn place(path: &Path) -> Option<PathBuf> {
+fn find_replaceable_path(path: &Path) -> Option<PathBuf> {
     if path.starts_with("/dev") || path.starts_with("/proc") {
         return None;
     }
@@ -305,29 +308,29 @@ fn place(path: &Path) -> Option<PathBuf> {
 }
 
 /// Writes a temporary file next to `path`, then renames it to `path`.
-pub(super) fn replace(
+pub(super) fn replace_atomically(
     path: &Path,
-    content: impl FnOnce(&mut File) -> std::io::Result<()>,
+    write_content: impl FnOnce(&mut File) -> std::io::Result<()>,
 ) -> std::io::Result<()> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let mut part = part_in(folder.unwrap_or(Path::new(".")))?;
-    if let Ok(before) = std::fs::metadata(path) {
+    let mut temporary = create_temporary_file_in(folder.unwrap_or(Path::new(".")))?;
+    if let Ok(existing) = std::fs::metadata(path) {
         #[cfg(unix)]
-        std::os::unix::fs::fchown(part.as_file(), Some(before.uid()), Some(before.gid()))?;
-        part.as_file().set_permissions(before.permissions())?;
+        std::os::unix::fs::fchown(temporary.as_file(), Some(existing.uid()), Some(existing.gid()))?;
+        temporary.as_file().set_permissions(existing.permissions())?;
     }
-    content(part.as_file_mut())?;
-    part.as_file().sync_all()?;
-    part.persist(path)?;
+    write_content(temporary.as_file_mut())?;
+    temporary.as_file().sync_all()?;
+    temporary.persist(path)?;
     Ok(())
 }
 
 /// A temporary file with the permissions that the umask allows. It is deleted unless it is renamed.
-fn part_in(folder: &Path) -> std::io::Result<NamedTempFile> {
-    let mut part = tempfile::Builder::new();
+fn create_temporary_file_in(folder: &Path) -> std::io::Result<NamedTempFile> {
+    let mut builder = tempfile::Builder::new();
     #[cfg(unix)]
-    part.permissions(std::fs::Permissions::from_mode(0o666));
-    part.prefix(".part-").tempfile_in(folder)
+    builder.permissions(std::fs::Permissions::from_mode(0o666));
+    builder.prefix(".part-").tempfile_in(folder)
 }
 
 #[cfg(all(test, unix))]
@@ -359,7 +362,7 @@ mod tests {
         std::os::unix::fs::symlink(at("report.html"), at("link")).unwrap();
         // A process that has the file open still reads the old content.
         let mut open = File::open(at("report.html")).unwrap();
-        write(&at("link"), b"after").unwrap();
+        write_file(&at("link"), b"after").unwrap();
         let mut seen = String::new();
         open.read_to_string(&mut seen).unwrap();
         assert_eq!(
@@ -367,7 +370,7 @@ mod tests {
             ("before", &b"after"[..])
         );
         assert!(at("link").is_symlink());
-        write(&at("new"), b"new").unwrap();
+        write_file(&at("new"), b"new").unwrap();
         assert_eq!(listed(), 3);
         // The mode is that of any new file.
         std::fs::write(at("plain"), "").unwrap();
@@ -375,21 +378,21 @@ mod tests {
         assert_eq!(mode("new"), mode("plain"));
         std::fs::remove_file(at("plain")).unwrap();
         std::fs::set_permissions(at("new"), std::fs::Permissions::from_mode(0o600)).unwrap();
-        write(&at("new"), b"new").unwrap();
+        write_file(&at("new"), b"new").unwrap();
         assert_eq!(mode("new"), 0o600);
         // A file is created behind a broken link.
         std::os::unix::fs::symlink(at("later"), at("early")).unwrap();
-        write(&at("early"), b"late").unwrap();
+        write_file(&at("early"), b"late").unwrap();
         assert!(at("early").is_symlink());
         assert_eq!(std::fs::read(at("later")).unwrap(), b"late");
         std::fs::remove_file(at("early")).unwrap();
         std::fs::remove_file(at("later")).unwrap();
 
-        let failed = replace(&at("new"), |_| Err(std::io::Error::other("no space")));
+        let failed = replace_atomically(&at("new"), |_| Err(std::io::Error::other("no space")));
         assert_eq!(failed.unwrap_err().to_string(), "no space");
         assert_eq!((std::fs::read(at("new")).unwrap().as_slice(), listed()), (&b"new"[..], 3));
-        assert!(write(&at("absent/new"), b"").is_err());
-        write(Path::new("/dev/null"), b"gone").unwrap();
+        assert!(write_file(&at("absent/new"), b"").is_err());
+        write_file(Path::new("/dev/null"), b"gone").unwrap();
         assert!(!std::fs::metadata("/dev/null").unwrap().is_file());
     }
 }

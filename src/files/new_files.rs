@@ -8,59 +8,63 @@ use crate::error::Error;
 use crate::files;
 use crate::project::GeneratedFile;
 
-/// Checks that a file can be created at `path` below `top`.
+/// Checks that a file can be created at `path` below `checkout_root`.
 ///
 /// Links on the way are refused: they may lead out of the checkout, and git does not follow them.
 ///
 /// # Errors
 /// When the file exists, or a part of its path is not a folder.
-pub fn free(top: &Path, path: &Path) -> Result<(), Error> {
-    let mut place = top.to_owned();
+pub fn check_can_create(checkout_root: &Path, path: &Path) -> Result<(), Error> {
+    let mut current = checkout_root.to_owned();
     for part in path {
-        place.push(part);
-        let shown = place.display();
-        match fs::symlink_metadata(&place) {
+        current.push(part);
+        let shown = current.display();
+        match fs::symlink_metadata(&current) {
             Err(error) if error.kind() == NotFound => return Ok(()),
-            Err(error) => return Err(cannot(&place, error)),
-            Ok(there) if there.is_dir() => {}
-            Ok(_) if place == top.join(path) => break,
+            Err(error) => return Err(unwritable_error(&current, error)),
+            Ok(existing) if existing.is_dir() => {}
+            Ok(_) if current == checkout_root.join(path) => break,
             Ok(_) => {
                 return Err(Error::invalid_request(format!("`{shown}` is not a folder of this checkout"))
                     .hint("nothing was written; links are not followed: replace it with a folder"));
             }
         }
     }
-    Err(Error::invalid_request(format!("`{}` exists already", place.display()))
+    Err(Error::invalid_request(format!("`{}` exists already", current.display()))
         .hint("nothing was written; `--dry-run` shows the new content, to compare"))
 }
 
-/// Writes files below `top`, and creates the folders that they need.
+/// Writes files below `checkout_root`, and creates the folders that they need.
 ///
 /// # Errors
 /// When a file exists or cannot be written. Then no file is left.
-pub fn write(top: &Path, new: &[GeneratedFile]) -> Result<(), Error> {
-    for file in new {
-        free(top, Path::new(file.path))?;
+pub fn create_all_or_none(checkout_root: &Path, new_files: &[GeneratedFile]) -> Result<(), Error> {
+    for file in new_files {
+        check_can_create(checkout_root, Path::new(file.path))?;
     }
-    for (done, file) in new.iter().enumerate() {
-        let place = top.join(file.path);
-        let made =
-            place.parent().filter(|folder| !folder.as_os_str().is_empty()).map_or(Ok(()), fs::create_dir_all);
-        if let Err(error) = made.and_then(|()| files::write_new(&place, file.text.as_bytes(), false)) {
+    for (written_count, file) in new_files.iter().enumerate() {
+        let destination = checkout_root.join(file.path);
+        let folder_created = destination
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .map_or(Ok(()), fs::create_dir_all);
+        if let Err(error) =
+            folder_created.and_then(|()| files::write_new_file(&destination, file.text.as_bytes(), false))
+        {
             // The failed file may be incomplete, and is removed too, unless another process has just created
             // it.
-            let half = usize::from(error.kind() != AlreadyExists);
-            for written in new.iter().take(done + half) {
-                let _ = fs::remove_file(top.join(written.path));
+            let incomplete_count = usize::from(error.kind() != AlreadyExists);
+            for written in new_files.iter().take(written_count + incomplete_count) {
+                let _ = fs::remove_file(checkout_root.join(written.path));
             }
-            return Err(cannot(&place, error));
+            return Err(unwritable_error(&destination, error));
         }
     }
     Ok(())
 }
 
-fn cannot(place: &Path, error: std::io::Error) -> Error {
-    Error::invalid_request(format!("cannot write `{}`", place.display()))
+fn unwritable_error(path: &Path, error: std::io::Error) -> Error {
+    Error::invalid_request(format!("cannot write `{}`", path.display()))
         .caused_by(error)
         .hint("nothing was written")
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use crate::cli::timeouts;
 use crate::limits::LIMITS;
 
-pub(super) const PAGE: &str = "docs/commands.md";
+pub(super) const LIMITS_PAGE_PATH: &str = "docs/commands.md";
 
 /// The page with current tables. The rest of it is written by hand.
 pub(super) fn update_page(page: &str) -> String {

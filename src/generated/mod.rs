@@ -11,13 +11,15 @@ use std::fs;
 use crate::report::generate_schemas;
 
 /// The schemas of files that `quorate` reads. Their parsers are strict and written by hand, and so are they.
-const WRITTEN_BY_HAND: [&str; 2] = ["build-predicate.v1.json", "policy.v1.json"];
+const HANDWRITTEN_SCHEMAS: [&str; 2] = ["build-predicate.v1.json", "policy.v1.json"];
 
 /// The path and the content of each generated file. Cargo runs tests in the folder of the package.
 fn generate_files() -> Vec<(String, String)> {
-    let limits_page = limits::update_page(&fs::read_to_string(limits::PAGE).unwrap());
-    let pages =
-        [(reasons::PAGE.to_owned(), reasons::generate_page()), (limits::PAGE.to_owned(), limits_page)];
+    let limits_page = limits::update_page(&fs::read_to_string(limits::LIMITS_PAGE_PATH).unwrap());
+    let pages = [
+        (reasons::REASONS_PAGE_PATH.to_owned(), reasons::generate_page()),
+        (limits::LIMITS_PAGE_PATH.to_owned(), limits_page),
+    ];
     let schemas = generate_schemas().into_iter().map(|(name, text)| (format!("schemas/{name}"), text));
     schemas.chain(pages).collect()
 }
@@ -42,7 +44,7 @@ fn every_schema_of_a_printed_document_is_generated() {
     for entry in fs::read_dir("schemas").unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(
-            WRITTEN_BY_HAND.contains(&name.as_str()) || generated.iter().any(|(file, _)| *file == name),
+            HANDWRITTEN_SCHEMAS.contains(&name.as_str()) || generated.iter().any(|(file, _)| *file == name),
             "{name}"
         );
     }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::reason::{CodeExplanation, all_topics};
 
-pub(super) const PAGE: &str = "docs/reasons.md";
+pub(super) const REASONS_PAGE_PATH: &str = "docs/reasons.md";
 
 const INTRODUCTION: &str = "\
 <!-- Generated from crates/core/src/reason/table.rs. -->

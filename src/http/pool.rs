@@ -161,7 +161,7 @@ impl ClientPool {
 /// The folder in which docker and podman look for the certificates of a host (`host` or `host:port`).
 pub(super) fn find_certs_folder(host: &str) -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let home = files::home();
+    let home = files::home_folder();
     let config_home = variable("XDG_CONFIG_HOME").or_else(|| Some(home.as_ref()?.join(".config")));
     let user_folders =
         config_home.into_iter().flat_map(|folder| [folder.join("containers"), folder.join("docker")]);

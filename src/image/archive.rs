@@ -13,33 +13,33 @@ use crate::oci::decompress::{CompressionFormat, Decompressor};
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
 /// The largest archive, without compression: 64 GiB.
-const MAX_ARCHIVE: u64 = 64 << 30;
-const TOO_LARGE: &str = "the archive has more than 64 GiB";
+const MAX_ARCHIVE_BYTES: u64 = 64 << 30;
+const TOO_LARGE_MESSAGE: &str = "the archive has more than 64 GiB";
 
 /// Why the files of a build cannot be read as an image.
-pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type ImageReadError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Reads an archive completely, and copies the uncompressed content to `scratch`.
 ///
 /// # Errors
 /// When the archive is malformed, or does not contain the wanted image.
-pub(super) fn read(
-    mut from: impl Read,
+pub(super) fn read_image_archive(
+    mut input: impl Read,
     packing: CompressionFormat,
     wanted: &ArchiveSelection,
     scratch: Option<&File>,
-) -> Result<ArchivedImage, Failure> {
+) -> Result<ArchivedImage, ImageReadError> {
     let sink = ArchiveSink { reader: ArchiveReader::default(), length: 0, scratch };
     let mut unpacker = Decompressor::new(packing, sink);
     let mut buffer = vec![0; READ_SIZE];
     loop {
-        let read = from.read(&mut buffer)?;
+        let read = input.read(&mut buffer)?;
         if read == 0 {
             break;
         }
         unpacker.write_all(buffer.get(..read).unwrap_or_default())?;
     }
-    found(unpacker.finish()?.reader, wanted)
+    select_archived_image(unpacker.finish()?.reader, wanted)
 }
 
 /// Reads an uncompressed archive, and skips uncompressed layers. The caller must check these when it reads
@@ -47,34 +47,40 @@ pub(super) fn read(
 ///
 /// # Errors
 /// When the archive is malformed, or does not contain the wanted image.
-pub(super) fn look_through(path: &Path, wanted: &ArchiveSelection) -> Result<ArchivedImage, Failure> {
+pub(super) fn scan_uncompressed_archive(
+    path: &Path,
+    wanted: &ArchiveSelection,
+) -> Result<ArchivedImage, ImageReadError> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
-    if length > MAX_ARCHIVE {
-        return Err(TOO_LARGE.into());
+    if length > MAX_ARCHIVE_BYTES {
+        return Err(TOO_LARGE_MESSAGE.into());
     }
-    let (mut reader, mut buffer, mut at) = (ArchiveReader::default(), vec![0; READ_SIZE], 0);
+    let (mut reader, mut buffer, mut offset) = (ArchiveReader::default(), vec![0; READ_SIZE], 0);
     loop {
         let read = file.read(&mut buffer)?;
         if read == 0 {
-            return found(reader, wanted);
+            return select_archived_image(reader, wanted);
         }
         reader.feed(buffer.get(..read).unwrap_or_default())?;
-        at += read as u64;
-        let passed = reader.skip_layer_bytes(length.saturating_sub(at));
-        if passed > 0 {
-            at = file.seek(SeekFrom::Start(at + passed))?;
+        offset += read as u64;
+        let skipped_bytes = reader.skip_layer_bytes(length.saturating_sub(offset));
+        if skipped_bytes > 0 {
+            offset = file.seek(SeekFrom::Start(offset + skipped_bytes))?;
         }
     }
 }
 
-fn found(reader: ArchiveReader, wanted: &ArchiveSelection) -> Result<ArchivedImage, Failure> {
+fn select_archived_image(
+    reader: ArchiveReader,
+    wanted: &ArchiveSelection,
+) -> Result<ArchivedImage, ImageReadError> {
     let archived = reader.finish_with_selection(wanted)?;
     // A docker-archive has no manifest, so there is nothing to check.
-    let named = archived.manifest.iter().flat_map(|manifest| &manifest.layers);
-    for (layer, diff_id) in named.zip(&archived.config.diff_ids) {
-        layers::packing_of(layer, *diff_id)
-            .map_err(|unbound| format!("{} ({})", unbound.detail, unbound.reason))?;
+    let manifest_layers = archived.manifest.iter().flat_map(|manifest| &manifest.layers);
+    for (layer, diff_id) in manifest_layers.zip(&archived.config.diff_ids) {
+        layers::check_layer_descriptor(layer, *diff_id)
+            .map_err(|mismatch| format!("{} ({})", mismatch.detail, mismatch.reason))?;
     }
     Ok(archived)
 }
@@ -88,8 +94,8 @@ struct ArchiveSink<'a> {
 impl Write for ArchiveSink<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.length += bytes.len() as u64;
-        if self.length > MAX_ARCHIVE {
-            return Err(io::Error::other(TOO_LARGE));
+        if self.length > MAX_ARCHIVE_BYTES {
+            return Err(io::Error::other(TOO_LARGE_MESSAGE));
         }
         self.reader.feed(bytes).map_err(io::Error::other)?;
         if let Some(mut scratch) = self.scratch {

@@ -26,61 +26,71 @@ const MAX_LISTED_PATHS: usize = 5;
 pub(super) enum BlobSource {
     Bytes(Arc<[u8]>),
     /// A file, and the offset at which the blob begins.
-    Part(PathBuf, u64),
+    FileRange(PathBuf, u64),
     /// An archive, and the offset at which the blob begins. If the blob was hashed before, its CRC-32 is
     /// there too.
     Archived(PathBuf, u64, Option<u32>),
     /// A scratch file that was written here.
-    Checked(Arc<TempPath>),
+    ScratchFile(Arc<TempPath>),
     /// The tar archive of these store paths, which are below a folder.
-    Paths(Arc<[StorePath]>, PathBuf),
+    StorePaths(Arc<[StorePath]>, PathBuf),
     /// A layer that this machine has compressed before. It is only compressed for a repository that lacks the blob.
     Reused(Compressor, Arc<(Descriptor, BlobSource)>),
 }
 
 impl BlobSource {
     /// Writes the content, and verifies size and digest.
-    pub(super) fn checked(&self, named: &Descriptor, to: &mut dyn Write) -> Result<(), Error> {
-        let mut hashing = HashingWriter::new(to);
+    pub(super) fn write_verified(
+        &self,
+        descriptor: &Descriptor,
+        output: &mut dyn Write,
+    ) -> Result<(), Error> {
+        let mut hashing = HashingWriter::new(output);
         let written = match self {
             Self::Bytes(bytes) => hashing.write_all(bytes),
-            Self::Archived(path, offset, Some(before)) => {
+            Self::Archived(path, offset, Some(expected_crc)) => {
                 // The blob was hashed before. A CRC-32 is enough to detect a change, and is much faster.
-                let mut same = CrcWriter::new(hashing.into_inner());
-                copy_part(path, *offset, named.size, &mut same)
-                    .map_err(|error| unreadable(named.digest, error))?;
-                return if same.crc().sum() == *before { Ok(()) } else { Err(changed(path)) };
+                let mut crc_writer = CrcWriter::new(hashing.into_inner());
+                copy_file_range(path, *offset, descriptor.size, &mut crc_writer)
+                    .map_err(|error| unreadable_blob_error(descriptor.digest, error))?;
+                return if crc_writer.crc().sum() == *expected_crc {
+                    Ok(())
+                } else {
+                    Err(file_changed_error(path))
+                };
             }
-            Self::Part(path, offset) | Self::Archived(path, offset, None) => {
-                copy_part(path, *offset, named.size, &mut hashing)
+            Self::FileRange(path, offset) | Self::Archived(path, offset, None) => {
+                copy_file_range(path, *offset, descriptor.size, &mut hashing)
             }
-            Self::Reused(compressor, plain) => Ok(compressor.write(&plain.0, &plain.1, &mut hashing)?),
-            Self::Checked(path) => copy_part(path, 0, named.size, &mut hashing),
-            Self::Paths(paths, root) => store_layer::write(paths, root, &mut hashing),
+            Self::Reused(compressor, plain) => {
+                Ok(compressor.write_compressed(&plain.0, &plain.1, &mut hashing)?)
+            }
+            Self::ScratchFile(path) => copy_file_range(path, 0, descriptor.size, &mut hashing),
+            Self::StorePaths(paths, root) => store_layer::write_store_layer(paths, root, &mut hashing),
         };
-        written.map_err(|error| unreadable(named.digest, error))?;
+        written.map_err(|error| unreadable_blob_error(descriptor.digest, error))?;
         let (digest, length) = (hashing.digest(), hashing.length());
         if let Self::Archived(path, ..) = self
-            && digest != named.digest
+            && digest != descriptor.digest
         {
             return Err(Error::invalid_request(format!("the image in `{}` cannot be used", path.display()))
                 .caused_by(format!(
                     "a layer has the digest {digest}, the configuration names {}",
-                    named.digest
+                    descriptor.digest
                 ))
                 .hint("the archive is damaged, or changed while it was read: make or copy it again"));
         }
-        if (digest, length) != (named.digest, named.size) {
+        if (digest, length) != (descriptor.digest, descriptor.size) {
             let error = Error::refusal(format!(
                 "a layer differs from its digest in the image ({})",
                 PushCode::LayerDiffers
             ))
             .caused_by(format!(
                 "the layer is {digest} of {length} bytes, and the image names {} of {} bytes",
-                named.digest, named.size
+                descriptor.digest, descriptor.size
             ));
             return Err(match self {
-                Self::Paths(paths, _) => error.hint(damaged(paths)),
+                Self::StorePaths(paths, _) => error.hint(damaged_store_hint(paths)),
                 Self::Reused(..) => {
                     error.hint("the layer cache names another blob: push again with `--no-reuse`")
                 }
@@ -92,7 +102,7 @@ impl BlobSource {
 }
 
 /// The next step if store paths do not make the layer that was built. A build only returns them again.
-fn damaged(paths: &[StorePath]) -> String {
+fn damaged_store_hint(paths: &[StorePath]) -> String {
     let shown: Vec<&str> = paths.iter().take(MAX_LISTED_PATHS).map(|path| path.path.as_str()).collect();
     let more = paths.len().saturating_sub(MAX_LISTED_PATHS);
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
@@ -104,19 +114,19 @@ fn damaged(paths: &[StorePath]) -> String {
     )
 }
 
-fn changed(path: &Path) -> Error {
+fn file_changed_error(path: &Path) -> Error {
     Error::undecided(format!("`{}` changed while it was read", path.display()))
         .hint("push it when no process writes to it any more")
 }
 
-fn copy_part(path: &Path, offset: u64, length: u64, to: &mut impl Write) -> io::Result<()> {
-    let at = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-    let mut file = File::open(path).map_err(at)?;
-    file.seek(SeekFrom::Start(offset)).map_err(at)?;
-    io::copy(&mut BufReader::with_capacity(READ_SIZE, file.take(length)), to).map(|_| ())
+fn copy_file_range(path: &Path, offset: u64, length: u64, output: &mut impl Write) -> io::Result<()> {
+    let with_path = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+    let mut file = File::open(path).map_err(with_path)?;
+    file.seek(SeekFrom::Start(offset)).map_err(with_path)?;
+    io::copy(&mut BufReader::with_capacity(READ_SIZE, file.take(length)), output).map(|_| ())
 }
 
-pub(super) fn unreadable(digest: Digest, error: io::Error) -> Error {
+pub(super) fn unreadable_blob_error(digest: Digest, error: io::Error) -> Error {
     Error::invalid_request(format!("the blob {digest} of the image cannot be read")).caused_by(error).hint(
         "if store paths are missing, get them with `nix build`; if the store is not at `/`, name its location \
          with `--store-root`",

@@ -7,14 +7,14 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use tempfile::NamedTempFile;
 
-use super::blob_source::{BlobSource, unreadable};
-use super::gzip::Gzip;
+use super::blob_source::{BlobSource, unreadable_blob_error};
+use super::gzip::ParallelGzipEncoder;
 use crate::error::Error;
 use crate::oci::decompress::CompressionFormat;
 use crate::oci::hashing::HashingWriter;
 use crate::oci::{Descriptor, Digest, media_type};
 
-const FIRST_RELEASE_LEVEL: Compression = Compression::new(6);
+const FIRST_RELEASE_GZIP_LEVEL: Compression = Compression::new(6);
 const ZSTD_LEVEL: i32 = 3;
 
 /// A compression format with fixed settings.
@@ -34,49 +34,49 @@ impl Compressor {
     }
 
     /// The descriptor of a blob that this compressor wrote.
-    pub(super) fn describe_blob(self, digest: Digest, size: u64) -> Descriptor {
+    pub(super) fn blob_descriptor(self, digest: Digest, size: u64) -> Descriptor {
         let media_type = if self == Self::Zstd { media_type::LAYER_ZSTD } else { media_type::LAYER_GZIP };
         Descriptor { digest, size, ..Descriptor::from_content(media_type, b"") }
     }
 
     /// Compresses a layer into a scratch file.
-    pub(super) async fn compress(
+    pub(super) async fn compress_to_scratch_file(
         self,
         layer: Descriptor,
         source: BlobSource,
     ) -> Result<(Descriptor, BlobSource), Error> {
         let compressed = tokio::task::spawn_blocking(move || {
-            let file = NamedTempFile::new().map_err(|error| unreadable(layer.digest, error))?;
+            let file = NamedTempFile::new().map_err(|error| unreadable_blob_error(layer.digest, error))?;
             let mut written = HashingWriter::new(file.as_file());
-            self.write(&layer, &source, &mut written)?;
-            let blob = self.describe_blob(written.digest(), written.length());
-            Ok((blob, BlobSource::Checked(Arc::new(file.into_temp_path()))))
+            self.write_compressed(&layer, &source, &mut written)?;
+            let blob = self.blob_descriptor(written.digest(), written.length());
+            Ok((blob, BlobSource::ScratchFile(Arc::new(file.into_temp_path()))))
         });
         compressed.await.map_err(|_| Error::undecided("interrupted"))?
     }
 
     /// Writes a layer in compressed form, and verifies its `diff_id`.
-    pub(super) fn write(
+    pub(super) fn write_compressed(
         self,
         layer: &Descriptor,
         source: &BlobSource,
-        to: &mut dyn Write,
+        output: &mut dyn Write,
     ) -> Result<(), Error> {
-        let failed = |error: io::Error| unreadable(layer.digest, error);
+        let failed = |error: io::Error| unreadable_blob_error(layer.digest, error);
         let finished = match self {
             Self::Gzip => {
-                let mut encoder = Gzip::new(to).map_err(failed)?;
-                source.checked(layer, &mut encoder)?;
+                let mut encoder = ParallelGzipEncoder::new(output).map_err(failed)?;
+                source.write_verified(layer, &mut encoder)?;
                 encoder.finish()
             }
             Self::GzipOfFirstRelease => {
-                let mut encoder = GzEncoder::new(to, FIRST_RELEASE_LEVEL);
-                source.checked(layer, &mut encoder)?;
+                let mut encoder = GzEncoder::new(output, FIRST_RELEASE_GZIP_LEVEL);
+                source.write_verified(layer, &mut encoder)?;
                 encoder.finish()
             }
             Self::Zstd => {
-                let mut encoder = zstd::Encoder::new(to, ZSTD_LEVEL).map_err(failed)?;
-                source.checked(layer, &mut encoder)?;
+                let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).map_err(failed)?;
+                source.write_verified(layer, &mut encoder)?;
                 encoder.finish()
             }
         };
@@ -88,7 +88,7 @@ impl Compressor {
     pub(super) fn fingerprint(self) -> Result<Digest, Error> {
         let sample: Vec<u8> = (0_u64..4096).flat_map(|at| (at * at).to_be_bytes()).collect();
         let (layer, mut blob) = (Descriptor::from_content(media_type::LAYER, &sample), Vec::new());
-        self.write(&layer, &BlobSource::Bytes(sample.into()), &mut blob)?;
+        self.write_compressed(&layer, &BlobSource::Bytes(sample.into()), &mut blob)?;
         Ok(Digest::of(&blob))
     }
 }
@@ -97,7 +97,7 @@ impl Compressor {
 mod tests {
     use super::*;
 
-    fn layer() -> (Descriptor, Vec<u8>) {
+    fn sample_layer() -> (Descriptor, Vec<u8>) {
         let bytes: Vec<u8> = (0_u64..400_000).flat_map(|at| (at * at).to_be_bytes()).collect();
         (Descriptor::from_content(media_type::LAYER, &bytes), bytes)
     }
@@ -112,13 +112,13 @@ mod tests {
     /// Builders with different versions of `quorate` must get the same digest.
     #[test]
     fn zstd_always_writes_the_same_bytes() {
-        let (layer, bytes) = layer();
+        let (layer, bytes) = sample_layer();
         let mut file = NamedTempFile::new().unwrap();
         file.write_all(&bytes).unwrap();
         // One write, and many.
-        for source in [BlobSource::Bytes(bytes.into()), BlobSource::Part(file.path().to_owned(), 0)] {
+        for source in [BlobSource::Bytes(bytes.into()), BlobSource::FileRange(file.path().to_owned(), 0)] {
             let mut blob = Vec::new();
-            Compressor::Zstd.write(&layer, &source, &mut blob).unwrap();
+            Compressor::Zstd.write_compressed(&layer, &source, &mut blob).unwrap();
             assert_eq!(
                 Digest::of(&blob).to_hex(),
                 "1bc009e8e4d2a44cecb645bb32ce34ebe8f21f59e89592f6315a073a7ebd12d7"

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use super::outgoing::Outgoing;
+use super::outgoing_image::OutgoingImage;
 use super::{images, layers};
 use crate::diagnosis::{LayerListing, PathSelection};
 use crate::error::Error;
@@ -14,7 +14,7 @@ use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore};
 use crate::registry::Registry;
 
 /// The largest layer, compressed or not: 8 GiB.
-const MAX_LAYER: u64 = 8 << 30;
+const MAX_LAYER_BYTES: u64 = 8 << 30;
 
 /// The bytes of layers that this process has compared, for the progress line.
 pub(crate) static COMPARED: ByteCounter = ByteCounter::new();
@@ -30,31 +30,36 @@ pub(crate) async fn list_stored_layer(
 ) -> Result<Option<LayerListing>, Error> {
     // The layer may be compressed with zstd, which needs much memory. That is only known after the first
     // bytes.
-    let _permit = layers::zstd_permit().await?;
-    let named = Descriptor { digest: layer, size: MAX_LAYER, ..Descriptor::from_content("", b"") };
-    let start = move || Ok(LayerReader::new(LayerListing::new(at, selection.clone())));
-    let Some(read) = images::read(registry, store, &named, start).await? else { return Ok(None) };
+    let _permit = layers::acquire_zstd_permit().await?;
+    let descriptor = Descriptor { digest: layer, size: MAX_LAYER_BYTES, ..Descriptor::from_content("", b"") };
+    let start = move || Ok(LayerFileLister::new(LayerListing::new(at, selection.clone())));
+    let Some(read) = images::stream_blob_into(registry, store, &descriptor, start).await? else {
+        return Ok(None);
+    };
     if read.hash.digest() != layer {
         return Err(Error::undecided(format!("the registry returned other content for the layer {layer}")));
     }
-    read.content.and_then(LayerReader::finish).map(Some).map_err(|error| incomparable(layer, error))
+    read.writer
+        .and_then(LayerFileLister::finish)
+        .map(Some)
+        .map_err(|error| incomparable_layer_error(layer, error))
 }
 
 /// Lists the selected entries in a layer of a build result. The first layer has the index 0.
 pub(crate) async fn list_built_layer(
-    outgoing: Arc<Outgoing>,
+    outgoing: Arc<OutgoingImage>,
     at: usize,
     selection: PathSelection,
 ) -> Result<LayerListing, Error> {
     let read = tokio::task::spawn_blocking(move || {
-        let mut reading = LayerReader::new(LayerListing::new(at, selection));
-        outgoing.write_layer(at, &mut reading)?;
-        reading.finish().map_err(|error| incomparable(at + 1, error))
+        let mut lister = LayerFileLister::new(LayerListing::new(at, selection));
+        outgoing.write_layer(at, &mut lister)?;
+        lister.finish().map_err(|error| incomparable_layer_error(at + 1, error))
     });
     read.await.map_err(|_| Error::undecided("interrupted"))?
 }
 
-fn incomparable(layer: impl std::fmt::Display, error: io::Error) -> Error {
+fn incomparable_layer_error(layer: impl std::fmt::Display, error: io::Error) -> Error {
     Error::undecided(format!("the layer {layer} cannot be compared")).caused_by(error)
 }
 
@@ -62,13 +67,15 @@ fn incomparable(layer: impl std::fmt::Display, error: io::Error) -> Error {
 ///
 /// # Errors
 /// When the configuration cannot be read, is larger than 4 MiB, or has another digest.
-pub async fn config(
+pub async fn fetch_config_bytes(
     registry: &Registry,
     store: impl Into<ImageStore>,
     digest: Digest,
 ) -> Result<Option<Vec<u8>>, Error> {
-    let named = Descriptor { digest, size: ImageConfig::MAX_BYTES, ..Descriptor::from_content("", b"") };
-    let Some(read) = images::read(registry, &store.into(), &named, || Ok(Vec::new())).await? else {
+    let descriptor = Descriptor { digest, size: ImageConfig::MAX_BYTES, ..Descriptor::from_content("", b"") };
+    let Some(read) =
+        images::stream_blob_into(registry, &store.into(), &descriptor, || Ok(Vec::new())).await?
+    else {
         return Ok(None);
     };
     if read.hash.digest() != digest {
@@ -76,38 +83,38 @@ pub async fn config(
             "the registry returned other content for the configuration {digest}"
         )));
     }
-    Ok(read.content.ok())
+    Ok(read.writer.ok())
 }
 
 /// A layer that is being read.
 #[derive(Default)]
-struct LayerReader {
+struct LayerFileLister {
     /// The first bytes, until there are enough to determine the compression.
     head: Vec<u8>,
     /// The empty listing, until the compression is known.
     listing: LayerListing,
-    archive: Option<io::Result<Decompressor<ArchiveFiles>>>,
+    archive: Option<io::Result<Decompressor<TarFileLister>>>,
 }
 
-impl LayerReader {
+impl LayerFileLister {
     fn new(listing: LayerListing) -> Self {
         Self { listing, ..Self::default() }
     }
 
-    fn take(&mut self, bytes: &[u8]) {
+    fn feed(&mut self, bytes: &[u8]) {
         if self.archive.is_some() {
             return self.unpack(bytes);
         }
         self.head.extend_from_slice(bytes);
         if self.head.len() >= CompressionFormat::MAGIC_BYTES {
-            self.begin();
+            self.start_unpacking();
         }
     }
 
     /// Determines the compression from the first bytes, and unpacks them.
-    fn begin(&mut self) {
+    fn start_unpacking(&mut self) {
         let head = std::mem::take(&mut self.head);
-        let files = ArchiveFiles { contents: TarReader::new(std::mem::take(&mut self.listing)), length: 0 };
+        let files = TarFileLister { contents: TarReader::new(std::mem::take(&mut self.listing)), length: 0 };
         self.archive = Some(Ok(Decompressor::new(CompressionFormat::detect(&head), files)));
         self.unpack(&head);
     }
@@ -123,18 +130,19 @@ impl LayerReader {
     /// The files in the layer.
     fn finish(mut self) -> io::Result<LayerListing> {
         if self.archive.is_none() {
-            self.begin();
+            self.start_unpacking();
         }
-        let archive = self.archive.unwrap_or_else(|| Ok(Decompressor::Uncompressed(ArchiveFiles::default())));
+        let archive =
+            self.archive.unwrap_or_else(|| Ok(Decompressor::Uncompressed(TarFileLister::default())));
         archive
             .and_then(Decompressor::finish)
             .and_then(|archive| archive.contents.finish().map_err(io::Error::other))
     }
 }
 
-impl Write for LayerReader {
+impl Write for LayerFileLister {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.take(bytes);
+        self.feed(bytes);
         Ok(bytes.len())
     }
 
@@ -145,16 +153,16 @@ impl Write for LayerReader {
 
 /// Receives the uncompressed archive of a layer.
 #[derive(Default)]
-struct ArchiveFiles {
+struct TarFileLister {
     contents: TarReader<LayerListing>,
     length: u64,
 }
 
-impl Write for ArchiveFiles {
+impl Write for TarFileLister {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.length += bytes.len() as u64;
-        if self.length > MAX_LAYER {
-            return Err(io::Error::other(format!("it contains more than {MAX_LAYER} bytes")));
+        if self.length > MAX_LAYER_BYTES {
+            return Err(io::Error::other(format!("it contains more than {MAX_LAYER_BYTES} bytes")));
         }
         COMPARED.add(bytes.len());
         self.contents.feed(bytes).map_err(io::Error::other)?;
@@ -180,9 +188,9 @@ mod tests {
         gzip.write_all(&plain).unwrap();
         let compressed = compress_to_vec(plain.as_slice(), CompressionLevel::Fastest);
         let read = |bytes: &[u8], piece: usize| {
-            let mut reading = LayerReader::default();
-            bytes.chunks(piece).for_each(|piece| reading.take(piece));
-            reading.finish()
+            let mut lister = LayerFileLister::default();
+            bytes.chunks(piece).for_each(|piece| lister.feed(piece));
+            lister.finish()
         };
         let gzip = gzip.finish().unwrap();
         for piece in [1, 3, 4, 5, 512, 4096] {

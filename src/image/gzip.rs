@@ -11,52 +11,53 @@ use flate2::Crc;
 use zlib_rs::{Deflate, DeflateError, DeflateFlush, compress_bound};
 
 /// The bytes that one thread compresses. A block may refer to data in the previous block.
-const BLOCK: usize = 1 << 20;
+const BLOCK_BYTES: usize = 1 << 20;
 /// The most blocks that are compressed at a time. Each needs more than 2 MiB of memory.
 const MAX_CONCURRENT_BLOCKS: usize = 16;
-const WINDOW: usize = 1 << 15;
+const WINDOW_BYTES: usize = 1 << 15;
 const WINDOW_BITS: u8 = 15;
 /// The output is about as large as skopeo's. Higher levels cost several percent more time for each percent.
-const LEVEL: i32 = 3;
+const COMPRESSION_LEVEL: i32 = 3;
 /// Space for the end markers of a block, in addition to zlib's bound.
-const END_MARKERS: usize = 64;
+const END_MARKER_BYTES: usize = 64;
 /// A gzip header for deflate without name, time and operating system (RFC 1952).
-const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
+const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 
 /// Compresses all written bytes into one gzip stream.
-pub(super) struct Gzip<W> {
-    to: W,
+pub(super) struct ParallelGzipEncoder<W> {
+    output: W,
     /// The bytes since the last complete block.
     block: Vec<u8>,
     /// The previous block, to which the next one may refer.
-    before: Arc<Vec<u8>>,
-    running: VecDeque<JoinHandle<io::Result<Block>>>,
+    previous_block: Arc<Vec<u8>>,
+    running_threads: VecDeque<JoinHandle<io::Result<CompressedBlock>>>,
     max_threads: usize,
     crc: Crc,
     length: u64,
 }
 
-struct Block {
+struct CompressedBlock {
     bytes: Vec<u8>,
     crc: Crc,
 }
 
-impl<W: Write> Gzip<W> {
+impl<W: Write> ParallelGzipEncoder<W> {
     /// Starts a stream.
     ///
     /// # Errors
     /// When the header cannot be written.
-    pub(super) fn new(to: W) -> io::Result<Self> {
+    pub(super) fn new(output: W) -> io::Result<Self> {
         Self::with_threads(
-            to,
+            output,
             thread::available_parallelism().map_or(1, NonZero::get).min(MAX_CONCURRENT_BLOCKS),
         )
     }
 
-    fn with_threads(mut to: W, max_threads: usize) -> io::Result<Self> {
-        to.write_all(&HEADER)?;
-        let (block, before, running) = (Vec::with_capacity(BLOCK), Arc::default(), VecDeque::new());
-        Ok(Self { to, block, before, running, max_threads, crc: Crc::new(), length: 0 })
+    fn with_threads(mut output: W, max_threads: usize) -> io::Result<Self> {
+        output.write_all(&GZIP_HEADER)?;
+        let (block, previous_block, running_threads) =
+            (Vec::with_capacity(BLOCK_BYTES), Arc::default(), VecDeque::new());
+        Ok(Self { output, block, previous_block, running_threads, max_threads, crc: Crc::new(), length: 0 })
     }
 
     /// Compresses the remaining bytes, and ends the stream.
@@ -65,43 +66,43 @@ impl<W: Write> Gzip<W> {
     /// When the output cannot be written.
     pub(super) fn finish(mut self) -> io::Result<W> {
         self.start_block(DeflateFlush::Finish)?;
-        while let Some(block) = self.running.pop_front() {
+        while let Some(block) = self.running_threads.pop_front() {
             self.write_block(block)?;
         }
-        self.to.write_all(&self.crc.sum().to_le_bytes())?;
+        self.output.write_all(&self.crc.sum().to_le_bytes())?;
         // The length modulo 2^32 (RFC 1952).
         let length = self.length.to_le_bytes();
-        self.to.write_all(&length[..4])?;
-        Ok(self.to)
+        self.output.write_all(&length[..4])?;
+        Ok(self.output)
     }
 
     /// Compresses the current block in a new thread, after waiting for a free one.
     fn start_block(&mut self, flush: DeflateFlush) -> io::Result<()> {
-        if self.running.len() >= self.max_threads
-            && let Some(first) = self.running.pop_front()
+        if self.running_threads.len() >= self.max_threads
+            && let Some(first) = self.running_threads.pop_front()
         {
             self.write_block(first)?;
         }
-        let block = Arc::new(std::mem::replace(&mut self.block, Vec::with_capacity(BLOCK)));
-        let before = std::mem::replace(&mut self.before, block.clone());
-        let compress = move || compressed(&before, &block, flush);
-        self.running.push_back(thread::Builder::new().spawn(compress)?);
+        let block = Arc::new(std::mem::replace(&mut self.block, Vec::with_capacity(BLOCK_BYTES)));
+        let previous_block = std::mem::replace(&mut self.previous_block, block.clone());
+        let compress = move || compress_block(&previous_block, &block, flush);
+        self.running_threads.push_back(thread::Builder::new().spawn(compress)?);
         Ok(())
     }
 
-    fn write_block(&mut self, block: JoinHandle<io::Result<Block>>) -> io::Result<()> {
+    fn write_block(&mut self, block: JoinHandle<io::Result<CompressedBlock>>) -> io::Result<()> {
         let block = block.join().map_err(|_| io::Error::other("a compression thread failed"))??;
         self.crc.combine(&block.crc);
-        self.to.write_all(&block.bytes)
+        self.output.write_all(&block.bytes)
     }
 }
 
-impl<W: Write> Write for Gzip<W> {
+impl<W: Write> Write for ParallelGzipEncoder<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let taken = bytes.len().min(BLOCK - self.block.len());
+        let taken = bytes.len().min(BLOCK_BYTES - self.block.len());
         self.block.extend_from_slice(&bytes[..taken]);
         self.length += taken as u64;
-        if self.block.len() == BLOCK {
+        if self.block.len() == BLOCK_BYTES {
             self.start_block(DeflateFlush::SyncFlush)?;
         }
         Ok(taken)
@@ -112,13 +113,15 @@ impl<W: Write> Write for Gzip<W> {
     }
 }
 
-fn compressed(before: &[u8], block: &[u8], flush: DeflateFlush) -> io::Result<Block> {
+fn compress_block(previous_block: &[u8], block: &[u8], flush: DeflateFlush) -> io::Result<CompressedBlock> {
     let failed = |error: DeflateError| io::Error::other(error.as_str());
-    let mut deflate = Deflate::new(LEVEL, false, WINDOW_BITS);
-    if !before.is_empty() {
-        deflate.set_dictionary(&before[before.len().saturating_sub(WINDOW)..]).map_err(failed)?;
+    let mut deflate = Deflate::new(COMPRESSION_LEVEL, false, WINDOW_BITS);
+    if !previous_block.is_empty() {
+        deflate
+            .set_dictionary(&previous_block[previous_block.len().saturating_sub(WINDOW_BYTES)..])
+            .map_err(failed)?;
     }
-    let mut bytes = vec![0; compress_bound(block.len()) + END_MARKERS];
+    let mut bytes = vec![0; compress_bound(block.len()) + END_MARKER_BYTES];
     deflate.compress(block, &mut bytes, flush).map_err(failed)?;
     let written = usize::try_from(deflate.total_out()).map_err(io::Error::other)?;
     if deflate.total_in() != block.len() as u64 || written == bytes.len() {
@@ -127,7 +130,7 @@ fn compressed(before: &[u8], block: &[u8], flush: DeflateFlush) -> io::Result<Bl
     bytes.truncate(written);
     let mut crc = Crc::new();
     crc.update(block);
-    Ok(Block { bytes, crc })
+    Ok(CompressedBlock { bytes, crc })
 }
 
 #[cfg(test)]
@@ -137,7 +140,7 @@ mod tests {
     use flate2::write::GzDecoder;
 
     /// Repeating text across blocks, with random parts that cannot be compressed.
-    fn data(length: usize) -> Vec<u8> {
+    fn sample_data(length: usize) -> Vec<u8> {
         let mut state = 1_u64;
         let mut noise = || {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -149,30 +152,30 @@ mod tests {
         (0..length).map(byte).collect()
     }
 
-    fn packed(data: &[u8], max_threads: usize, piece: usize) -> Vec<u8> {
-        let mut gzip = Gzip::with_threads(Vec::new(), max_threads).unwrap();
+    fn compress_in_pieces(data: &[u8], max_threads: usize, piece: usize) -> Vec<u8> {
+        let mut gzip = ParallelGzipEncoder::with_threads(Vec::new(), max_threads).unwrap();
         data.chunks(piece).for_each(|piece| gzip.write_all(piece).unwrap());
         gzip.finish().unwrap()
     }
 
     #[test]
     fn the_output_is_one_stream_with_the_same_data() {
-        for length in [0, 1, BLOCK - 1, BLOCK, BLOCK + 1, 3 * BLOCK + 12_345] {
-            let data = data(length);
-            let whole = packed(&data, 1, usize::MAX);
-            assert_eq!(packed(&data, 5, 70_001), whole, "{length}");
+        for length in [0, 1, BLOCK_BYTES - 1, BLOCK_BYTES, BLOCK_BYTES + 1, 3 * BLOCK_BYTES + 12_345] {
+            let data = sample_data(length);
+            let whole = compress_in_pieces(&data, 1, usize::MAX);
+            assert_eq!(compress_in_pieces(&data, 5, 70_001), whole, "{length}");
             let mut decoder = GzDecoder::new(Vec::new());
             decoder.write_all(&whole).unwrap();
             assert!(decoder.finish().unwrap() == data, "{length}");
         }
     }
 
-    const PINNED: &str = "sha256:9a0df947957fd30ddedffe7538d5a7d7fe8dc20f9fb535a41006a75790614c14";
+    const PINNED_DIGEST: &str = "sha256:9a0df947957fd30ddedffe7538d5a7d7fe8dc20f9fb535a41006a75790614c14";
 
     /// Users compare layer digests across machines.
     #[test]
     fn the_output_is_the_same_on_all_machines() {
-        let packed = packed(&data(2 * BLOCK + 1), 3, 4096);
-        assert_eq!(Digest::of(&packed).to_string(), PINNED);
+        let packed = compress_in_pieces(&sample_data(2 * BLOCK_BYTES + 1), 3, 4096);
+        assert_eq!(Digest::of(&packed).to_string(), PINNED_DIGEST);
     }
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::try_join_all;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 
-use super::layout::Layout;
+use super::layout::ImageLayout;
 use crate::error::Error;
 use crate::oci::hashing::HashingWriter;
 use crate::oci::{Descriptor, Digest, ImageLocation, ImageStore, Manifest};
@@ -20,37 +20,43 @@ pub(super) const MAX_CONCURRENT_TRANSFERS: usize = 4;
 /// Bytes read from a file at a time.
 const READ_SIZE: usize = 64 * 1024;
 
-/// Reads the manifest or index at `place`.
+/// Reads the manifest or index at `location`.
 ///
 /// # Errors
 /// When it does not exist, or cannot be read.
-pub async fn find(registry: &Registry, place: &ImageLocation) -> Result<RawManifest, Error> {
-    look(registry, place).await?.ok_or_else(|| absent(place))
+pub async fn require_manifest_at(
+    registry: &Registry,
+    location: &ImageLocation,
+) -> Result<RawManifest, Error> {
+    find_manifest_at(registry, location).await?.ok_or_else(|| missing_image_error(location))
 }
 
-/// Reads the manifest or index at `place`; `None` if it does not exist.
+/// Reads the manifest or index at `location`; `None` if it does not exist.
 ///
 /// # Errors
 /// When it cannot be read.
-pub async fn look(registry: &Registry, place: &ImageLocation) -> Result<Option<RawManifest>, Error> {
-    match place {
+pub async fn find_manifest_at(
+    registry: &Registry,
+    location: &ImageLocation,
+) -> Result<Option<RawManifest>, Error> {
+    match location {
         ImageLocation::Registry(reference) => Ok(registry.fetch_manifest(reference).await?),
         ImageLocation::Layout(reference) => {
-            let layout = Layout::open(&reference.path)?;
-            let listed = layout.find(&reference.entry)?;
-            Ok(listed.map(|listed| layout.named(&listed)).transpose()?.flatten())
+            let layout = ImageLayout::open(&reference.path)?;
+            let listed = layout.find_image(&reference.entry)?;
+            Ok(listed.map(|listed| layout.descriptor(&listed)).transpose()?.flatten())
         }
     }
 }
 
 /// The error for an image that does not exist.
-pub fn absent(named: &impl std::fmt::Display) -> Error {
-    Error::invalid_request(format!("there is no image `{named}`"))
+pub fn missing_image_error(reference: &impl std::fmt::Display) -> Error {
+    Error::invalid_request(format!("there is no image `{reference}`"))
         .hint("check the reference; nothing was changed")
 }
 
 /// Reads a manifest or index by its digest. `None` if the store does not have it.
-pub async fn manifest(
+pub async fn fetch_stored_manifest(
     registry: &Registry,
     store: &ImageStore,
     digest: Digest,
@@ -59,7 +65,7 @@ pub async fn manifest(
         ImageStore::Repository(repository) => {
             Ok(registry.fetch_manifest(&repository.at_digest(digest)).await?)
         }
-        ImageStore::Layout(path) => Layout::open(path)?.manifest(digest),
+        ImageStore::Layout(path) => ImageLayout::open(path)?.read_manifest(digest),
     }
 }
 
@@ -67,24 +73,24 @@ pub async fn manifest(
 ///
 /// # Errors
 /// When the blob cannot be read, or does not match its descriptor.
-pub async fn blob(
+pub async fn fetch_stored_blob(
     registry: &Registry,
     store: &ImageStore,
-    named: &Descriptor,
+    descriptor: &Descriptor,
     limit: u64,
 ) -> Result<Option<Vec<u8>>, Error> {
     match store {
         ImageStore::Repository(repository) => {
-            Ok(registry.fetch_blob(repository, named.digest, Some(named.size), limit).await?)
+            Ok(registry.fetch_blob(repository, descriptor.digest, Some(descriptor.size), limit).await?)
         }
         ImageStore::Layout(path) => {
-            let found = Layout::open(path)?.content(named.digest, limit)?;
+            let found = ImageLayout::open(path)?.read_blob(descriptor.digest, limit)?;
             match found {
-                Some(bytes) if bytes.len() as u64 != named.size => Err(Error::invalid_request(format!(
+                Some(bytes) if bytes.len() as u64 != descriptor.size => Err(Error::invalid_request(format!(
                     "the blob {} in `{store}` has {} bytes, its descriptor states {}",
-                    named.digest,
+                    descriptor.digest,
                     bytes.len(),
-                    named.size
+                    descriptor.size
                 ))),
                 found => Ok(found),
             }
@@ -94,7 +100,7 @@ pub async fn blob(
 
 /// Reads a blob of at most `limit` bytes into memory, without checking the size in its descriptor. The
 /// decision checks that, and refuses the image if it is wrong.
-pub async fn content(
+pub async fn fetch_blob_by_digest(
     registry: &Registry,
     store: &ImageStore,
     digest: Digest,
@@ -104,30 +110,30 @@ pub async fn content(
         ImageStore::Repository(repository) => {
             Ok(registry.fetch_blob(repository, digest, None, limit).await?)
         }
-        ImageStore::Layout(path) => Layout::open(path)?.content(digest, limit),
+        ImageStore::Layout(path) => ImageLayout::open(path)?.read_blob(digest, limit),
     }
 }
 
 /// A blob that was streamed into a writer. The caller must check its length and digest.
-pub(super) struct Streamed<W> {
+pub(super) struct StreamedBlob<W> {
     /// Covers all bytes, also those after an error of the writer.
     pub(super) hash: HashingWriter,
     /// The writer, or its first error.
-    pub(super) content: io::Result<W>,
+    pub(super) writer: io::Result<W>,
 }
 
-/// Streams a blob into a writer. Each attempt gets a new writer from `start`. `None` if the store does not have the blob.
-pub(super) async fn read<W: Write + Send + 'static>(
+/// Streams a blob into a writer. Each attempt gets a new writer from `new_writer`. `None` if the store does not have the blob.
+pub(super) async fn stream_blob_into<W: Write + Send + 'static>(
     registry: &Registry,
     store: &ImageStore,
-    named: &Descriptor,
-    start: impl Fn() -> io::Result<W> + Send + 'static,
-) -> Result<Option<Streamed<W>>, Error> {
-    let start = move || Streamed { hash: HashingWriter::default(), content: start() };
-    let streamed = Arc::new(Mutex::new(Some(start())));
+    descriptor: &Descriptor,
+    new_writer: impl Fn() -> io::Result<W> + Send + 'static,
+) -> Result<Option<StreamedBlob<W>>, Error> {
+    let start_attempt = move || StreamedBlob { hash: HashingWriter::default(), writer: new_writer() };
+    let streamed = Arc::new(Mutex::new(Some(start_attempt())));
     let shared = streamed.clone();
     let sink = move |piece: Option<&[u8]>| match (piece, &mut *lock(&shared)) {
-        (Some(bytes), Some(Streamed { hash, content })) => {
+        (Some(bytes), Some(StreamedBlob { hash, writer: content })) => {
             hash.update(bytes);
             if let Ok(writer) = content
                 && let Err(error) = writer.write_all(bytes)
@@ -135,28 +141,28 @@ pub(super) async fn read<W: Write + Send + 'static>(
                 *content = Err(error);
             }
         }
-        (_, attempt) => *attempt = Some(start()),
+        (_, attempt) => *attempt = Some(start_attempt()),
     };
-    let found = read_pieces(registry, store, named, Arc::new(Mutex::new(sink))).await?;
+    let found = stream_blob_pieces(registry, store, descriptor, Arc::new(Mutex::new(sink))).await?;
     Ok(lock(&streamed).take().filter(|_| found))
 }
 
 /// Passes the pieces of a blob to `sink`, and `None` before each attempt. `false` if the store does not have the blob.
-async fn read_pieces(
+async fn stream_blob_pieces(
     registry: &Registry,
     store: &ImageStore,
-    named: &Descriptor,
+    descriptor: &Descriptor,
     sink: BodySink,
 ) -> Result<bool, Error> {
     match store {
         ImageStore::Repository(repository) => {
-            Ok(registry.stream_blob(repository, named.digest, named.size, sink).await?)
+            Ok(registry.stream_blob(repository, descriptor.digest, descriptor.size, sink).await?)
         }
         ImageStore::Layout(path) => {
-            let Some(file) = Layout::open(path)?.reader(named.digest)? else { return Ok(false) };
+            let Some(file) = ImageLayout::open(path)?.open_blob(descriptor.digest)? else { return Ok(false) };
             // One more byte shows that the blob is larger than its descriptor.
-            let mut file = file.take(named.size.saturating_add(1));
-            let reading = blocking(move || {
+            let mut file = file.take(descriptor.size.saturating_add(1));
+            let reading = run_blocking(move || {
                 let mut sink = lock(&sink);
                 let mut piece = vec![0; READ_SIZE];
                 sink(None);
@@ -168,7 +174,7 @@ async fn read_pieces(
                 }
             });
             reading.await.map_err(|error| {
-                Error::undecided(format!("cannot read the blob {} in `{store}`", named.digest))
+                Error::undecided(format!("cannot read the blob {} in `{store}`", descriptor.digest))
                     .caused_by(error)
             })?;
             Ok(true)
@@ -181,10 +187,10 @@ async fn read_pieces(
 ///
 /// # Errors
 /// When a blob is missing, has another digest, or cannot be read or written.
-pub async fn bring(
+pub async fn copy_images(
     registry: &Registry,
     images: &[(ImageStore, &Manifest)],
-    to: &ImageStore,
+    destination: &ImageStore,
 ) -> Result<(), Error> {
     // A layer that several images share is copied once.
     let blobs: BTreeMap<Digest, (&ImageStore, &Descriptor)> = images
@@ -192,11 +198,11 @@ pub async fn bring(
         .flat_map(|(from, image)| image.layers.iter().chain([&image.config]).map(move |blob| (from, blob)))
         .map(|(from, blob)| (blob.digest, (from, blob)))
         .collect();
-    stream::iter(blobs.into_values().map(|(from, blob)| bring_blob(registry, from, to, blob)))
+    stream::iter(blobs.into_values().map(|(from, blob)| copy_blob(registry, from, destination, blob)))
         .buffer_unordered(MAX_CONCURRENT_TRANSFERS)
         .try_collect::<()>()
         .await?;
-    match to {
+    match destination {
         ImageStore::Repository(repository) => {
             let pushes = images
                 .iter()
@@ -204,14 +210,14 @@ pub async fn bring(
             try_join_all(pushes).await?;
         }
         ImageStore::Layout(path) => {
-            let layout = Layout::create(path)?;
+            let layout = ImageLayout::create(path)?;
             images.iter().try_for_each(|(_, image)| layout.write_blob(image.bytes()).map(|_| ()))?;
         }
     }
     Ok(())
 }
 
-async fn bring_blob(
+async fn copy_blob(
     registry: &Registry,
     from: &ImageStore,
     to: &ImageStore,
@@ -224,7 +230,7 @@ async fn bring_blob(
             return Ok(());
         }
         (_, ImageStore::Repository(to)) if registry.has_blob(to, blob.digest).await? => return Ok(()),
-        (_, ImageStore::Layout(path)) if Layout::create(path)?.has(blob) => return Ok(()),
+        (_, ImageStore::Layout(path)) if ImageLayout::create(path)?.has_blob(blob) => return Ok(()),
         _ => {}
     }
     if let (ImageStore::Repository(from), ImageStore::Repository(to)) = (from, to)
@@ -233,12 +239,12 @@ async fn bring_blob(
     {
         return Ok(());
     }
-    let file = fetch(registry, from, blob).await?;
+    let file = fetch_to_temporary_file(registry, from, blob).await?;
     match to {
         ImageStore::Repository(to) => registry.upload_file(to, file, 0..blob.size, blob.digest).await?,
         ImageStore::Layout(path) => {
-            let (layout, digest) = (Layout::create(path)?, blob.digest);
-            blocking(move || layout.adopt(file, digest)).await.map_err(|error| {
+            let (layout, digest) = (ImageLayout::create(path)?, blob.digest);
+            run_blocking(move || layout.copy_file_to_blob(file, digest)).await.map_err(|error| {
                 Error::undecided(format!("cannot write the blob {digest} to `{to}`")).caused_by(error)
             })?;
         }
@@ -247,12 +253,16 @@ async fn bring_blob(
 }
 
 /// Reads a blob into an unnamed file, and verifies its size and digest.
-async fn fetch(registry: &Registry, from: &ImageStore, blob: &Descriptor) -> Result<File, Error> {
+async fn fetch_to_temporary_file(
+    registry: &Registry,
+    from: &ImageStore,
+    blob: &Descriptor,
+) -> Result<File, Error> {
     let failed = |error: io::Error| {
         Error::undecided(format!("cannot store the blob {} in a temporary file", blob.digest))
             .caused_by(error)
     };
-    let Some(file) = read(registry, from, blob, tempfile::tempfile).await? else {
+    let Some(file) = stream_blob_into(registry, from, blob, tempfile::tempfile).await? else {
         return Err(Error::invalid_request(format!("`{from}` does not have the blob {}", blob.digest))
             .hint("push the image there again"));
     };
@@ -263,10 +273,12 @@ async fn fetch(registry: &Registry, from: &ImageStore, blob: &Descriptor) -> Res
             blob.digest, blob.size
         )));
     }
-    file.content.map_err(failed)
+    file.writer.map_err(failed)
 }
 
 /// Runs blocking file operations on a thread of their own.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await.unwrap_or_else(|_| Err(io::Error::other("interrupted")))
 }

@@ -22,7 +22,7 @@ const MIN_LAYER_BYTES: u64 = 2 << 20;
 /// The most bytes that are read of an entry.
 const MAX_ENTRY_BYTES: u64 = 256;
 /// The permission bits for the group and for other users.
-const SHARED_MODE: u32 = 0o077;
+const GROUP_AND_OTHER_BITS: u32 = 0o077;
 
 /// The folder with the entries. The default has no folder, and stores nothing.
 #[derive(Debug, Clone, Default)]
@@ -31,12 +31,12 @@ pub(crate) struct LayerCache(Option<PathBuf>);
 impl LayerCache {
     /// The cache of this user.
     pub(crate) fn open() -> Self {
-        Self(files::cache("layers"))
+        Self(files::cache_folder("layers"))
     }
 
     /// Whether this machine has seen that `blob` decompresses to the content with the digest `diff_id`.
     pub(super) fn is_checked(&self, blob: &Descriptor, packing: CompressionFormat, diff_id: Digest) -> bool {
-        self.read(&content_key(blob, packing)) == Some(diff_id.to_string())
+        self.read_entry(&content_key(blob, packing)) == Some(diff_id.to_string())
     }
 
     /// Records that `blob` decompresses to `length` bytes with the digest `diff_id`.
@@ -48,7 +48,7 @@ impl LayerCache {
         length: u64,
     ) {
         if length >= MIN_LAYER_BYTES {
-            self.write(&content_key(blob, packing), &diff_id.to_string());
+            self.write_entry(&content_key(blob, packing), &diff_id.to_string());
         }
     }
 
@@ -57,15 +57,15 @@ impl LayerCache {
     /// A blob that was only checked is never returned. It may come from another compressor, and would change the
     /// digest of the image.
     pub(super) fn find_compressed(&self, layer: &Descriptor, compressor: Compressor) -> Option<Descriptor> {
-        let entry = self.read(&self.compression_key(layer, compressor)?)?;
+        let entry = self.read_entry(&self.compression_key(layer, compressor)?)?;
         let (digest, size) = entry.split_once(' ')?;
-        Some(compressor.describe_blob(digest.parse().ok()?, size.parse().ok()?))
+        Some(compressor.blob_descriptor(digest.parse().ok()?, size.parse().ok()?))
     }
 
     /// Records that `compressor` wrote `blob` for an uncompressed layer.
     pub(super) fn record_compressed(&self, layer: &Descriptor, compressor: Compressor, blob: &Descriptor) {
         if let Some(key) = self.compression_key(layer, compressor) {
-            self.write(&key, &format!("{} {}", blob.digest, blob.size));
+            self.write_entry(&key, &format!("{} {}", blob.digest, blob.size));
         }
         self.record_checked(blob, compressor.packing(), layer.digest, layer.size);
     }
@@ -79,15 +79,15 @@ impl LayerCache {
         Some(format!("blob for {} {} by {version} {fingerprint}", layer.digest, layer.size))
     }
 
-    fn read(&self, key: &str) -> Option<String> {
-        let entry = read_private_file(&self.0.as_ref()?.join(file_name(key))).ok()?;
+    fn read_entry(&self, key: &str) -> Option<String> {
+        let entry = read_private_file(&self.0.as_ref()?.join(entry_file_name(key))).ok()?;
         let (value, _) = entry.split_once('\n')?;
         (entry == format_entry(key, value)).then(|| value.to_owned())
     }
 
-    fn write(&self, key: &str, value: &str) {
+    fn write_entry(&self, key: &str, value: &str) {
         let Some(folder) = &self.0 else { return };
-        if let Err(error) = write_private_file(folder, &file_name(key), &format_entry(key, value)) {
+        if let Err(error) = write_private_file(folder, &entry_file_name(key), &format_entry(key, value)) {
             tracing::debug!(folder = %folder.display(), %error, "the layer cache cannot be written");
         }
     }
@@ -97,7 +97,7 @@ fn content_key(blob: &Descriptor, packing: CompressionFormat) -> String {
     format!("content of {} {} as {}", blob.digest, blob.size, packing.name())
 }
 
-fn file_name(key: &str) -> String {
+fn entry_file_name(key: &str) -> String {
     Digest::of(key.as_bytes()).to_hex()
 }
 
@@ -113,7 +113,7 @@ fn read_private_file(path: &Path) -> io::Result<String> {
     let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
     let metadata = file.metadata()?;
     let is_own = metadata.uid() == rustix::process::geteuid().as_raw();
-    if !metadata.is_file() || !is_own || metadata.mode() & SHARED_MODE != 0 {
+    if !metadata.is_file() || !is_own || metadata.mode() & GROUP_AND_OTHER_BITS != 0 {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
     io::read_to_string(file.take(MAX_ENTRY_BYTES))

@@ -29,11 +29,11 @@ const TABLE_OF_CONTENTS_ANNOTATIONS: [&str; 3] = [
     "io.containers.zstd-chunked.",
 ];
 /// The type that buildx gives to layers of zstd in an image of Docker's types. No specification has it.
-const DOCKER_ZSTD: &str = "application/vnd.docker.image.rootfs.diff.tar.zstd";
+const DOCKER_ZSTD_MEDIA_TYPE: &str = "application/vnd.docker.image.rootfs.diff.tar.zstd";
 
 /// A layer that does not match the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unbound {
+pub struct LayerMismatch {
     /// The stable reason code.
     pub reason: &'static str,
     /// The layer, the expected and the actual value.
@@ -42,14 +42,14 @@ pub struct Unbound {
     pub hint: &'static str,
 }
 
-impl Unbound {
-    fn new(what: BuildMismatchCode, detail: String) -> Self {
-        Self { reason: what.code(), detail, hint: what.hint() }
+impl LayerMismatch {
+    fn new(kind: BuildMismatchCode, detail: String) -> Self {
+        Self { reason: kind.code(), detail, hint: kind.hint() }
     }
 }
 
 /// The compression of a layer with this media type (image-spec, `layer.md`). Docker has no type for zstd.
-fn packing(media_type: &str) -> Option<CompressionFormat> {
+fn compression_of_media_type(media_type: &str) -> Option<CompressionFormat> {
     match media_type {
         media_type::LAYER | "application/vnd.docker.image.rootfs.diff.tar" => {
             Some(CompressionFormat::Uncompressed)
@@ -70,13 +70,13 @@ static ZSTD_DECODERS: Semaphore = Semaphore::const_new(2);
 ///
 /// # Errors
 /// Never, because the semaphore is not closed.
-pub(super) async fn zstd_permit() -> Result<SemaphorePermit<'static>, Error> {
+pub(super) async fn acquire_zstd_permit() -> Result<SemaphorePermit<'static>, Error> {
     ZSTD_DECODERS.acquire().await.map_err(|error| Error::undecided("cannot decode a layer").caused_by(error))
 }
 
 /// Which layers are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Depth {
+pub enum LayerCheckDepth {
     /// Only the layers that must be read to compare them with the configuration.
     Bind,
     /// All layers. It also finds the machine types of the programs in them.
@@ -84,18 +84,18 @@ pub enum Depth {
 }
 
 /// The machine types of the programs in some layers, each with the path of one program.
-pub type Machines = BTreeMap<ElfMachine, String>;
+pub type ProgramsByMachine = BTreeMap<ElfMachine, String>;
 
 /// The result of comparing layers with the configuration.
 pub(crate) enum LayerCheck {
-    /// The layers match. The machine types are only found with [`Depth::Read`].
-    Matches(Machines),
+    /// The layers match. The machine types are only found with [`LayerCheckDepth::Read`].
+    Matches(ProgramsByMachine),
     /// The first layer that does not match.
-    Differs(Unbound),
+    Differs(LayerMismatch),
 }
 
 impl LayerCheck {
-    pub(crate) fn into_result(self) -> Result<Machines, Unbound> {
+    pub(crate) fn into_result(self) -> Result<ProgramsByMachine, LayerMismatch> {
         match self {
             Self::Matches(machines) => Ok(machines),
             Self::Differs(mismatch) => Err(mismatch),
@@ -105,33 +105,33 @@ impl LayerCheck {
 
 /// Compares all layers of `manifest` with the `diff_ids` of `config`, and returns the first mismatch.
 ///
-/// With [`Depth::Read`], it also returns the machine types of the programs.
+/// With [`LayerCheckDepth::Read`], it also returns the machine types of the programs.
 ///
 /// # Errors
 /// When a layer cannot be read.
-pub async fn bind(
+pub async fn check_layers(
     registry: &Registry,
     store: &ImageStore,
     manifest: &Manifest,
     config: &ImageConfig,
-    depth: Depth,
-) -> Result<Result<Machines, Unbound>, Error> {
-    bind_with_cache(registry, store, manifest, config, depth, &LayerCache::default())
+    depth: LayerCheckDepth,
+) -> Result<Result<ProgramsByMachine, LayerMismatch>, Error> {
+    check_layers_with_cache(registry, store, manifest, config, depth, &LayerCache::default())
         .await
         .map(LayerCheck::into_result)
 }
 
-/// Like [`bind`], but only checks that a layer exists if the cache has its content. Adds the other layers to the cache.
-pub(crate) async fn bind_with_cache(
+/// Like [`check_layers`], but only checks that a layer exists if the cache has its content. Adds the other layers to the cache.
+pub(crate) async fn check_layers_with_cache(
     registry: &Registry,
     store: &ImageStore,
     manifest: &Manifest,
     config: &ImageConfig,
-    depth: Depth,
+    depth: LayerCheckDepth,
     cache: &LayerCache,
 ) -> Result<LayerCheck, Error> {
     if manifest.layers.len() != config.diff_ids.len() {
-        return Ok(LayerCheck::Differs(Unbound::new(
+        return Ok(LayerCheck::Differs(LayerMismatch::new(
             BuildMismatchCode::LayersDiffer,
             format!(
                 "the manifest has {} layers, the configuration {} diff_ids",
@@ -141,18 +141,20 @@ pub(crate) async fn bind_with_cache(
         )));
     }
     // Decoding needs the CPU, so each layer has its own task. Dropping the set ends them.
-    let mut checking = JoinSet::new();
-    for (at, (layer, diff_id)) in manifest.layers.iter().zip(&config.diff_ids).enumerate() {
+    let mut tasks = JoinSet::new();
+    for (layer_index, (layer, diff_id)) in manifest.layers.iter().zip(&config.diff_ids).enumerate() {
         let (registry, store, layer, diff_id) = (registry.clone(), store.clone(), layer.clone(), *diff_id);
         let cache = cache.clone();
-        checking.spawn(async move { (at, check(&registry, &store, &layer, diff_id, depth, &cache).await) });
+        tasks.spawn(async move {
+            (layer_index, check_layer(&registry, &store, &layer, diff_id, depth, &cache).await)
+        });
     }
     let mut checked = BTreeMap::new();
-    while let Some(layer) = checking.join_next().await {
-        let (at, found) = layer.map_err(|_| Error::undecided("interrupted"))?;
-        checked.insert(at, found?);
+    while let Some(layer) = tasks.join_next().await {
+        let (layer_index, found) = layer.map_err(|_| Error::undecided("interrupted"))?;
+        checked.insert(layer_index, found?);
     }
-    let mut machines = Machines::new();
+    let mut machines = ProgramsByMachine::new();
     for layer in checked.into_values() {
         match layer {
             LayerCheck::Matches(found) => {
@@ -170,9 +172,12 @@ pub(crate) async fn bind_with_cache(
 ///
 /// # Errors
 /// When the descriptor is not allowed for any content, or cannot match the `diff_id`.
-pub(super) fn packing_of(layer: &Descriptor, diff_id: Digest) -> Result<CompressionFormat, Unbound> {
+pub(super) fn check_layer_descriptor(
+    layer: &Descriptor,
+    diff_id: Digest,
+) -> Result<CompressionFormat, LayerMismatch> {
     if layer.has_urls {
-        return Err(unbound(
+        return Err(layer_mismatch(
             layer,
             diff_id,
             BuildMismatchCode::LayerUrls,
@@ -182,71 +187,77 @@ pub(super) fn packing_of(layer: &Descriptor, diff_id: Digest) -> Result<Compress
     let is_table = |key: &&String| TABLE_OF_CONTENTS_ANNOTATIONS.iter().any(|table| key.starts_with(table));
     if let Some(table) = layer.annotations.keys().find(is_table) {
         let why = format!("has the annotation `{table}`, which lazy pullers would trust");
-        return Err(unbound(layer, diff_id, BuildMismatchCode::LayerTable, why));
+        return Err(layer_mismatch(layer, diff_id, BuildMismatchCode::LayerTable, why));
     }
     // The digest proves that the layer is not compressed. skopeo states gzip for a plain layer that the
     // registry already had.
     if layer.digest == diff_id && media_type::is_layer(&layer.media_type) {
         return Ok(CompressionFormat::Uncompressed);
     }
-    match packing(&layer.media_type) {
-        Some(CompressionFormat::Uncompressed) => Err(unbound(
+    match compression_of_media_type(&layer.media_type) {
+        Some(CompressionFormat::Uncompressed) => Err(layer_mismatch(
             layer,
             diff_id,
             BuildMismatchCode::LayerDiffers,
             "is not compressed, and has another digest",
         )),
         Some(packing) => Ok(packing),
-        None if layer.media_type == DOCKER_ZSTD => {
-            let why = format!("is of type `{DOCKER_ZSTD}`, and Docker's images have no layers of zstd");
+        None if layer.media_type == DOCKER_ZSTD_MEDIA_TYPE => {
+            let why =
+                format!("is of type `{DOCKER_ZSTD_MEDIA_TYPE}`, and Docker's images have no layers of zstd");
             let hint = "let buildx write the types of OCI: `--output type=image,oci-mediatypes=true,…`";
-            Err(Unbound { hint, ..unbound(layer, diff_id, BuildMismatchCode::LayerType, why) })
+            Err(LayerMismatch { hint, ..layer_mismatch(layer, diff_id, BuildMismatchCode::LayerType, why) })
         }
         None => {
             let why = format!("is of type `{}`, which cannot be compared", layer.media_type);
-            Err(unbound(layer, diff_id, BuildMismatchCode::LayerType, why))
+            Err(layer_mismatch(layer, diff_id, BuildMismatchCode::LayerType, why))
         }
     }
 }
 
-fn unbound(layer: &Descriptor, diff_id: Digest, what: BuildMismatchCode, why: impl fmt::Display) -> Unbound {
-    Unbound::new(what, format!("the layer {} of diff_id {diff_id} {why}", layer.digest))
+fn layer_mismatch(
+    layer: &Descriptor,
+    diff_id: Digest,
+    kind: BuildMismatchCode,
+    why: impl fmt::Display,
+) -> LayerMismatch {
+    LayerMismatch::new(kind, format!("the layer {} of diff_id {diff_id} {why}", layer.digest))
 }
 
-async fn check(
+async fn check_layer(
     registry: &Registry,
     store: &ImageStore,
     layer: &Descriptor,
     diff_id: Digest,
-    depth: Depth,
+    depth: LayerCheckDepth,
     cache: &LayerCache,
 ) -> Result<LayerCheck, Error> {
-    let differs = |kind, why: String| Ok(LayerCheck::Differs(unbound(layer, diff_id, kind, why)));
-    let packing = match packing_of(layer, diff_id) {
-        Ok(CompressionFormat::Uncompressed) if depth == Depth::Bind => {
-            return Ok(LayerCheck::Matches(Machines::new()));
+    let differs = |kind, why: String| Ok(LayerCheck::Differs(layer_mismatch(layer, diff_id, kind, why)));
+    let packing = match check_layer_descriptor(layer, diff_id) {
+        Ok(CompressionFormat::Uncompressed) if depth == LayerCheckDepth::Bind => {
+            return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
         }
         Ok(packing) => packing,
         Err(mismatch) => return Ok(LayerCheck::Differs(mismatch)),
     };
     if let ImageStore::Repository(repository) = store
-        && depth == Depth::Bind
+        && depth == LayerCheckDepth::Bind
         && cache.is_checked(layer, packing, diff_id)
         && registry.has_blob_with_access(repository, layer.digest, Access::Pull).await?
     {
-        return Ok(LayerCheck::Matches(Machines::new()));
+        return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
     }
-    let _permit = if packing == CompressionFormat::Zstd { Some(zstd_permit().await?) } else { None };
-    let start = move || {
-        let programs = ProgramSearch(Ok((depth == Depth::Read).then(ElfMachineScanner::default)));
+    let _permit = if packing == CompressionFormat::Zstd { Some(acquire_zstd_permit().await?) } else { None };
+    let new_writer = move || {
+        let programs = ProgramScanner(Ok((depth == LayerCheckDepth::Read).then(ElfMachineScanner::default)));
         Ok(Decompressor::new(packing, HashingWriter::new(programs)))
     };
-    let Some(read) = images::read(registry, store, layer, start).await? else {
+    let Some(streamed) = images::stream_blob_into(registry, store, layer, new_writer).await? else {
         return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
     };
-    let length = read.hash.length();
+    let length = streamed.hash.length();
     // A blob that a registry cut off is no fault of the image. Of a blob that is too long, only a part was read.
-    if read.hash.digest() != layer.digest && length <= layer.size {
+    if streamed.hash.digest() != layer.digest && length <= layer.size {
         return Err(Error::undecided(format!(
             "`{store}` returned other content for the layer {}",
             layer.digest
@@ -259,7 +270,7 @@ async fn check(
             format!("has {length} bytes, its descriptor states {}", layer.size),
         );
     }
-    match read.content.and_then(Decompressor::finish) {
+    match streamed.writer.and_then(Decompressor::finish) {
         Err(error) => {
             differs(BuildMismatchCode::LayerMalformed, format!("is not valid {}: {error}", packing.name()))
         }
@@ -277,15 +288,15 @@ async fn check(
 }
 
 /// Looks for programs in a layer, if that is wanted. A malformed archive does not stop the hashing.
-struct ProgramSearch(Result<Option<ElfMachineScanner>, TarError>);
+struct ProgramScanner(Result<Option<ElfMachineScanner>, TarError>);
 
-impl ProgramSearch {
-    fn finish(self) -> Result<Machines, TarError> {
-        self.0?.map_or_else(|| Ok(Machines::new()), ElfMachineScanner::finish)
+impl ProgramScanner {
+    fn finish(self) -> Result<ProgramsByMachine, TarError> {
+        self.0?.map_or_else(|| Ok(ProgramsByMachine::new()), ElfMachineScanner::finish)
     }
 }
 
-impl Write for ProgramSearch {
+impl Write for ProgramScanner {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if let Ok(Some(programs)) = &mut self.0
             && let Err(error) = programs.feed(bytes)

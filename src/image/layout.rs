@@ -17,39 +17,40 @@ use crate::oci::{Descriptor, Digest, ImageIndex, Manifest, Tag, media_type};
 use crate::registry::RawManifest;
 
 /// The most image names in an error message.
-const MAX_NAMES: usize = 10;
-const VERSION: &str = r#"{"imageLayoutVersion":"1.0.0"}"#;
+const MAX_NAMES_IN_HINT: usize = 10;
+const OCI_LAYOUT_FILE_CONTENT: &str = r#"{"imageLayoutVersion":"1.0.0"}"#;
 
 /// An image layout.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Layout {
+pub struct ImageLayout {
     root: PathBuf,
 }
 
-impl fmt::Display for Layout {
+impl fmt::Display for ImageLayout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{LAYOUT_SCHEME}{}", self.root.display())
     }
 }
 
-impl Layout {
+impl ImageLayout {
     /// Opens an existing layout.
     ///
     /// # Errors
     /// When the folder is not a layout.
     pub fn open(root: &Path) -> Result<Self, Error> {
         let layout = Self { root: root.to_owned() };
-        let none = || {
+        let not_a_layout = || {
             let error = Error::invalid_request(format!("`{}` is not an OCI image layout", root.display()));
             error.hint(skopeo_dir_hint(root).unwrap_or_else(|| {
                 "a layout is a folder with `oci-layout`, `index.json` and `blobs/`; `skopeo copy … oci:PATH` creates one"
                     .to_owned()
             }))
         };
-        let marker = layout.read("oci-layout", 4096).map_err(|error| none().caused_by(error))?;
-        let version: Value = serde_json::from_slice(&marker).map_err(|error| none().caused_by(error))?;
+        let marker = layout.read_file("oci-layout", 4096).map_err(|error| not_a_layout().caused_by(error))?;
+        let version: Value =
+            serde_json::from_slice(&marker).map_err(|error| not_a_layout().caused_by(error))?;
         if version["imageLayoutVersion"] != "1.0.0" {
-            return Err(none().caused_by(format!("its version is {}", version["imageLayoutVersion"])));
+            return Err(not_a_layout().caused_by(format!("its version is {}", version["imageLayoutVersion"])));
         }
         Ok(layout)
     }
@@ -60,7 +61,7 @@ impl Layout {
     /// When it cannot be created, or the folder contains other files.
     pub fn create(root: &Path) -> Result<Self, Error> {
         let layout = Self { root: root.to_owned() };
-        let cannot = |error: io::Error| {
+        let unwritable = |error: io::Error| {
             Error::invalid_request(format!("cannot write to the layout `{}`", root.display()))
                 .caused_by(error)
         };
@@ -71,8 +72,8 @@ impl Layout {
                     root.display()
                 )));
             }
-            fs::create_dir_all(root.join("blobs/sha256")).map_err(cannot)?;
-            layout.write("oci-layout", VERSION.as_bytes()).map_err(cannot)?;
+            fs::create_dir_all(root.join("blobs/sha256")).map_err(unwritable)?;
+            layout.write_file("oci-layout", OCI_LAYOUT_FILE_CONTENT.as_bytes()).map_err(unwritable)?;
         }
         Self::open(root)
     }
@@ -81,8 +82,8 @@ impl Layout {
     ///
     /// # Errors
     /// When `index.json` is malformed, or several images match.
-    pub fn find(&self, entry: &ImageSelector) -> Result<Option<Descriptor>, Error> {
-        let mut found = self.listed(entry)?;
+    pub fn find_image(&self, entry: &ImageSelector) -> Result<Option<Descriptor>, Error> {
+        let mut found = self.matching_entries(entry)?;
         // An image may be listed with several names.
         found.dedup_by_key(|listed| listed.digest);
         if found.len() > 1 {
@@ -94,13 +95,13 @@ impl Layout {
                 "`{self}` contains {} images that match",
                 found.len()
             ))
-            .hint(self.names()?));
+            .hint(self.naming_hint()?));
         }
         Ok(found.pop())
     }
 
     fn is_image(&self, listed: &Descriptor) -> bool {
-        let manifest = || Manifest::parse(self.manifest(listed.digest).ok()??.bytes).ok();
+        let manifest = || Manifest::parse(self.read_manifest(listed.digest).ok()??.bytes).ok();
         media_type::is_index(&listed.media_type) || manifest().is_some_and(|manifest| manifest.is_image())
     }
 
@@ -108,35 +109,36 @@ impl Layout {
     ///
     /// # Errors
     /// When `index.json` is malformed.
-    pub(super) fn listed(&self, entry: &ImageSelector) -> Result<Vec<Descriptor>, Error> {
+    pub(super) fn matching_entries(&self, entry: &ImageSelector) -> Result<Vec<Descriptor>, Error> {
         if let ImageSelector::Digest(digest) = entry {
-            let Some(bytes) = self.content(*digest, MAX_MANIFEST_BYTES)? else { return Ok(Vec::new()) };
-            return Ok(vec![Descriptor::from_content(&self.kind(*digest, &bytes)?, &bytes)]);
+            let Some(bytes) = self.read_blob(*digest, MAX_MANIFEST_BYTES)? else { return Ok(Vec::new()) };
+            return Ok(vec![Descriptor::from_content(&self.detect_media_type(*digest, &bytes)?, &bytes)]);
         }
-        let mut all = self.entries()?;
+        let mut all = self.read_index_entries()?;
         all.retain(|listed| entry.selects(listed));
         all.sort_by_key(|listed| listed.digest);
         Ok(all)
     }
 
     /// A hint that tells how to name an image, and which names exist.
-    pub(super) fn names(&self) -> Result<String, Error> {
-        let all = self.entries()?;
+    pub(super) fn naming_hint(&self) -> Result<String, Error> {
+        let all = self.read_index_entries()?;
         let names = all.iter().filter_map(|listed| listed.annotations.get(REF_NAME));
-        let names: Vec<&str> = names.take(MAX_NAMES).map(String::as_str).collect();
-        let there = if names.is_empty() { String::new() } else { format!("; it has {}", names.join(", ")) };
-        Ok(format!("name one of them: `oci:PATH:NAME` or `oci:PATH@DIGEST`{there}"))
+        let names: Vec<&str> = names.take(MAX_NAMES_IN_HINT).map(String::as_str).collect();
+        let existing =
+            if names.is_empty() { String::new() } else { format!("; it has {}", names.join(", ")) };
+        Ok(format!("name one of them: `oci:PATH:NAME` or `oci:PATH@DIGEST`{existing}"))
     }
 
     /// Reads a manifest or index, and verifies its digest. `None` if the layout does not have it.
     ///
     /// # Errors
     /// When it cannot be read, is larger than 4 MiB, or has another digest.
-    pub fn manifest(&self, digest: Digest) -> Result<Option<RawManifest>, Error> {
-        let Some(bytes) = self.content(digest, MAX_MANIFEST_BYTES)? else { return Ok(None) };
-        let media_type = self.kind(digest, &bytes)?;
+    pub fn read_manifest(&self, digest: Digest) -> Result<Option<RawManifest>, Error> {
+        let Some(bytes) = self.read_blob(digest, MAX_MANIFEST_BYTES)? else { return Ok(None) };
+        let media_type = self.detect_media_type(digest, &bytes)?;
         if !media_type::is_index(&media_type) && !media_type::is_manifest(&media_type) {
-            return Err(self.malformed(digest, "is neither a manifest nor an index"));
+            return Err(self.bad_blob_error(digest, "is neither a manifest nor an index"));
         }
         Ok(Some(RawManifest { bytes, digest, media_type }))
     }
@@ -145,8 +147,8 @@ impl Layout {
     ///
     /// # Errors
     /// When it cannot be read, or its digest, size or media type differs from the descriptor.
-    pub(super) fn named(&self, named: &Descriptor) -> Result<Option<RawManifest>, Error> {
-        let Some(raw) = self.manifest(named.digest)? else { return Ok(None) };
+    pub(super) fn descriptor(&self, named: &Descriptor) -> Result<Option<RawManifest>, Error> {
+        let Some(raw) = self.read_manifest(named.digest)? else { return Ok(None) };
         if raw.media_type != named.media_type || raw.bytes.len() as u64 != named.size {
             let why = format!(
                 "is a `{}` of {} bytes, and its descriptor states `{}` of {}",
@@ -155,29 +157,29 @@ impl Layout {
                 named.media_type,
                 named.size
             );
-            return Err(self.malformed(named.digest, &why));
+            return Err(self.bad_blob_error(named.digest, &why));
         }
         Ok(Some(raw))
     }
 
     /// The media type of a document.
-    fn kind(&self, digest: Digest, bytes: &[u8]) -> Result<String, Error> {
+    fn detect_media_type(&self, digest: Digest, bytes: &[u8]) -> Result<String, Error> {
         media_type::detect_media_type(bytes)
-            .map_err(|unclear| self.malformed(digest, "cannot be used").caused_by(unclear))
+            .map_err(|unclear| self.bad_blob_error(digest, "cannot be used").caused_by(unclear))
     }
 
     /// Reads a blob of at most `limit` bytes, and verifies its digest. `None` if the layout does not have it.
     ///
     /// # Errors
     /// When it cannot be read, is too large, or has another digest.
-    pub fn content(&self, digest: Digest, limit: u64) -> Result<Option<Vec<u8>>, Error> {
-        let bytes = match self.read(&blob(digest), limit) {
+    pub fn read_blob(&self, digest: Digest, limit: u64) -> Result<Option<Vec<u8>>, Error> {
+        let bytes = match self.read_file(&blob_path(digest), limit) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(self.malformed(digest, "cannot be read").caused_by(error)),
+            Err(error) => return Err(self.bad_blob_error(digest, "cannot be read").caused_by(error)),
         };
         if Digest::of(&bytes) != digest {
-            return Err(self.malformed(digest, "has other content"));
+            return Err(self.bad_blob_error(digest, "has other content"));
         }
         Ok(Some(bytes))
     }
@@ -186,11 +188,11 @@ impl Layout {
     ///
     /// # Errors
     /// When the blob exists, but cannot be opened.
-    pub fn reader(&self, digest: Digest) -> Result<Option<File>, Error> {
-        match open_file(&self.root.join(blob(digest))) {
+    pub fn open_blob(&self, digest: Digest) -> Result<Option<File>, Error> {
+        match open_regular_file(&self.root.join(blob_path(digest))) {
             Ok(file) => Ok(Some(file)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(self.malformed(digest, "cannot be read").caused_by(error)),
+            Err(error) => Err(self.bad_blob_error(digest, "cannot be read").caused_by(error)),
         }
     }
 
@@ -200,25 +202,25 @@ impl Layout {
     /// When the blob cannot be written.
     pub fn write_blob(&self, bytes: &[u8]) -> Result<Digest, Error> {
         let digest = Digest::of(bytes);
-        if self.content(digest, u64::MAX).ok().flatten().is_none() {
-            self.write(&blob(digest), bytes).map_err(|error| self.unwritten(error))?;
+        if self.read_blob(digest, u64::MAX).ok().flatten().is_none() {
+            self.write_file(&blob_path(digest), bytes).map_err(|error| self.unwritable_error(error))?;
         }
         Ok(digest)
     }
 
     /// Whether a blob of this size exists. Its content is not verified.
-    pub fn has(&self, named: &Descriptor) -> bool {
-        fs::symlink_metadata(self.root.join(blob(named.digest)))
-            .is_ok_and(|found| found.is_file() && found.len() == named.size)
+    pub fn has_blob(&self, descriptor: &Descriptor) -> bool {
+        fs::symlink_metadata(self.root.join(blob_path(descriptor.digest)))
+            .is_ok_and(|found| found.is_file() && found.len() == descriptor.size)
     }
 
     /// Copies a verified file to the blob `digest`.
     ///
     /// # Errors
     /// When the blob cannot be written.
-    pub fn adopt(&self, mut content: File, digest: Digest) -> io::Result<()> {
+    pub fn copy_file_to_blob(&self, mut content: File, digest: Digest) -> io::Result<()> {
         content.rewind()?;
-        self.write_with(&blob(digest), |file| io::copy(&mut content, file).map(|_| ()))
+        self.write_file_with(&blob_path(digest), |file| io::copy(&mut content, file).map(|_| ()))
     }
 
     /// Lists an image in `index.json`, optionally with a name. An image that had the same name is removed
@@ -226,8 +228,8 @@ impl Layout {
     ///
     /// # Errors
     /// When `index.json` is malformed, or cannot be written.
-    pub fn list(&self, image: &Descriptor, name: Option<&Tag>) -> Result<(), Error> {
-        let mut index = self.index()?;
+    pub fn add_to_index(&self, image: &Descriptor, name: Option<&Tag>) -> Result<(), Error> {
+        let mut index = self.read_index()?;
         let mut entry = json!({ "mediaType": image.media_type, "digest": image.digest, "size": image.size });
         if let Some(name) = name {
             entry["annotations"] = json!({ REF_NAME: name.as_str() });
@@ -238,20 +240,21 @@ impl Layout {
             None => other["digest"] != entry["digest"],
         });
         index["manifests"] = kept.chain([entry.clone()]).collect();
-        self.write("index.json", index.to_string().as_bytes()).map_err(|error| self.unwritten(error))
+        self.write_file("index.json", index.to_string().as_bytes())
+            .map_err(|error| self.unwritable_error(error))
     }
 
     /// The entries of `index.json`.
-    fn entries(&self) -> Result<Vec<Descriptor>, Error> {
-        let index = ImageIndex::parse(self.index()?.to_string().into_bytes());
+    fn read_index_entries(&self) -> Result<Vec<Descriptor>, Error> {
+        let index = ImageIndex::parse(self.read_index()?.to_string().into_bytes());
         let malformed = || Error::invalid_request(format!("`{self}` has a malformed `index.json`"));
         index.map(|index| index.manifests).map_err(|error| malformed().caused_by(error))
     }
 
     /// The content of `index.json`; an empty index if the file is missing.
-    fn index(&self) -> Result<Value, Error> {
+    fn read_index(&self) -> Result<Value, Error> {
         let malformed = || Error::invalid_request(format!("`{self}` has a malformed `index.json`"));
-        let index = match self.read("index.json", MAX_MANIFEST_BYTES) {
+        let index = match self.read_file("index.json", MAX_MANIFEST_BYTES) {
             Ok(bytes) => {
                 parse_strict(&bytes, &JsonShape::Any).map_err(|error| malformed().caused_by(error))?
             }
@@ -263,17 +266,17 @@ impl Layout {
         if index.is_object() { Ok(index) } else { Err(malformed()) }
     }
 
-    fn malformed(&self, digest: Digest, why: &str) -> Error {
+    fn bad_blob_error(&self, digest: Digest, why: &str) -> Error {
         Error::invalid_request(format!("the blob {digest} in `{self}` {why}"))
     }
 
-    fn unwritten(&self, error: io::Error) -> Error {
+    fn unwritable_error(&self, error: io::Error) -> Error {
         Error::undecided(format!("cannot write to the layout `{self}`")).caused_by(error)
     }
 
-    fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>> {
+    fn read_file(&self, name: &str, limit: u64) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
-        open_file(&self.root.join(name))?.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
+        open_regular_file(&self.root.join(name))?.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
         if bytes.len() as u64 > limit {
             return Err(io::Error::new(
                 io::ErrorKind::FileTooLarge,
@@ -284,16 +287,20 @@ impl Layout {
     }
 
     /// Writes a file atomically.
-    fn write(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        self.write_with(name, |file| file.write_all(bytes))
+    fn write_file(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        self.write_file_with(name, |file| file.write_all(bytes))
     }
 
-    fn write_with(&self, name: &str, content: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
+    fn write_file_with(
+        &self,
+        name: &str,
+        write_content: impl FnOnce(&mut File) -> io::Result<()>,
+    ) -> io::Result<()> {
         let path = self.root.join(name);
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder)?;
         }
-        files::replace(&path, content)
+        files::replace_atomically(&path, write_content)
     }
 }
 
@@ -307,7 +314,7 @@ pub(super) fn skopeo_dir_hint(folder: &Path) -> Option<String> {
 }
 
 /// Opens a regular file. A pipe could block, and a link could lead out of the layout.
-fn open_file(path: &Path) -> io::Result<File> {
+fn open_regular_file(path: &Path) -> io::Result<File> {
     if !fs::symlink_metadata(path)?.is_file() {
         let why = "it is not a regular file; `cp -RL` makes a copy of a layout without links";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
@@ -315,7 +322,7 @@ fn open_file(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-fn blob(digest: Digest) -> String {
+fn blob_path(digest: Digest) -> String {
     format!("blobs/sha256/{}", digest.to_hex())
 }
 
@@ -326,13 +333,13 @@ mod tests {
     use super::*;
     use crate::oci::place::LayoutReference;
 
-    fn index(name: &str) -> Vec<u8> {
+    fn sample_index(name: &str) -> Vec<u8> {
         json!({ "schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": [], "annotations": { "a": name } })
             .to_string()
             .into_bytes()
     }
 
-    fn at(path: &Path, rest: &str) -> LayoutReference {
+    fn layout_reference(path: &Path, rest: &str) -> LayoutReference {
         format!("oci:{}{rest}", path.display()).parse().unwrap()
     }
 
@@ -340,97 +347,100 @@ mod tests {
     fn images_are_found_by_name_and_digest() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("layout");
-        let layout = Layout::create(&path).unwrap();
-        let (one, two) = (index("one"), index("two"));
+        let layout = ImageLayout::create(&path).unwrap();
+        let (one, two) = (sample_index("one"), sample_index("two"));
         let name: Tag = "app".parse().unwrap();
         for bytes in [&one, &two] {
             layout.write_blob(bytes).unwrap();
-            layout.list(&Descriptor::from_content(media_type::INDEX, bytes), Some(&name)).unwrap();
+            layout.add_to_index(&Descriptor::from_content(media_type::INDEX, bytes), Some(&name)).unwrap();
         }
-        let layout = Layout::open(&path).unwrap();
-        let find = |rest: &str| layout.find(&at(&path, rest).entry);
+        let layout = ImageLayout::open(&path).unwrap();
+        let find = |rest: &str| layout.find_image(&layout_reference(&path, rest).entry);
         assert_eq!(find(":app").unwrap().unwrap().digest, Digest::of(&two));
         assert_eq!(find("").unwrap().unwrap().digest, Digest::of(&two));
         assert_eq!(find(&format!("@{}", Digest::of(&one))).unwrap().unwrap().digest, Digest::of(&one));
         assert_eq!(find(":other").unwrap(), None);
-        assert_eq!(layout.manifest(Digest::of(&one)).unwrap().unwrap().bytes, one);
-        assert_eq!(layout.manifest(Digest::of(b"absent")).unwrap(), None);
-        layout.list(&Descriptor::from_content(media_type::INDEX, &one), None).unwrap();
+        assert_eq!(layout.read_manifest(Digest::of(&one)).unwrap().unwrap().bytes, one);
+        assert_eq!(layout.read_manifest(Digest::of(b"absent")).unwrap(), None);
+        layout.add_to_index(&Descriptor::from_content(media_type::INDEX, &one), None).unwrap();
         assert!(find("").unwrap_err().to_string().contains("contains 2 images"));
 
         let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::create(folder.path()).unwrap();
+        let layout = ImageLayout::create(folder.path()).unwrap();
         let image = Descriptor::from_content(media_type::INDEX, &one);
         let layer = Descriptor::from_content(media_type::BUNDLE, b"{}");
         let signature = Manifest::new_referrer("a/b", layer, &image, BTreeMap::new()).unwrap();
         for bytes in [&one[..], signature.bytes()] {
             layout.write_blob(bytes).unwrap();
         }
-        layout.list(&image, Some(&name)).unwrap();
-        layout.list(&image, Some(&"second".parse().unwrap())).unwrap();
-        layout.list(&signature.descriptor(), None).unwrap();
-        assert_eq!(layout.find(&ImageSelector::Only).unwrap().unwrap().digest, image.digest);
+        layout.add_to_index(&image, Some(&name)).unwrap();
+        layout.add_to_index(&image, Some(&"second".parse().unwrap())).unwrap();
+        layout.add_to_index(&signature.descriptor(), None).unwrap();
+        assert_eq!(layout.find_image(&ImageSelector::Only).unwrap().unwrap().digest, image.digest);
     }
 
     #[test]
     fn the_media_type_is_inferred_from_the_content() {
         let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::create(folder.path()).unwrap();
+        let layout = ImageLayout::create(folder.path()).unwrap();
         let bytes = br#"{"schemaVersion":2,"manifests":[]}"#;
         let digest = layout.write_blob(bytes).unwrap();
         let list = |kind: &str| {
             let entry = json!({ "mediaType": kind, "digest": digest, "size": bytes.len() });
             let listed = json!({ "schemaVersion": 2, "manifests": [entry] }).to_string();
             fs::write(folder.path().join("index.json"), listed).unwrap();
-            layout.named(&layout.find(&ImageSelector::Only).unwrap().unwrap())
+            layout.descriptor(&layout.find_image(&ImageSelector::Only).unwrap().unwrap())
         };
         let raw = list(media_type::INDEX).unwrap().unwrap();
         assert_eq!((raw.media_type.as_str(), raw.digest), (media_type::INDEX, digest));
         assert_eq!(
-            layout.find(&ImageSelector::Digest(digest)).unwrap(),
+            layout.find_image(&ImageSelector::Digest(digest)).unwrap(),
             Some(Descriptor::from_content(media_type::INDEX, bytes))
         );
         let refused = list(media_type::MANIFEST).unwrap_err().to_string();
         assert!(refused.contains("its descriptor states"), "{refused}");
         let both = layout.write_blob(br#"{"manifests":[],"config":{},"layers":[]}"#).unwrap();
-        assert!(layout.manifest(both).is_err());
+        assert!(layout.read_manifest(both).is_err());
     }
 
     #[test]
     fn folders_that_are_not_layouts_are_refused() {
         let folder = tempfile::tempdir().unwrap();
-        assert!(Layout::open(folder.path()).is_err());
+        assert!(ImageLayout::open(folder.path()).is_err());
         fs::write(folder.path().join("notes.txt"), "mine").unwrap();
-        assert!(Layout::create(folder.path()).is_err(), "a folder with other things in it is left alone");
+        assert!(
+            ImageLayout::create(folder.path()).is_err(),
+            "a folder with other things in it is left alone"
+        );
         fs::write(folder.path().join("oci-layout"), r#"{"imageLayoutVersion":"2.0.0"}"#).unwrap();
-        assert!(Layout::open(folder.path()).is_err());
-        fs::write(folder.path().join("oci-layout"), VERSION).unwrap();
-        assert!(Layout::open(folder.path()).is_ok());
+        assert!(ImageLayout::open(folder.path()).is_err());
+        fs::write(folder.path().join("oci-layout"), OCI_LAYOUT_FILE_CONTENT).unwrap();
+        assert!(ImageLayout::open(folder.path()).is_ok());
     }
 
     #[test]
     fn blobs_with_wrong_content_are_refused() {
         let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::create(folder.path()).unwrap();
-        let bytes = index("one");
+        let layout = ImageLayout::create(folder.path()).unwrap();
+        let bytes = sample_index("one");
         let digest = layout.write_blob(&bytes).unwrap();
-        assert!(layout.manifest(digest).unwrap().is_some());
-        fs::write(layout.root.join(blob(digest)), index("two")).unwrap();
-        assert!(layout.manifest(digest).unwrap_err().to_string().contains("has other content"));
-        fs::write(layout.root.join(blob(digest)), vec![b' '; 5 << 20]).unwrap();
-        assert!(layout.manifest(digest).unwrap_err().to_string().contains("cannot be read"));
-        let path = layout.root.join(blob(digest));
+        assert!(layout.read_manifest(digest).unwrap().is_some());
+        fs::write(layout.root.join(blob_path(digest)), sample_index("two")).unwrap();
+        assert!(layout.read_manifest(digest).unwrap_err().to_string().contains("has other content"));
+        fs::write(layout.root.join(blob_path(digest)), vec![b' '; 5 << 20]).unwrap();
+        assert!(layout.read_manifest(digest).unwrap_err().to_string().contains("cannot be read"));
+        let path = layout.root.join(blob_path(digest));
         fs::rename(&path, folder.path().join("elsewhere")).unwrap();
         fs::write(folder.path().join("elsewhere"), &bytes).unwrap();
         #[cfg(unix)]
         {
             std::os::unix::fs::symlink(folder.path().join("elsewhere"), &path).unwrap();
-            assert!(layout.manifest(digest).unwrap_err().to_string().contains("cannot be read"));
+            assert!(layout.read_manifest(digest).unwrap_err().to_string().contains("cannot be read"));
             fs::remove_file(&path).unwrap();
         }
         fs::rename(folder.path().join("elsewhere"), &path).unwrap();
-        assert!(layout.manifest(digest).unwrap().is_some());
+        assert!(layout.read_manifest(digest).unwrap().is_some());
         fs::write(folder.path().join("index.json"), r#"{"manifests":1,"manifests":2}"#).unwrap();
-        assert!(layout.find(&ImageSelector::Only).is_err());
+        assert!(layout.find_image(&ImageSelector::Only).is_err());
     }
 }

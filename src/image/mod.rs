@@ -12,7 +12,7 @@
 
 mod archive;
 mod blob_source;
-pub(crate) mod built;
+pub(crate) mod build_output;
 pub(crate) mod compressor;
 pub(crate) mod contents;
 mod gzip;
@@ -20,7 +20,7 @@ pub(crate) mod images;
 pub(crate) mod layer_cache;
 pub(crate) mod layers;
 pub(crate) mod layout;
-pub(crate) mod outgoing;
+pub(crate) mod outgoing_image;
 pub(crate) mod pushed_config;
 mod store_layer;
 pub(crate) mod tree;

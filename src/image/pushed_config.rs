@@ -18,29 +18,30 @@ use crate::registry::{Access, Registry};
 ///
 /// # Errors
 /// When the file cannot be used, or names no other repository that has the image.
-pub async fn config_digest(
+pub async fn fetch_pushed_config_digest(
     registry: &Registry,
     path: &Path,
     system: NixSystem,
     released: &[Repository],
 ) -> Result<Digest, Error> {
-    let shown = path.display();
-    let unusable = || Error::invalid_request(format!("`{shown}` cannot be used"));
-    let bytes = files::read(path).map_err(|error| unusable().caused_by(error))?;
+    let shown_path = path.display();
+    let unusable = || Error::invalid_request(format!("`{shown_path}` cannot be used"));
+    let bytes = files::read_file(path).map_err(|error| unusable().caused_by(error))?;
     let (digest, names) = match PushedImageId::parse(bytes).map_err(|error| unusable().caused_by(error))? {
         PushedImageId::Config(digest) => return Ok(digest),
         PushedImageId::Manifest(digest, names) => (digest, names),
     };
     let Some(repository) = names.into_iter().find(|name| !released.contains(name)) else {
         return Err(Error::invalid_request(format!(
-            "`{shown}` does not contain the digest of the built configuration"
+            "`{shown_path}` does not contain the digest of the built configuration"
         ))
         .caused_by("it only names the image in the repository of the release, and anyone could read that")
         .hint("build with `--provenance=false`, for one platform, or push to a repository of your own"));
     };
     registry.announce_access(&repository, Access::Pull)?;
-    let absent =
-        || Error::invalid_request(format!("`{repository}` does not have {digest}, which `{shown}` names"));
+    let absent = || {
+        Error::invalid_request(format!("`{repository}` does not have {digest}, which `{shown_path}` names"))
+    };
     let raw = registry.fetch_manifest(&repository.at_digest(digest)).await?.ok_or_else(absent)?;
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes).map_err(|error| unusable().caused_by(error))?;

@@ -22,7 +22,7 @@ const MAX_LINKS: usize = 40;
 ///
 /// # Errors
 /// When a link is broken, or there are too many links.
-pub fn store_path(path: &Path) -> io::Result<PathBuf> {
+pub fn resolve_store_path(path: &Path) -> io::Result<PathBuf> {
     let mut path = std::path::absolute(path)?;
     for _ in 0..MAX_LINKS {
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
@@ -30,8 +30,8 @@ pub fn store_path(path: &Path) -> io::Result<PathBuf> {
         };
         let (folder, name) = (fs::canonicalize(folder)?, name.to_owned());
         path = folder.join(&name);
-        let stored = folder.ends_with("nix/store") && is_store_name(&name);
-        if stored || !fs::symlink_metadata(&path)?.is_symlink() {
+        let is_in_store = folder.ends_with("nix/store") && is_store_name(&name);
+        if is_in_store || !fs::symlink_metadata(&path)?.is_symlink() {
             return Ok(path);
         }
         path = folder.join(fs::read_link(&path)?);
@@ -50,64 +50,65 @@ fn is_store_name(name: &OsStr) -> bool {
 /// # Errors
 /// When a file cannot be read, changes while it is read, has another type, or is nested more than 1024 levels
 /// deep.
-pub fn nar_hash(path: &Path) -> io::Result<NarHash> {
+pub fn compute_nar_hash(path: &Path) -> io::Result<NarHash> {
     let mut hasher = NarHasher::default();
     let mut buffer = vec![0; READ_SIZE];
-    node(&mut hasher, path, &mut buffer, 0)?;
+    hash_nar_node(&mut hasher, path, &mut buffer, 0)?;
     Ok(hasher.finish())
 }
 
-fn node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: usize) -> io::Result<()> {
-    let at = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-    let other = |why: &str| io::Error::other(format!("{}: {why}", path.display()));
+fn hash_nar_node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: usize) -> io::Result<()> {
+    let with_path = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+    let path_error = |why: &str| io::Error::other(format!("{}: {why}", path.display()));
     if depth > MAX_DEPTH {
-        return Err(other("nested too deep"));
+        return Err(path_error("nested too deep"));
     }
-    let metadata = fs::symlink_metadata(path).map_err(at)?;
+    let metadata = fs::symlink_metadata(path).map_err(with_path)?;
     let kind = metadata.file_type();
     if kind.is_symlink() {
-        hasher.add_symlink(bytes_of(fs::read_link(path).map_err(at)?.as_os_str()));
+        hasher.add_symlink(os_str_bytes(fs::read_link(path).map_err(with_path)?.as_os_str()));
     } else if kind.is_dir() {
         let mut names = fs::read_dir(path)
             .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>())
-            .map_err(at)?;
-        names.sort_by(|a, b| bytes_of(a).cmp(bytes_of(b)));
+            .map_err(with_path)?;
+        names.sort_by(|a, b| os_str_bytes(a).cmp(os_str_bytes(b)));
         hasher.begin_directory();
         for name in names {
-            hasher.begin_entry(bytes_of(&name));
-            node(hasher, &path.join(&name), buffer, depth + 1)?;
+            hasher.begin_entry(os_str_bytes(&name));
+            hash_nar_node(hasher, &path.join(&name), buffer, depth + 1)?;
             hasher.end_entry();
         }
         hasher.end_directory();
     } else if kind.is_file() {
-        let mut file = File::open(path).map_err(at)?;
+        let mut file = File::open(path).map_err(with_path)?;
         let length = metadata.len();
         hasher.begin_file(is_executable(&metadata), length);
-        let mut left = length;
+        let mut bytes_left = length;
         loop {
-            let read = file.read(buffer).map_err(at)?;
+            let read = file.read(buffer).map_err(with_path)?;
             if read == 0 {
                 break;
             }
-            left = left.checked_sub(read as u64).ok_or_else(|| other("grew while it was read"))?;
+            bytes_left =
+                bytes_left.checked_sub(read as u64).ok_or_else(|| path_error("grew while it was read"))?;
             hasher.add_content(&buffer[..read]);
         }
-        if left > 0 {
-            return Err(other("shrank while it was read"));
+        if bytes_left > 0 {
+            return Err(path_error("shrank while it was read"));
         }
         hasher.end_file(length);
     } else {
-        return Err(other("is neither a file, a directory nor a symbolic link"));
+        return Err(path_error("is neither a file, a directory nor a symbolic link"));
     }
     Ok(())
 }
 
 #[cfg(unix)]
-pub(super) fn bytes_of(name: &std::ffi::OsStr) -> &[u8] {
+pub(super) fn os_str_bytes(name: &std::ffi::OsStr) -> &[u8] {
     std::os::unix::ffi::OsStrExt::as_bytes(name)
 }
 #[cfg(not(unix))]
-pub(super) fn bytes_of(name: &std::ffi::OsStr) -> &[u8] {
+pub(super) fn os_str_bytes(name: &std::ffi::OsStr) -> &[u8] {
     name.as_encoded_bytes()
 }
 

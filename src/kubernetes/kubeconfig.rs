@@ -39,7 +39,7 @@ impl KubernetesLogin {
 fn list_kubeconfig_paths() -> Vec<PathBuf> {
     let mut paths: Vec<PathBuf> = match env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty()) {
         Some(paths) => env::split_paths(&paths).collect(),
-        None => files::home().map(|home| home.join(".kube/config")).into_iter().collect(),
+        None => files::home_folder().map(|home| home.join(".kube/config")).into_iter().collect(),
     };
     paths.retain(|path| !files::is_absent(path));
     paths

@@ -137,7 +137,7 @@ fn unusable_login_error(part: &str) -> Error {
 }
 
 pub(super) fn read_login_file(path: &Path) -> Result<Vec<u8>, Error> {
-    files::read(path).map_err(|error| {
+    files::read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the login for Kubernetes: `{}`", path.display()))
             .caused_by(error)
     })

@@ -7,7 +7,7 @@ use super::attachment_copy::attach_index_artifacts;
 use super::early_stop::{RefusalOrError, join_in_order};
 pub use crate::compat::renamed::ops::assemble::*;
 use crate::error::Error;
-use crate::image::layout::Layout;
+use crate::image::layout::ImageLayout;
 use crate::image::{images, layers};
 use crate::oci::handover::ImageSource;
 use crate::oci::release::{self, AssemblyRefusal, ImageFaultCode, ReleaseRequirements, SourceImage};
@@ -100,7 +100,7 @@ async fn build_and_write_index(
         images.iter().partition(|image| image.place.store() == request.store);
     if !request.dry_run {
         let to_copy: Vec<_> = to_copy.iter().map(|image| (image.place.store(), &image.manifest)).collect();
-        images::bring(registry, &to_copy, &request.store).await?;
+        images::copy_images(registry, &to_copy, &request.store).await?;
     }
     // A job that waits for the tag of the index finds the attachments, too.
     let attachments = Box::pin(attach_index_artifacts(
@@ -187,7 +187,9 @@ fn is_refused_by_registry(error: &Error) -> bool {
 /// Checks the layers of an image against its configuration and platform.
 async fn check_layer_content(registry: &Registry, image: &SourceImage) -> Result<(), RefusalOrError> {
     let store = image.place.store();
-    let read = layers::bind(registry, &store, &image.manifest, &image.config, layers::Depth::Read).await?;
+    let read =
+        layers::check_layers(registry, &store, &image.manifest, &image.config, layers::LayerCheckDepth::Read)
+            .await?;
     let programs = read.map_err(|unbound| AssemblyRefusal {
         fault: ImageFaultCode::Content,
         detail: format!("`{}`: {}: {}", image.place, unbound.reason, unbound.detail),
@@ -204,12 +206,13 @@ async fn write_index_and_tags(
     let repository = match &assembled.store {
         ImageStore::Repository(repository) => repository,
         ImageStore::Layout(path) => {
-            let layout = Layout::create(path)?;
+            let layout = ImageLayout::create(path)?;
             layout.write_blob(assembled.index.bytes())?;
             if tags.is_empty() {
-                layout.list(&assembled.index.descriptor(), None)?;
+                layout.add_to_index(&assembled.index.descriptor(), None)?;
             }
-            tags.iter().try_for_each(|tag| layout.list(&assembled.index.descriptor(), Some(tag.tag())))?;
+            tags.iter()
+                .try_for_each(|tag| layout.add_to_index(&assembled.index.descriptor(), Some(tag.tag())))?;
             return Ok(Vec::new());
         }
     };

@@ -63,8 +63,8 @@ pub(super) async fn read_sources(
 
 async fn read_source(registry: &Registry, source: &ImageSource) -> Result<AssembleInputs, RefusalOrError> {
     let ImageSource { place, stated } = source;
-    let raw = images::look(registry, place).await?.ok_or_else(|| match &stated.by {
-        None => images::absent(place)
+    let raw = images::find_manifest_at(registry, place).await?.ok_or_else(|| match &stated.by {
+        None => images::missing_image_error(place)
             .hint("push the image first; images with other names can be given after TARGET"),
         Some(by) => Error::invalid_request(format!("there is no image `{place}`, which `{by}` names"))
             .hint(MISSING_IMAGE_HINT),
@@ -159,7 +159,7 @@ async fn read_listed_manifest(
     place: &ImageLocation,
     listed: &Descriptor,
 ) -> Result<RawManifest, RefusalOrError> {
-    let raw = images::manifest(registry, &place.store(), listed.digest).await?;
+    let raw = images::fetch_stored_manifest(registry, &place.store(), listed.digest).await?;
     let raw = raw.ok_or_else(|| release::missing_part_refusal(place, listed.digest))?;
     release::check_stated_type_and_size(
         place,
@@ -177,6 +177,7 @@ async fn read_source_image(
     stated: &[&StatedImageProperties],
     manifest: Manifest,
 ) -> Result<SourceImage, RefusalOrError> {
-    let config = images::blob(registry, &place.store(), &manifest.config, ImageConfig::MAX_BYTES).await?;
+    let config =
+        images::fetch_stored_blob(registry, &place.store(), &manifest.config, ImageConfig::MAX_BYTES).await?;
     Ok(SourceImage::new(place, stated, manifest, config.as_deref())?)
 }

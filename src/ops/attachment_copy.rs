@@ -14,7 +14,7 @@ use super::image_parts::{GatheredImage, accepted_predicate_types};
 use crate::attestation::summary::SUMMARY_V1;
 use crate::error::Error;
 use crate::image::images;
-use crate::image::layout::Layout;
+use crate::image::layout::ImageLayout;
 use crate::oci::attachment::{Attachment, AttachmentError, ReferrerBudget, to_referrer_descriptor};
 use crate::oci::{Descriptor, Digest, ImageStore, Manifest, Repository, Tag};
 use crate::registry::{Referrers, Registry};
@@ -268,9 +268,9 @@ impl AttachmentDestination<'_> {
             }
             ImageStore::Repository(_) => Ok(()),
             ImageStore::Layout(path) => {
-                let layout = Layout::create(path).map_err(to_obstacle)?;
+                let layout = ImageLayout::create(path).map_err(to_obstacle)?;
                 new.iter()
-                    .try_for_each(|manifest| layout.list(&manifest.descriptor(), None))
+                    .try_for_each(|manifest| layout.add_to_index(&manifest.descriptor(), None))
                     .map_err(to_obstacle)
             }
         }
@@ -295,11 +295,12 @@ impl AttachmentDestination<'_> {
                 }
             }
             ImageStore::Layout(path) => {
-                let layout = Layout::create(path)?;
+                let layout = ImageLayout::create(path)?;
                 inlined.into_iter().try_for_each(|data| layout.write_blob(data).map(drop))?;
             }
         }
-        Box::pin(images::bring(self.registry, &[(source.clone(), attachment.manifest())], self.store)).await
+        Box::pin(images::copy_images(self.registry, &[(source.clone(), attachment.manifest())], self.store))
+            .await
     }
 }
 

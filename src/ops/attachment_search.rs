@@ -173,6 +173,6 @@ async fn read_attachment_manifest(
     store: &ImageStore,
     entry: &Descriptor,
 ) -> Result<Vec<u8>, AttachmentError> {
-    let raw = images::manifest(registry, store, entry.digest).await.map_err(to_obstacle)?;
+    let raw = images::fetch_stored_manifest(registry, store, entry.digest).await.map_err(to_obstacle)?;
     Ok(raw.ok_or(AttachmentError::MissingAtSource)?.bytes)
 }

@@ -33,7 +33,7 @@ use crate::registry::{CollectedBundles, RawManifest, Registry};
 use crate::report::attest::{
     AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport, UnfinishedVote,
 };
-use crate::sigstore::pending::Pending;
+use crate::sigstore::pending_bundle::PendingBundle;
 
 /// The builds to attest, and where their votes go.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
@@ -468,7 +468,7 @@ fn verify_new_bundle(
 }
 
 /// Adds the place of a signed vote to the hint of an error, if the vote was stored.
-fn add_pending_vote_hint(error: Error, pending: &Pending) -> Error {
+fn add_pending_vote_hint(error: Error, pending: &PendingBundle) -> Error {
     let Some(path) = pending.path() else { return error };
     let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
     error.hint(format!(
@@ -480,7 +480,7 @@ fn add_pending_vote_hint(error: Error, pending: &Pending) -> Error {
 /// Writes the bundle to the file in the request, if there is one.
 fn write_bundle_file(request: &AttestRequest, bundle: &[u8]) -> Result<(), Error> {
     let Some(path) = &request.bundle_out else { return Ok(()) };
-    files::write(path, bundle).map_err(|error| {
+    files::write_file(path, bundle).map_err(|error| {
         let hint = if request.attach {
             "run the same command again when the file can be written: the attached vote is not signed again"
         } else {
@@ -584,8 +584,15 @@ async fn compare_build_with_image(
         );
     }
     let store = ImageStore::Repository(repository.clone());
-    let layer_check =
-        layers::bind_with_cache(registry, &store, manifest, &config, layers::Depth::Bind, cache).await?;
+    let layer_check = layers::check_layers_with_cache(
+        registry,
+        &store,
+        manifest,
+        &config,
+        layers::LayerCheckDepth::Bind,
+        cache,
+    )
+    .await?;
     Ok(layer_check.into_result().err().map(|unbound| BuildMismatch {
         reason: unbound.reason,
         manifest: manifest.digest(),
@@ -617,10 +624,11 @@ fn find_unfinished_bundle(
     may_sign: &AcceptedSigner,
     prepared: &PreparedVote,
     log_count: usize,
-) -> (Pending, Option<EarlierSignedBundle>) {
+) -> (PendingBundle, Option<EarlierSignedBundle>) {
     let expected = strip_run_details(&prepared.statement);
     let name = format!("{may_sign}\n{}\n{:?}\n", request.store, expected.1).into_bytes();
-    let pending = Pending::new(&Digest::of(&[name, expected.0.to_payload().unwrap_or_default()].concat()));
+    let pending =
+        PendingBundle::new(&Digest::of(&[name, expected.0.to_payload().unwrap_or_default()].concat()));
     let parse_if_matching = |bytes: Vec<u8>| {
         // A run that was killed may have attached it.
         let is_new = !prepared.attached_votes.bundles.contains(&bytes);
@@ -633,7 +641,7 @@ fn find_unfinished_bundle(
     };
     let from_bundle_out = || {
         let path = request.bundle_out.as_ref().filter(|_| !request.again)?;
-        let (bundle, payload) = parse_if_matching(files::read(path).ok()?)?;
+        let (bundle, payload) = parse_if_matching(files::read_file(path).ok()?)?;
         // With `--no-attach`, each run makes a new signature.
         let is_finished = bundle.verification_material.tlog_entries.len() >= log_count;
         (request.attach || !is_finished).then_some((bundle, payload))

@@ -10,9 +10,9 @@ use futures_util::future::{try_join, try_join_all};
 use super::difference::{ComparedImage, ImageComparison, LayerLocation};
 pub use crate::compat::renamed::ops::compare::*;
 use crate::error::Error;
-use crate::image::built::Built;
+use crate::image::build_output::BuildOutput;
 use crate::image::images;
-use crate::image::outgoing::{How, Outgoing};
+use crate::image::outgoing_image::{OutgoingImage, PrepareOptions};
 use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::{
     Descriptor, Digest, ImageConfig, ImageIndex, ImageLocation, ImageStore, Manifest, Platform, media_type,
@@ -26,7 +26,7 @@ pub enum CompareSource {
     /// A registry, or an OCI image layout.
     Place(ImageLocation),
     /// The output of a build.
-    Built(Built),
+    Built(BuildOutput),
 }
 
 /// Compares two images, platform by platform. If one of them has a single platform,
@@ -86,9 +86,12 @@ pub async fn compare_images(
 type ImagesByPlatform = BTreeMap<Platform, Vec<ComparedImage>>;
 
 /// Reads the image that a build has left.
-pub(super) async fn open_built_image(registry: &Registry, built: &Built) -> Result<ComparedImage, Error> {
-    let how = How { store_root: PathBuf::from("/"), gzip: false, run: false, system: None };
-    let outgoing = Arc::new(Outgoing::of(registry, built, &how).await?);
+pub(super) async fn open_built_image(
+    registry: &Registry,
+    built: &BuildOutput,
+) -> Result<ComparedImage, Error> {
+    let how = PrepareOptions { store_root: PathBuf::from("/"), gzip: false, run: false, system: None };
+    let outgoing = Arc::new(OutgoingImage::from_build_output(registry, built, &how).await?);
     let (manifest, config) = (outgoing.manifest.clone(), outgoing.config_bytes()?);
     ComparedImage::new(Some(manifest), &config, LayerLocation::Built(outgoing))
         .ok_or_else(|| no_readable_image_error(&built.to_string()))
@@ -104,7 +107,7 @@ async fn read_platform_images(
             Ok([(image.config.platform.clone(), vec![image])].into())
         }
         CompareSource::Place(place) => {
-            let raw = images::find(registry, place).await?;
+            let raw = images::require_manifest_at(registry, place).await?;
             let (store, source_name) = (place.store(), place.to_string());
             let manifests = if media_type::is_index(&raw.media_type) {
                 let index = ImageIndex::parse(raw.bytes)
@@ -114,7 +117,7 @@ async fn read_platform_images(
                     let absent = || {
                         Error::invalid_request(format!("`{source_name}` names {digest}, which is missing"))
                     };
-                    images::manifest(registry, &store, digest).await?.ok_or_else(absent)
+                    images::fetch_stored_manifest(registry, &store, digest).await?.ok_or_else(absent)
                 };
                 // Tools list artifacts of other types as well.
                 let is_image = |one: &&Descriptor| {
@@ -150,7 +153,7 @@ async fn read_compared_image(
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return Ok(None);
     }
-    let config = images::blob(registry, store, &manifest.config, ImageConfig::MAX_BYTES).await?;
+    let config = images::fetch_stored_blob(registry, store, &manifest.config, ImageConfig::MAX_BYTES).await?;
     let is_artifact = !manifest.is_image();
     let image = config
         .and_then(|config| ComparedImage::new(Some(manifest), &config, LayerLocation::Store(store.clone())));

@@ -12,7 +12,7 @@ use crate::anchor::release::hash_image_leaf;
 use crate::anchor::{ReleaseRecord, RepositoryNameHashes, vote};
 use crate::attestation::{NamedTrusts, PublicKey, Signer};
 use crate::error::Error;
-use crate::ethereum::{Settled, operators, shown};
+use crate::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
 use crate::http::service::ServiceClient;
 use crate::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
@@ -38,20 +38,20 @@ pub(crate) async fn query_contract(
         ReleaseRecord::from_verdict(verdict).iter().map(ReleaseRecord::merkle_root).collect();
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
     if contract.agree < contract.rpc.len()
-        && let Ok(settled) = Settled::now(&service, contract, true).await
-        && settled.young().is_ok()
-        && let Ok(ProvenContractState::Stored) = settled.proven(&own_roots).await
+        && let Ok(settled) = AgreedBlock::fetch_newest(&service, contract, true).await
+        && settled.check_age().is_ok()
+        && let Ok(ProvenContractState::Stored) = settled.fetch_proven_state(&own_roots).await
     {
         return Ok(ContractAnswer::Counted);
     }
-    let settled = match Settled::now(&service, contract, false).await {
+    let settled = match AgreedBlock::fetch_newest(&service, contract, false).await {
         Ok(settled) => settled,
         Err(error) => return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error))),
     };
-    if let Err(error) = settled.young() {
+    if let Err(error) = settled.check_age() {
         return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)));
     }
-    match settled.proven(&own_roots).await {
+    match settled.fetch_proven_state(&own_roots).await {
         Ok(ProvenContractState::Nothing) => {}
         answered => return Ok(to_contract_answer(contract, &settled, answered)),
     }
@@ -67,15 +67,15 @@ pub(crate) async fn query_contract(
     if roots.is_empty() {
         return Ok(ContractAnswer::NotCounted);
     }
-    Ok(to_contract_answer(contract, &settled, settled.proven(&roots).await))
+    Ok(to_contract_answer(contract, &settled, settled.fetch_proven_state(&roots).await))
 }
 
 fn to_contract_answer(
     contract: &ContractRule,
-    settled: &Settled<'_>,
+    settled: &AgreedBlock<'_>,
     answered: Result<ProvenContractState, Error>,
 ) -> ContractAnswer {
-    let address = shown(&contract.address);
+    let address = to_prefixed_hex(&contract.address);
     let refused =
         |reason, detail| ContractAnswer::Unusable(ReleaseLogProblem::Refused(Refusal { reason, detail }));
     match answered {
@@ -175,7 +175,7 @@ pub async fn build_contract_calls(
     for contract in policy.contracts_for(repository) {
         // A contract keeps the operators that it was created with, even if the policy has changed.
         let operators_by_key: BTreeMap<Vec<u8>, Digest> =
-            operators(&service, contract, &keys).await?.into_iter().collect();
+            fetch_key_operators(&service, contract, &keys).await?.into_iter().collect();
         let mut parts = Vec::new();
         for (hash, system) in hashes.iter().zip(release.images().keys()) {
             let part_votes = votes.get(hash).into_iter().flatten();
@@ -183,7 +183,8 @@ pub async fn build_contract_calls(
                 .filter_map(|vote| Some((operators_by_key.get(contract_vote_key(vote))?, vote)))
                 .collect();
             if operator_votes.len() < contract.quorum {
-                let (have, need, address) = (operator_votes.len(), contract.quorum, shown(&contract.address));
+                let (have, need, address) =
+                    (operator_votes.len(), contract.quorum, to_prefixed_hex(&contract.address));
                 return Err(Error::refusal(format!(
                     "the contract {address} needs votes of {need} of its operators for {system}, and has {have}"
                 ))

@@ -73,8 +73,12 @@ async fn copy_platform_image(
     let exists = context.registry.has_manifest(&destination.at_digest(child.digest())).await?;
     if !exists {
         let source = ImageStore::Repository(from.clone());
-        images::bring(&context.registry, &[(source, child)], &ImageStore::Repository(destination.clone()))
-            .await?;
+        images::copy_images(
+            &context.registry,
+            &[(source, child)],
+            &ImageStore::Repository(destination.clone()),
+        )
+        .await?;
     }
     // This comes after the image: some registries do not list votes on an image that they do not have.
     let (slots, types) = (context.policy.slots(), accepted_predicate_types(context.policy, destination));

@@ -11,8 +11,8 @@ use crate::diagnosis::{
 };
 use crate::error::Error;
 use crate::image::contents::{list_built_layer, list_stored_layer};
-use crate::image::layers::{self, Depth};
-use crate::image::outgoing::Outgoing;
+use crate::image::layers::{self, LayerCheckDepth};
+use crate::image::outgoing_image::OutgoingImage;
 use crate::oci::difference::{BuildDifference, DifferenceCauseCode, diff_json_fields};
 use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest};
@@ -55,7 +55,7 @@ pub(super) struct ComparedImage {
 pub(super) enum LayerLocation {
     Store(ImageStore),
     /// In the output of a build.
-    Built(Arc<Outgoing>),
+    Built(Arc<OutgoingImage>),
 }
 
 impl ComparedImage {
@@ -164,7 +164,8 @@ impl ComparedImage {
         };
         // Only the content is compared, so annotations for lazy pullers are no mismatch.
         manifest.layers.iter_mut().for_each(|layer| layer.annotations.clear());
-        let checked = layers::bind(registry, store, &manifest, &self.config, Depth::Bind).await?;
+        let checked =
+            layers::check_layers(registry, store, &manifest, &self.config, LayerCheckDepth::Bind).await?;
         Ok(checked.err().map(|mismatch| {
             let differs = [BuildMismatchCode::LayerDiffers, BuildMismatchCode::LayersDiffer]
                 .map(BuildMismatchCode::code);

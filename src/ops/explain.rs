@@ -132,7 +132,7 @@ async fn compare_with_other_result(
         }));
     }
     let store = ImageStore::Repository(repository.clone());
-    let Some(config) = contents::config(registry, &store, other.config).await? else {
+    let Some(config) = contents::fetch_config_bytes(registry, &store, other.config).await? else {
         return Ok(ImageComparison::of_unexplained(not_in_registry_difference(
             "configuration",
             Some(other.config),

@@ -11,7 +11,7 @@ pub(crate) use quorate_core::gathered_image::{
 use crate::attestation::BundleRejection;
 use crate::attestation::predicate::{BUILD_V1, DISSENT_V1};
 use crate::error::Error;
-use crate::image::images::{self, absent};
+use crate::image::images::{self, missing_image_error};
 use crate::oci::pack::{ImagePart, ImageParts};
 use crate::oci::{Descriptor, ImageConfig, ImageStore, Manifest, Reference, Repository};
 use crate::policy::Policy;
@@ -26,7 +26,7 @@ pub(crate) async fn fetch_required_manifest(
     registry: &Registry,
     reference: &Reference,
 ) -> Result<RawManifest, Error> {
-    registry.fetch_manifest(reference).await?.ok_or_else(|| absent(reference))
+    registry.fetch_manifest(reference).await?.ok_or_else(|| missing_image_error(reference))
 }
 
 /// The error if the policy requires the votes of all builders, and the registry lists a bundle but does not return it.
@@ -75,7 +75,7 @@ pub(super) async fn read_manifest_and_config(
     let manifest = if let Some(bytes) = parts.child_bytes(child.digest) {
         ImagePart { media_type: child.media_type.clone(), bytes: bytes.to_vec() }
     } else {
-        let Some(raw) = images::manifest(registry, store, child.digest).await? else {
+        let Some(raw) = images::fetch_stored_manifest(registry, store, child.digest).await? else {
             return Ok(Vec::new());
         };
         ImagePart { media_type: raw.media_type, bytes: raw.bytes }
@@ -83,7 +83,7 @@ pub(super) async fn read_manifest_and_config(
     let config = match Manifest::parse(manifest.bytes.clone()) {
         // The decision refuses a larger configuration.
         Ok(parsed) if parsed.config.size <= ImageConfig::MAX_BYTES => {
-            images::content(registry, store, parsed.config.digest, ImageConfig::MAX_BYTES)
+            images::fetch_blob_by_digest(registry, store, parsed.config.digest, ImageConfig::MAX_BYTES)
                 .await?
                 .map(|bytes| ImagePart { media_type: parsed.config.media_type, bytes })
         }

@@ -10,7 +10,7 @@ use crate::monitor::watch::BuilderSignature;
 use crate::monitor::{BuilderWatchList, MonitorState};
 use crate::oci::Digest;
 use crate::policy::Policy;
-use crate::sigstore::reader::{Reader, Shown};
+use crate::sigstore::reader::{RekorReader, UnverifiedTreeHead};
 
 /// The number of entries in one request.
 const ENTRIES_PER_REQUEST: usize = 10;
@@ -27,8 +27,8 @@ const SEARCHED_MARKER: LogEntryId = [0; 16];
 /// The signatures of the builders from the entry `from` on, each with its index in the log. Skips entries that are known
 /// in `state`.
 pub(super) async fn search_rekor_index(
-    reader: &Reader,
-    shard: &Shown,
+    reader: &RekorReader,
+    shard: &UnverifiedTreeHead,
     policy: &Policy,
     watch: &BuilderWatchList,
     from: u64,
@@ -39,7 +39,7 @@ pub(super) async fn search_rekor_index(
     for may_sign in policy.builders().iter().flat_map(|builder| &builder.credentials).map(|one| &one.may_sign)
     {
         let ids = match may_sign {
-            AcceptedSigner::Key(key) => reader.with_key(key).await?,
+            AcceptedSigner::Key(key) => reader.search_by_key(key).await?,
             AcceptedSigner::Certificate(matcher) => {
                 let name = to_exact_san(&matcher.san).ok_or_else(|| {
                     unsearchable_log_error(&format!(
@@ -47,7 +47,7 @@ pub(super) async fn search_rekor_index(
                         matcher.san.glob().as_str()
                     ))
                 })?;
-                let ids = reader.with_name(&name).await?;
+                let ids = reader.search_by_name(&name).await?;
                 if ids.is_empty() && matches!(name, SubjectAlternativeName::Uri(_)) && !has_uri_index {
                     has_uri_index = can_search_by_uri(reader, shard, from).await?;
                     if !has_uri_index {
@@ -76,7 +76,7 @@ pub(super) async fn search_rekor_index(
     let mut found = Vec::new();
     for batch in new_ids.chunks(ENTRIES_PER_REQUEST) {
         let ids: Vec<String> = batch.iter().map(|(_, id)| id.clone()).collect();
-        for (index, entry) in reader.named(&ids).await? {
+        for (index, entry) in reader.fetch_entries_by_id(&ids).await? {
             found.extend(
                 watch.find_builder_signature(&entry).filter(|_| index >= from).map(|found| (index, found)),
             );
@@ -109,17 +109,21 @@ fn to_short_entry_id(id: &str) -> Option<LogEntryId> {
 
 /// Whether the index finds certificates by URI. Older versions of Rekor return an empty list instead of an error, so this
 /// searches for the URI of an older entry.
-async fn can_search_by_uri(reader: &Reader, shard: &Shown, before: u64) -> Result<bool, Error> {
+async fn can_search_by_uri(
+    reader: &RekorReader,
+    shard: &UnverifiedTreeHead,
+    before: u64,
+) -> Result<bool, Error> {
     let first = before.saturating_sub(shard.before).saturating_sub(URI_PROBE_ENTRIES);
-    for part in reader.parts(first, first + URI_PROBE_ENTRIES) {
-        for entry in reader.entries(shard, part).await? {
+    for part in reader.batches(first, first + URI_PROBE_ENTRIES) {
+        for entry in reader.fetch_entries(shard, part).await? {
             let signers = entry::parse_log_entry(&entry).map(|(_, signers)| signers).unwrap_or_default();
             for certificate in signers {
                 let LogEntrySigner::Certificate(certificate) = certificate else { continue };
                 if let Ok(CertificateIdentity { san: name @ SubjectAlternativeName::Uri(_), .. }) =
                     CertificateIdentity::from_der(&certificate)
                 {
-                    return Ok(!reader.with_name(&name).await?.is_empty());
+                    return Ok(!reader.search_by_name(&name).await?.is_empty());
                 }
             }
         }

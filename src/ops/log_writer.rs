@@ -23,7 +23,7 @@ use crate::policy::{AgreementLevel, ReleaseLogRule};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::sigstore::signer::KeyPair;
-use crate::sigstore::witness::{Answered, ask};
+use crate::sigstore::witness::{WitnessResponse, request_cosignature};
 use crate::tlog::SignedCheckpoint;
 use crate::tlog::policy::PolicyWitness;
 
@@ -198,7 +198,8 @@ impl<'a> ReleaseLogWriter<'a> {
                     Err(Error::undecided(format!("the witness `{}` did not answer in time", known.witness)))
                 };
                 let answered =
-                    tokio::time::timeout(WITNESS_TIMEOUT, ask(service, &known, log, &signed)).await;
+                    tokio::time::timeout(WITNESS_TIMEOUT, request_cosignature(service, &known, log, &signed))
+                        .await;
                 (answered.unwrap_or_else(|_| timeout_error()), known)
             }
         };
@@ -214,18 +215,19 @@ impl<'a> ReleaseLogWriter<'a> {
         let with_url = anchor.log.witnesses().iter().filter(|known| known.url.is_some());
         let witnesses: Vec<&PolicyWitness> = with_url.filter(|known| !is_ignored(known)).collect();
         let mut witnesses = witnesses.into_iter();
-        let mut record_answer = |answered: Result<Answered, Error>, known: &PolicyWitness| match answered {
-            Ok(Answered::Cosigned(line)) => {
-                note = note.with_cosignature(&known.witness, &line).unwrap_or_else(|| note.clone());
-                Ok(Some(verify_checkpoint_time(&note, anchor).is_ok()))
-            }
-            Ok(Answered::Elsewhere(ahead)) => Err(WitnessConflict(ahead)),
-            Err(error) => {
-                let why = [vec![error.to_string()], error.causes()].concat().join(": ");
-                failed.insert(known.witness.to_string(), why);
-                Ok(None)
-            }
-        };
+        let mut record_answer =
+            |answered: Result<WitnessResponse, Error>, known: &PolicyWitness| match answered {
+                Ok(WitnessResponse::Cosigned(line)) => {
+                    note = note.with_cosignature(&known.witness, &line).unwrap_or_else(|| note.clone());
+                    Ok(Some(verify_checkpoint_time(&note, anchor).is_ok()))
+                }
+                Ok(WitnessResponse::Elsewhere(ahead)) => Err(WitnessConflict(ahead)),
+                Err(error) => {
+                    let why = [vec![error.to_string()], error.causes()].concat().join(": ");
+                    failed.insert(known.witness.to_string(), why);
+                    Ok(None)
+                }
+            };
         let mut has_enough = false;
         for known in witnesses.by_ref() {
             let (answered, known) = ask_witness(known).await;

@@ -30,7 +30,7 @@ use crate::policy::Policy;
 use crate::policy::builder::Revocation;
 use crate::registry::Registry;
 use crate::report::monitor::{LogInconsistency, LogScanOutcome, LogScanReport, MonitorReport};
-use crate::sigstore::reader::{Reader, Shown};
+use crate::sigstore::reader::{RekorReader, UnverifiedTreeHead};
 use crate::tlog::merkle::{self, MerkleFrontier};
 
 /// How many batches of entries are read concurrently.
@@ -287,14 +287,14 @@ impl TransparencyLogScan<'_> {
                 .hint(format!("set the URL of the log: `--log-url '{name}=URL'`"))
             })?,
         };
-        let reader = Reader::find(service, &address, given.is_some(), !self.log.is_v2()).await;
+        let reader = RekorReader::discover(service, &address, given.is_some(), !self.log.is_v2()).await;
         if self.log.requires_v2() && !self.log.is_v2() {
             // The entries count only in a Rekor v2. The log is one if it was read as one before, or responds as one now.
             let is_v2 = |tree: &TreeProgress| {
                 tree.log == self.log.id() && !tree.origin.bytes().all(|b| b.is_ascii_digit())
             };
             let was_v2 = state.trees.iter().any(is_v2);
-            if !was_v2 && !reader.as_ref().is_ok_and(Reader::is_v2) {
+            if !was_v2 && !reader.as_ref().is_ok_and(RekorReader::is_v2) {
                 return Ok(None);
             }
         }
@@ -303,7 +303,7 @@ impl TransparencyLogScan<'_> {
         loop {
             tries += 1;
             let (mut logs, mut origins, mut last_checkpoint) = (Vec::new(), Vec::new(), String::new());
-            for shard in reader.trees().await? {
+            for shard in reader.fetch_tree_heads().await? {
                 // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
                 // if the key of the log has ended.
                 let is_last = |head: &TreeHead| {
@@ -354,8 +354,8 @@ impl TransparencyLogScan<'_> {
 
     async fn scan_tree(
         &self,
-        reader: &Reader,
-        shard: &Shown,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
         head: TreeHead,
         state: &mut MonitorState,
     ) -> Result<LogScanReport, Error> {
@@ -365,7 +365,9 @@ impl TransparencyLogScan<'_> {
         let start = match known_tree {
             Some(tree) => tree.frontier.clone(),
             None if is_new => MerkleFrontier::default(),
-            None => reader.edge(shard, self.request.from.unwrap_or(head.size).min(head.size)).await?,
+            None => {
+                reader.fetch_frontier(shard, self.request.from.unwrap_or(head.size).min(head.size)).await?
+            }
         };
         let (from, known_head) = (start.size(), known_tree.and_then(TreeProgress::checkpoint_size_and_root));
         let to_report = |to, progress| LogScanReport {
@@ -458,7 +460,7 @@ impl TransparencyLogScan<'_> {
             }
             if let Some(file) = &self.request.progress {
                 // If the file cannot be written, the end of the run reports it.
-                let _ = files::write(file, &state.to_bytes());
+                let _ = files::write_file(file, &state.to_bytes());
             }
             if Instant::now() >= self.read_until {
                 return Ok(report_partial_read(to_report, &tree, &head, None));
@@ -469,13 +471,13 @@ impl TransparencyLogScan<'_> {
     /// Searches a Rekor v1 from the entry `from` on instead of reading it.
     async fn search_index(
         &self,
-        reader: &Reader,
-        shard: &Shown,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
         head: &TreeHead,
         from: u64,
         state: &mut MonitorState,
     ) -> Result<(), Error> {
-        let tree = reader.edge(shard, head.size).await?;
+        let tree = reader.fetch_frontier(shard, head.size).await?;
         if tree.root() != head.root {
             return Err(
                 ServiceFailureKind::Malformed.to_error("its last entry does not lead to its checkpoint")
@@ -507,19 +509,19 @@ impl TransparencyLogScan<'_> {
     /// Whether the signed tree begins with the entries of `prefix`.
     async fn is_prefix_of_tree(
         &self,
-        reader: &Reader,
-        shard: &Shown,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
         head: &TreeHead,
         prefix: &MerkleFrontier,
     ) -> Result<bool, Error> {
         let Some(last) = prefix.size().checked_sub(1) else { return Ok(true) };
-        let inclusion = reader.included(shard, last, head.size).await?;
+        let inclusion = reader.fetch_entry_with_proof(shard, last, head.size).await?;
         let root = match &inclusion.checkpoint {
             None => head.root,
             Some(checkpoint) => {
                 let signed = self.log.verify_checkpoint(checkpoint).ok();
-                let signed =
-                    signed.filter(|signed| (&signed.origin, signed.size) == (&head.origin, inclusion.size));
+                let signed = signed
+                    .filter(|signed| (&signed.origin, signed.size) == (&head.origin, inclusion.tree_size));
                 signed
                     .ok_or_else(|| {
                         ServiceFailureKind::Malformed
@@ -529,26 +531,27 @@ impl TransparencyLogScan<'_> {
             }
         };
         let leaf = merkle::hash_leaf(&inclusion.entry);
-        let edge = merkle::frontier_before(last, inclusion.size, &inclusion.hashes).map(|mut edge| {
+        let edge = merkle::frontier_before(last, inclusion.tree_size, &inclusion.hashes).map(|mut edge| {
             edge.push(leaf);
             edge
         });
         let is_included =
-            merkle::root_from_inclusion_proof(leaf, last, inclusion.size, &inclusion.hashes) == Some(root);
+            merkle::root_from_inclusion_proof(leaf, last, inclusion.tree_size, &inclusion.hashes)
+                == Some(root);
         Ok(is_included && edge.as_ref() == Some(prefix))
     }
 
     /// Whether the log proves that its tree `to` contains all entries of `from`. Only for a Rekor v1.
     async fn has_consistency_proof(
         &self,
-        reader: &Reader,
+        reader: &RekorReader,
         from: &TreeHead,
         to: &TreeHead,
     ) -> Result<bool, Error> {
         if from.size == 0 || from.size == to.size {
             return Ok(from.size == 0 || from.root == to.root);
         }
-        let hashes = reader.growth(&to.origin, from.size, to.size).await?;
+        let hashes = reader.fetch_consistency_proof(&to.origin, from.size, to.size).await?;
         let hash = |digest: &Digest| Sha256Hash::new(*digest.as_bytes());
         let hashes: Vec<Sha256Hash> = hashes.iter().map(hash).collect();
         let (old, new) = (hash(&from.root), hash(&to.root));
@@ -565,8 +568,8 @@ impl TransparencyLogScan<'_> {
     /// Whether the tree `head` is consistent with the tree `other`, which another monitor received.
     async fn is_consistent(
         &self,
-        reader: &Reader,
-        shard: &Shown,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
         other: &TreeHead,
         head: &TreeHead,
     ) -> Result<bool, Error> {
@@ -576,7 +579,7 @@ impl TransparencyLogScan<'_> {
         if !reader.is_v2() {
             return self.has_consistency_proof(reader, other, head).await;
         }
-        let edge = reader.edge(shard, other.size).await?;
+        let edge = reader.fetch_frontier(shard, other.size).await?;
         Ok(edge.root() == other.root
             && self.read_entries(reader, shard, edge, head.size, head.size).await?.0.root() == head.root)
     }
@@ -584,17 +587,17 @@ impl TransparencyLogScan<'_> {
     /// Reads the entries up to `to` of a tree of `size`. The caller must check that the signed tree contains them.
     async fn read_entries(
         &self,
-        reader: &Reader,
-        shard: &Shown,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
         mut tree: MerkleFrontier,
         to: u64,
         size: u64,
     ) -> Result<(MerkleFrontier, Vec<(u64, BuilderSignature)>), Error> {
         let from = tree.size();
-        let parts = reader.parts_of(from, to, size).map(|part| {
+        let parts = reader.batches_in_tree(from, to, size).map(|part| {
             let (reader, shown, watch) = (reader.clone(), shard.clone(), self.watch.clone());
             async move {
-                let entries = reader.entries(&shown, part).await?;
+                let entries = reader.fetch_entries(&shown, part).await?;
                 let read =
                     tokio::task::spawn_blocking(move || scan_entries(part.first, &entries, from, &watch));
                 read.await.map_err(|_| Error::undecided("interrupted"))

@@ -11,7 +11,7 @@ pub use request::{PlatformTagSuffix, PushRequest};
 use super::early_stop::RefusalOrError;
 pub use crate::compat::renamed::ops::push::*;
 use crate::error::Error;
-use crate::image::outgoing::{How, Outgoing, not_compressible};
+use crate::image::outgoing_image::{OutgoingImage, PrepareOptions, not_compressible_error};
 use crate::oci::reference::ReferenceError;
 use crate::oci::release::{AssemblyRefusal, ImageFaultCode};
 use crate::oci::{ImageConfig, NixSystem, Repository, Tag};
@@ -35,11 +35,15 @@ async fn prepare_and_send_image(
     registry: &Registry,
     request: &PushRequest,
 ) -> Result<PushedImage, RefusalOrError> {
-    let outgoing =
-        Outgoing::of(registry, &request.source, &How { gzip: false, ..request.how.clone() }).await?;
+    let outgoing = OutgoingImage::from_build_output(
+        registry,
+        &request.source,
+        &PrepareOptions { gzip: false, ..request.how.clone() },
+    )
+    .await?;
     let must_compress = request.how.gzip || request.zstd;
     if must_compress && !outgoing.made {
-        return Err(not_compressible(&request.source).into());
+        return Err(not_compressible_error(&request.source).into());
     }
     let config = outgoing.config.clone();
     let system = resolve_image_system(&config, request.system)?;

@@ -18,7 +18,7 @@ use crate::policy::{Approval, Builder, Candidate, Policy};
 use crate::reason::Reason;
 use crate::registry::CollectedBundles;
 use crate::report::promote::PromotionRecordOutcome;
-use crate::sigstore::pending::Pending;
+use crate::sigstore::pending_bundle::PendingBundle;
 
 /// The slot of the record in registries without the referrers API.
 const RECORD_SLOT: &str = "record";
@@ -91,7 +91,12 @@ pub(super) async fn sign_and_attach_record(
             warn_of_legacy_signatures(registry, repository, subject.digest, &warn).await?;
         }
         let (record, bundle) = signing
-            .sign_and_log(summary.to_payload(), &Pending::default(), None, VerifiedPromotionRecord::verify)
+            .sign_and_log(
+                summary.to_payload(),
+                &PendingBundle::default(),
+                None,
+                VerifiedPromotionRecord::verify,
+            )
             .await?;
         let target =
             BundleTarget { repository, subject: &subject, slot: &slot, has_referrers_api: collected.by_api };

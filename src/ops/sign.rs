@@ -19,12 +19,12 @@ use crate::oci::{Descriptor, Digest, Repository, Slot, Tag};
 use crate::reason::Reason;
 use crate::registry::{BundleLocation, Registry};
 use crate::report::attest::AttachedBundleReport;
-use crate::sigstore::fulcio::{Certified, Keyless};
-use crate::sigstore::log::{Log, Logged};
-use crate::sigstore::pending::Pending;
-use crate::sigstore::program::Program;
+use crate::sigstore::fulcio::{CertifiedKey, KeylessSigner};
+use crate::sigstore::log::{LogSubmission, RekorLog};
+use crate::sigstore::pending_bundle::PendingBundle;
+use crate::sigstore::program::SigningProgram;
 use crate::sigstore::signer::KeyPair;
-use crate::sigstore::signing_config::Services;
+use crate::sigstore::signing_config::SigningServices;
 use crate::sigstore::{log, tsa};
 
 /// How often to sign a statement, if log responses are lost or certificates expire.
@@ -37,7 +37,7 @@ pub struct SigningSetup<'a> {
     /// The signer.
     pub hand: SigningMethod,
     /// Logs and timestamp authorities.
-    pub services: &'a Services,
+    pub services: &'a SigningServices,
     /// The HTTP client for the services.
     pub service: &'a ServiceClient,
     /// The trusted root that verifies the complete bundle.
@@ -49,16 +49,16 @@ pub enum SigningMethod {
     /// A private key.
     Key(KeyPair),
     /// An external signing program.
-    Program(Program),
+    Program(SigningProgram),
     /// A Fulcio certificate for the identity token of this run.
-    Keyless(Keyless),
+    Keyless(KeylessSigner),
 }
 
 /// The key for one signature.
 pub(super) enum SigningKey<'a> {
     Key(&'a KeyPair),
-    Program(&'a Program),
-    Certified(Arc<Certified>),
+    Program(&'a SigningProgram),
+    Certified(Arc<CertifiedKey>),
 }
 
 impl SigningMethod {
@@ -76,14 +76,14 @@ impl SigningSetup<'_> {
     /// The key for the next signature. The expired certificate `expired` is not used again.
     pub(super) async fn signing_key(
         &self,
-        expired: Option<&Arc<Certified>>,
+        expired: Option<&Arc<CertifiedKey>>,
     ) -> Result<SigningKey<'_>, Error> {
         match &self.hand {
             SigningMethod::Key(pair) => Ok(SigningKey::Key(pair)),
             SigningMethod::Program(program) => Ok(SigningKey::Program(program)),
             SigningMethod::Keyless(keyless) => {
-                let certified = keyless.certified(self.service, expired).await?;
-                if self.trust.requires_sct() && !certified.is_logged {
+                let certified = keyless.obtain_certified_key(self.service, expired).await?;
+                if self.trust.requires_sct() && !certified.has_embedded_sct {
                     return Err(Error::undecided(
                         "the Fulcio does not log its certificates, but the trusted root requires it",
                     )
@@ -102,7 +102,7 @@ impl SigningSetup<'_> {
     pub(super) async fn sign_and_log<T>(
         &self,
         payload: Result<Vec<u8>, serde_json::Error>,
-        pending: &Pending,
+        pending: &PendingBundle,
         mut earlier_bundle: Option<sigstore_types::Bundle>,
         verify_bundle: impl Fn(&[u8], &AcceptedSigner, &SigstoreTrust) -> Result<T, (Reason, String)>,
     ) -> Result<(T, Vec<u8>), Error> {
@@ -165,7 +165,7 @@ impl SigningSetup<'_> {
         envelope: DsseEnvelope,
     ) -> Result<sigstore_types::Bundle, Error> {
         let signature = envelope.signature.sig.as_bytes();
-        let tsas = self.services.tsas.iter().map(|tsa| tsa::stamp(self.service, tsa, signature));
+        let tsas = self.services.tsas.iter().map(|tsa| tsa::fetch_timestamp(self.service, tsa, signature));
         let timestamps = try_join_all(tsas).await?;
         Ok(match key {
             SigningKey::Key(pair) => {
@@ -189,7 +189,7 @@ impl SigningSetup<'_> {
         &self,
         key: &SigningKey<'_>,
         mut bundle: sigstore_types::Bundle,
-        pending: &Pending,
+        pending: &PendingBundle,
     ) -> Result<Option<sigstore_types::Bundle>, Error> {
         let SignatureContent::DsseEnvelope(envelope) = bundle.content.clone() else { return Ok(None) };
         pending.write(&serialize_bundle(&bundle)?);
@@ -197,7 +197,7 @@ impl SigningSetup<'_> {
         let certificate = bundle.signing_certificate().cloned();
         let verifier = certificate
             .as_ref()
-            .map_or_else(|| key.to_log_verifier(), |one| log::By::Certificate(one.as_bytes()));
+            .map_or_else(|| key.to_log_verifier(), |one| log::EntryVerifier::Certificate(one.as_bytes()));
         let logs = self
             .services
             .logs
@@ -224,23 +224,25 @@ impl SigningSetup<'_> {
     /// entries from earlier runs.
     async fn submit_to_log(
         &self,
-        log: &Log,
-        verifier: log::By<'_>,
+        log: &RekorLog,
+        verifier: log::EntryVerifier<'_>,
         envelope: &DsseEnvelope,
         earlier_entries: &[TransparencyLogEntry],
     ) -> Result<Option<TransparencyLogEntry>, Error> {
-        let index = match log::log_envelope(self.service, log, verifier, envelope).await? {
-            Logged::Entry(entry) => return Ok(Some(*entry)),
-            Logged::Known(None) => return Ok(None),
-            Logged::Known(Some(index)) => index,
+        let index = match log::submit_envelope(self.service, log, verifier, envelope).await? {
+            LogSubmission::Entry(entry) => return Ok(Some(*entry)),
+            LogSubmission::AlreadyLogged(None) => return Ok(None),
+            LogSubmission::AlreadyLogged(Some(index)) => index,
         };
         if let Some(entry) = earlier_entries.iter().find(|entry| entry.log_index.get() == index) {
             return Ok(Some(entry.clone()));
         }
         // Some logs cannot be read at the URL for new entries.
-        Ok(log::find(self.service, &log.url, index, |checkpoint| self.trust.find_log_id(checkpoint))
-            .await
-            .ok())
+        Ok(log::fetch_entry_from_tiles(self.service, &log.url, index, |checkpoint| {
+            self.trust.find_log_id(checkpoint)
+        })
+        .await
+        .ok())
     }
 
     /// Waits until the clock of this machine reaches the times of the log entries, if it is less than a minute behind. The
@@ -288,11 +290,11 @@ impl SigningKey<'_> {
         }
     }
 
-    fn to_log_verifier(&self) -> log::By<'_> {
+    fn to_log_verifier(&self) -> log::EntryVerifier<'_> {
         match self {
-            Self::Key(pair) => log::By::Key(pair.public()),
-            Self::Program(program) => log::By::Key(program.public()),
-            Self::Certified(certified) => log::By::Certificate(&certified.certificate),
+            Self::Key(pair) => log::EntryVerifier::Key(pair.public()),
+            Self::Program(program) => log::EntryVerifier::Key(program.public()),
+            Self::Certified(certified) => log::EntryVerifier::Certificate(&certified.certificate),
         }
     }
 

@@ -18,8 +18,8 @@ use crate::clock;
 pub use crate::compat::ops::verify::*;
 pub use crate::compat::renamed::ops::verify::*;
 use crate::error::Error;
-use crate::files::Bundles;
-use crate::image::images::{self, absent};
+use crate::files::BundleFiles;
+use crate::image::images::{self, missing_image_error};
 use crate::oci::pack::{ImageParts, PackError};
 use crate::oci::place::{ImageSelector, LayoutReference};
 use crate::oci::{Digest, ImageLocation, ImageStore, Platform, Reference, Repository, TagOrDigest};
@@ -38,7 +38,7 @@ pub struct VerifyRequest {
     /// Further repositories with votes, used only if the source is the registry.
     pub evidence_from: Vec<Repository>,
     /// Bundles from files, judged in addition to those of the source.
-    pub bundles: Bundles,
+    pub bundles: BundleFiles,
     /// The only platforms that need the quorum. If empty, all platforms need it.
     pub platforms: BTreeSet<Platform>,
     /// Stricter requirements than those of the policy.
@@ -173,13 +173,21 @@ async fn verify_once(
             let place = |entry| ImageLocation::Layout(LayoutReference { path: path.clone(), entry });
             let raw = match &image.target {
                 TagOrDigest::Digest(digest) => {
-                    images::find(registry, &place(ImageSelector::Digest(*digest))).await?
+                    images::require_manifest_at(registry, &place(ImageSelector::Digest(*digest))).await?
                 }
                 // Some tools write the whole reference, others only the tag.
                 TagOrDigest::Tag(tag) => {
-                    match images::find(registry, &place(ImageSelector::Called(image.to_string()))).await {
+                    match images::require_manifest_at(
+                        registry,
+                        &place(ImageSelector::Called(image.to_string())),
+                    )
+                    .await
+                    {
                         Ok(raw) => raw,
-                        Err(_) => images::find(registry, &place(ImageSelector::Named(tag.clone()))).await?,
+                        Err(_) => {
+                            images::require_manifest_at(registry, &place(ImageSelector::Named(tag.clone())))
+                                .await?
+                        }
                     }
                 }
             };
@@ -251,7 +259,9 @@ async fn verify_once(
 async fn fetch_attached_offline_bundle(registry: &Registry, image: &Reference) -> Result<ImageParts, Error> {
     let digest = match &image.target {
         TagOrDigest::Digest(digest) => *digest,
-        TagOrDigest::Tag(_) => registry.fetch_manifest(image).await?.ok_or_else(|| absent(image))?.digest,
+        TagOrDigest::Tag(_) => {
+            registry.fetch_manifest(image).await?.ok_or_else(|| missing_image_error(image))?.digest
+        }
     };
     let image = image.repository.at_digest(digest);
     let bytes = registry.fetch_pack(&image.repository, digest).await?.ok_or_else(|| {

@@ -43,8 +43,9 @@ pub async fn fetch_config_digests(
     // A manifest without a platform is not an image of a release.
     let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_INDEX_MANIFESTS);
     let reads = images.map(async |child: &Descriptor| {
-        let raw = images::manifest(registry, &store, child.digest).await?;
-        let raw = raw.ok_or_else(|| images::absent(&image.repository.at_digest(child.digest)))?;
+        let raw = images::fetch_stored_manifest(registry, &store, child.digest).await?;
+        let raw =
+            raw.ok_or_else(|| images::missing_image_error(&image.repository.at_digest(child.digest)))?;
         let manifest =
             Manifest::parse(raw.bytes).map_err(|error| malformed(child.digest).caused_by(error))?;
         Ok::<_, Error>((child.platform.clone(), manifest.config.digest))

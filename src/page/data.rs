@@ -18,14 +18,14 @@ use crate::policy::{Policy, ReleaseExpectations, TrustedRootSource};
 use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// The start tag of the element with the data. The number is the version of [`PageData`].
-const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
+const DATA_START_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
 /// The name under which a visitor saves the offline bundle.
-pub(crate) const BUNDLE_FILE: &str = "release.pack.json";
+pub(crate) const BUNDLE_FILE_NAME: &str = "release.pack.json";
 /// The name under which a visitor saves the policy.
-pub(crate) const POLICY_FILE: &str = "quorate.toml";
+pub(crate) const POLICY_FILE_NAME: &str = "quorate.toml";
 /// The name under which a visitor saves the trusted root, if the policy names none.
-pub(crate) const ROOT_FILE: &str = "release.root.json";
+pub(crate) const TRUSTED_ROOT_FILE_NAME: &str = "release.root.json";
 
 /// The inputs of the check. They contain no result, and no name or version of the release.
 #[derive(Serialize, Deserialize)]
@@ -33,12 +33,12 @@ pub(crate) const ROOT_FILE: &str = "release.root.json";
 pub(crate) struct PageData {
     /// The repository whose rule in the policy applies.
     pub repository: String,
-    pub bundle: Base64,
+    pub bundle: Base64Bytes,
     pub policy: String,
     /// The keys and other files that the policy names, by path.
-    pub policy_files: BTreeMap<String, Base64>,
+    pub policy_files: BTreeMap<String, Base64Bytes>,
     /// The trusted root of each trust of the policy, by name.
-    pub trusted_roots: BTreeMap<String, Base64>,
+    pub trusted_roots: BTreeMap<String, Base64Bytes>,
     /// When the page was made. `None` if the visitor chose another offline bundle.
     pub created: Option<Timestamp>,
     /// The address of the page of the newest release.
@@ -47,19 +47,19 @@ pub(crate) struct PageData {
 
 /// Bytes that are base64 in JSON.
 #[derive(Clone)]
-pub(crate) struct Base64(pub Vec<u8>);
+pub(crate) struct Base64Bytes(pub Vec<u8>);
 
 /// The result of the check, and the inputs that it used.
-pub(crate) struct Checked {
+pub(crate) struct JudgedPageData {
     pub verified: VerifiedImage,
-    pub proven: Vec<VerifiedBundle>,
+    pub attestations: Vec<VerifiedBundle>,
     pub policy: Policy,
-    pub roots: BTreeSet<Vec<u8>>,
+    pub trusted_roots: BTreeSet<Vec<u8>>,
     /// The names and contents of the files that `verify --pack` needs.
-    pub files: Vec<(String, Base64)>,
+    pub files: Vec<(String, Base64Bytes)>,
 }
 
-pub(super) fn unusable<E: Into<Box<dyn std::error::Error + Send + Sync>>>(
+pub(super) fn unusable_part_error<E: Into<Box<dyn std::error::Error + Send + Sync>>>(
     part: &str,
 ) -> impl FnOnce(E) -> Error {
     move |cause| {
@@ -71,35 +71,36 @@ pub(super) fn unusable<E: Into<Box<dyn std::error::Error + Send + Sync>>>(
 
 impl PageData {
     /// Judges the offline bundle as `verify --pack` does.
-    pub(crate) fn check(&self, now: Timestamp) -> Result<Checked, Error> {
-        let repository: Repository = self.repository.parse().map_err(unusable("repository"))?;
-        let parts =
-            ImageParts::from_offline_bundle(self.bundle.0.clone()).map_err(unusable("offline bundle"))?;
+    pub(crate) fn judge(&self, now: Timestamp) -> Result<JudgedPageData, Error> {
+        let repository: Repository = self.repository.parse().map_err(unusable_part_error("repository"))?;
+        let parts = ImageParts::from_offline_bundle(self.bundle.0.clone())
+            .map_err(unusable_part_error("offline bundle"))?;
         // Only files that the policy reads are offered for download.
         let mut files = BTreeMap::new();
-        let read = |path: &str| {
+        let read_policy_file = |path: &str| {
             let file = self.policy_files.get(path).ok_or("the page does not contain it")?;
             files.insert(path.to_owned(), file.clone());
             Ok(file.0.clone())
         };
-        let policy = Policy::parse(&self.policy, read).map_err(unusable("policy"))?;
+        let policy = Policy::parse(&self.policy, read_policy_file).map_err(unusable_part_error("policy"))?;
         let (mut trusts, mut roots) = (Vec::new(), BTreeSet::new());
         for (name, rule) in policy.trusts() {
             let root = match &rule.source {
                 TrustedRootSource::Json(root) => Some(root),
                 _ => self.trusted_roots.get(name).map(|root| &root.0),
             };
-            let root = root.ok_or("the page does not contain it").map_err(unusable("trusted root"))?;
+            let root =
+                root.ok_or("the page does not contain it").map_err(unusable_part_error("trusted root"))?;
             let trust = SigstoreTrust::with_operators(root, rule.transparency.clone(), &rule.operators);
-            let trust = trust.map_err(unusable("trusted root"))?;
+            let trust = trust.map_err(unusable_part_error("trusted root"))?;
             trusts.push((name.clone(), if rule.only_v2 { trust.require_rekor_v2() } else { trust }));
             roots.insert(root.clone());
             if rule.source == TrustedRootSource::Given {
-                files.insert(ROOT_FILE.to_owned(), Base64(root.clone()));
+                files.insert(TRUSTED_ROOT_FILE_NAME.to_owned(), Base64Bytes(root.clone()));
             }
         }
-        files.insert(BUNDLE_FILE.to_owned(), self.bundle.clone());
-        files.insert(POLICY_FILE.to_owned(), Base64(self.policy.clone().into_bytes()));
+        files.insert(BUNDLE_FILE_NAME.to_owned(), self.bundle.clone());
+        files.insert(POLICY_FILE_NAME.to_owned(), Base64Bytes(self.policy.clone().into_bytes()));
         let trusts = trusts.into_iter().collect();
         let (gathered, logs) = offline::judge_offline(offline::OfflineRequest {
             repository: &repository,
@@ -111,11 +112,11 @@ impl PageData {
             now,
         })?;
         let verified = VerifiedImage::new(&gathered.candidate, logs, vec![VerdictNoteCode::PackAlone]);
-        Ok(Checked {
+        Ok(JudgedPageData {
             verified,
-            proven: gathered.verified_bundles,
+            attestations: gathered.verified_bundles,
             policy,
-            roots,
+            trusted_roots: roots,
             files: files.into_iter().collect(),
         })
     }
@@ -127,24 +128,25 @@ pub(crate) struct EmptyPage(String, String);
 impl EmptyPage {
     /// `None` if the file is not an empty page for this version of the data.
     pub(crate) fn parse(file: &[u8]) -> Option<Self> {
-        let (before, after) = str::from_utf8(file).ok()?.split_once(&format!("{DATA_TAG}null</script>"))?;
+        let (before, after) =
+            str::from_utf8(file).ok()?.split_once(&format!("{DATA_START_TAG}null</script>"))?;
         Some(Self(before.to_owned(), after.to_owned()))
     }
 
     pub(crate) fn fill(&self, data: &PageData) -> String {
         // Without `<`, no text can end the element or start a comment.
         let json = serde_json::to_string(data).unwrap_or_default().replace('<', "\\u003c");
-        format!("{}{DATA_TAG}{json}</script>{}", self.0, self.1)
+        format!("{}{DATA_START_TAG}{json}</script>{}", self.0, self.1)
     }
 }
 
-impl Serialize for Base64 {
+impl Serialize for Base64Bytes {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&STANDARD.encode(&self.0))
     }
 }
 
-impl<'de> Deserialize<'de> for Base64 {
+impl<'de> Deserialize<'de> for Base64Bytes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         STANDARD.decode(String::deserialize(deserializer)?).map(Self).map_err(serde::de::Error::custom)
     }

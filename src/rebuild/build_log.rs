@@ -11,7 +11,7 @@ const SEARCHED_BYTES: u64 = 32 << 10;
 const MAX_SHOWN_LINES: usize = 20;
 
 /// The whole lines in the last `bytes` of a log.
-pub(super) fn read_end(log: &Path, bytes: u64) -> io::Result<String> {
+pub(super) fn read_log_tail(log: &Path, bytes: u64) -> io::Result<String> {
     let mut log = File::open(log)?;
     let start = log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(bytes)))?;
     let mut end = Vec::new();
@@ -22,7 +22,7 @@ pub(super) fn read_end(log: &Path, bytes: u64) -> io::Result<String> {
 
 /// The last lines of a log, safe to print.
 pub(super) fn read_last_lines(log: &Path) -> io::Result<Vec<String>> {
-    let end = read_end(log, SEARCHED_BYTES)?;
+    let end = read_log_tail(log, SEARCHED_BYTES)?;
     // A progress bar ends its lines with a carriage return.
     let whole = end.lines().filter_map(|line| line.trim_end().rsplit('\r').next());
     let shown = whole.filter(|line| !line.is_empty() && !is_stack_frame(line));

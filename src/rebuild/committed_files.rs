@@ -2,11 +2,11 @@
 
 use tokio::process::Command;
 
-use super::programs::{command, text};
+use super::programs::{command_with_umask, run_for_text};
 use crate::error::Error;
 
 fn git_in_checkout() -> Command {
-    let mut git = command("git");
+    let mut git = command_with_umask("git");
     git.arg("--no-optional-locks");
     git
 }
@@ -14,18 +14,19 @@ fn git_in_checkout() -> Command {
 /// The tracked paths, from the top of the checkout, whose file names match one of the patterns.
 pub(crate) async fn list_tracked_files(patterns: &[&str]) -> Result<Vec<String>, Error> {
     let patterns = patterns.iter().map(|pattern| format!(":(top,glob)**/{pattern}"));
-    let paths = text(git_in_checkout().args(["ls-files", "-z", "--full-name", "--"]).args(patterns)).await?;
+    let paths =
+        run_for_text(git_in_checkout().args(["ls-files", "-z", "--full-name", "--"]).args(patterns)).await?;
     Ok(paths.split_terminator('\0').map(str::to_owned).collect())
 }
 
 /// The content of a file. `None` if the commit does not have it.
 pub(crate) async fn read_committed_file(path: &str) -> Option<String> {
-    text(git_in_checkout().args(["cat-file", "blob", &format!("HEAD:{path}")])).await.ok()
+    run_for_text(git_in_checkout().args(["cat-file", "blob", &format!("HEAD:{path}")])).await.ok()
 }
 
 /// Whether the checkout has changed or new files.
 pub(crate) async fn has_uncommitted_changes() -> bool {
-    let status = text(git_in_checkout().args(["status", "--porcelain", "--ignore-submodules"])).await;
+    let status = run_for_text(git_in_checkout().args(["status", "--porcelain", "--ignore-submodules"])).await;
     // A list that is too long to read has changes, too.
     !status.is_ok_and(|status| status.is_empty())
 }

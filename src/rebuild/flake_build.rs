@@ -4,23 +4,23 @@ use std::path::PathBuf;
 
 use tokio::process::Command;
 
-use super::build_log::read_end;
-use super::nix::{NO_FLAKE_HINT, Nix, nix_command, store_command};
-use super::nix_store::{Closure, check_origin, has_known_outputs};
+use super::build_log::read_log_tail;
+use super::nix::{NO_FLAKE_HINT, NixSettings, nix_command, nix_store_command};
+use super::nix_store::{DerivationClosure, check_closure_origin, has_known_outputs};
 use super::output::BuildFolder;
-use super::programs::{logged, text};
+use super::programs::{run_for_text, run_logged};
 use super::sandbox::Sandbox;
 use crate::error::Error;
 
 /// A part of the message of Nix about a second output that differs. Through the daemon, the exit code does not show this.
-const NOT_DETERMINISTIC: &str = "may not be deterministic";
+const NOT_DETERMINISTIC_MESSAGE: &str = "may not be deterministic";
 /// How much of the end of the log is searched for that message.
 const SEARCHED_LOG_BYTES: u64 = 4 << 10;
 /// A remote builder would return the output that it already has.
 const NO_REMOTE_BUILDERS: [&str; 3] = ["--option", "builders", ""];
 
 /// The result of building a flake for the second time.
-pub(super) enum Repetition {
+pub(super) enum SecondBuildResult {
     /// The output of the last derivation. All earlier derivations had the same outputs as before.
     Output(PathBuf),
     /// This derivation had another output.
@@ -31,7 +31,7 @@ pub(super) enum Repetition {
 
 /// An attribute of the flake in the checkout of a build.
 pub(super) struct FlakeBuild<'a> {
-    pub(super) nix: &'a Nix,
+    pub(super) nix: &'a NixSettings,
     pub(super) folder: &'a BuildFolder,
     pub(super) attribute: &'a str,
     pub(super) sandbox: Option<&'a Sandbox>,
@@ -40,56 +40,66 @@ pub(super) struct FlakeBuild<'a> {
 impl FlakeBuild<'_> {
     /// Builds the attribute, and returns its store path. The link in the folder keeps it in the store.
     pub(super) async fn build(&self) -> Result<PathBuf, Error> {
-        self.build_link(&[]).await.map_err(|error| self.hint_at_missing_flake(error))?;
-        self.check_origins().await?;
+        self.build_with_out_link(&[]).await.map_err(|error| self.hint_at_missing_flake(error))?;
+        self.check_store_path_origins().await?;
         Ok(self.linked_output())
     }
 
     /// Deletes the outputs that this machine has built for the attribute, and then builds it.
     ///
-    /// Nix keeps an output that is still in use. If the image differs, [`Self::repeat`] checks such an output.
-    pub(super) async fn build_again(&self) -> Result<PathBuf, Error> {
-        let derivations = self.derivations(&[]).await.map_err(|error| self.hint_at_missing_flake(error))?;
+    /// Nix keeps an output that is still in use. If the image differs, [`Self::repeat_derivations`] checks such an output.
+    pub(super) async fn delete_outputs_and_build(&self) -> Result<PathBuf, Error> {
+        let derivations =
+            self.list_derivations(&[]).await.map_err(|error| self.hint_at_missing_flake(error))?;
         for derivation in derivations {
-            for output in Closure::query(&derivation).await?.own_outputs(self.nix).await?.iter().rev() {
-                let _ = logged(store_command(None).args(["--delete", output]), &self.folder.log()).await;
+            for output in DerivationClosure::query(&derivation)
+                .await?
+                .locally_built_outputs(self.nix)
+                .await?
+                .iter()
+                .rev()
+            {
+                let _ =
+                    run_logged(nix_store_command(None).args(["--delete", output]), &self.folder.log_path())
+                        .await;
             }
         }
         self.build().await
     }
 
     /// Repeats each derivation that this machine has built for the attribute, in this run or an earlier one.
-    pub(super) async fn repeat(&self) -> Result<Repetition, Error> {
-        let derivations = self.derivations(&[]).await?;
+    pub(super) async fn repeat_derivations(&self) -> Result<SecondBuildResult, Error> {
+        let derivations = self.list_derivations(&[]).await?;
         // A derivation that the evaluation imports need not be an input of the result.
         let without_imports = ["--no-eval-cache", "--option", "allow-import-from-derivation", "false"];
-        if self.derivations(&without_imports).await.is_err() {
-            return Ok(Repetition::Impossible);
+        if self.list_derivations(&without_imports).await.is_err() {
+            return Ok(SecondBuildResult::Impossible);
         }
         for last in &derivations {
             if !has_known_outputs(last).await {
-                return Ok(Repetition::Impossible);
+                return Ok(SecondBuildResult::Impossible);
             }
-            for step in Closure::query(last).await?.own_derivations(self.nix).await? {
+            for step in DerivationClosure::query(last).await?.locally_built_derivations(self.nix).await? {
                 if step != *last && !self.is_reproducible(&step).await? {
-                    return Ok(Repetition::UnstableStep(step));
+                    return Ok(SecondBuildResult::UnstableStep(step));
                 }
             }
             self.realise(last, &[]).await?;
         }
         // `--rebuild` only repeats the last derivation. `--keep-failed` keeps a different output as `PATH.check`.
-        let built =
-            self.build_link(&[&["--rebuild", "--keep-failed"][..], &NO_REMOTE_BUILDERS].concat()).await;
+        let built = self
+            .build_with_out_link(&[&["--rebuild", "--keep-failed"][..], &NO_REMOTE_BUILDERS].concat())
+            .await;
         if built.is_err() && self.has_logged_difference() {
             let different = self.folder.first_store_path().map(|path| format!("{}.check", path.display()));
             return Ok(match different.map(PathBuf::from).filter(|path| path.exists()) {
-                Some(different) => Repetition::Output(different),
-                None => Repetition::UnstableStep(derivations.join(" ")),
+                Some(different) => SecondBuildResult::Output(different),
+                None => SecondBuildResult::UnstableStep(derivations.join(" ")),
             });
         }
         built?;
-        self.check_origins().await?;
-        Ok(Repetition::Output(self.linked_output()))
+        self.check_store_path_origins().await?;
+        Ok(SecondBuildResult::Output(self.linked_output()))
     }
 
     /// Builds a derivation again, and compares its outputs with the outputs in the store.
@@ -103,16 +113,17 @@ impl FlakeBuild<'_> {
     }
 
     fn hint_at_missing_flake(&self, error: Error) -> Error {
-        if self.folder.source().join("flake.nix").exists() { error } else { error.hint(NO_FLAKE_HINT) }
+        if self.folder.source_folder().join("flake.nix").exists() { error } else { error.hint(NO_FLAKE_HINT) }
     }
 
     fn has_logged_difference(&self) -> bool {
-        read_end(&self.folder.log(), SEARCHED_LOG_BYTES).is_ok_and(|end| end.contains(NOT_DETERMINISTIC))
+        read_log_tail(&self.folder.log_path(), SEARCHED_LOG_BYTES)
+            .is_ok_and(|end| end.contains(NOT_DETERMINISTIC_MESSAGE))
     }
 
-    async fn check_origins(&self) -> Result<(), Error> {
-        for derivation in self.derivations(&[]).await? {
-            check_origin(self.nix, &derivation).await?;
+    async fn check_store_path_origins(&self) -> Result<(), Error> {
+        for derivation in self.list_derivations(&[]).await? {
+            check_closure_origin(self.nix, &derivation).await?;
         }
         Ok(())
     }
@@ -122,33 +133,37 @@ impl FlakeBuild<'_> {
         link.read_link().unwrap_or(link)
     }
 
-    async fn derivations(&self, options: &[&str]) -> Result<Vec<String>, Error> {
-        let paths = text(self.flake_command(&["path-info", "--derivation"]).args(options)).await?;
+    async fn list_derivations(&self, options: &[&str]) -> Result<Vec<String>, Error> {
+        let paths = run_for_text(self.flake_command(&["path-info", "--derivation"]).args(options)).await?;
         Ok(paths.lines().map(str::to_owned).collect())
     }
 
-    async fn build_link(&self, options: &[&str]) -> Result<(), Error> {
+    async fn build_with_out_link(&self, options: &[&str]) -> Result<(), Error> {
         let mut build = self.flake_command(&["build"]);
-        logged(build.args(options).arg("--out-link").arg(self.folder.store_link()), &self.folder.log()).await
+        run_logged(
+            build.args(options).arg("--out-link").arg(self.folder.store_link()),
+            &self.folder.log_path(),
+        )
+        .await
     }
 
     async fn realise(&self, derivation: &str, options: &[&str]) -> Result<(), Error> {
-        let mut realise = store_command(self.sandbox);
-        self.restrict(realise.args(["--realise", derivation]).args(options));
-        logged(&mut realise, &self.folder.log()).await
+        let mut realise = nix_store_command(self.sandbox);
+        self.restrict_caches_and_sandbox(realise.args(["--realise", derivation]).args(options));
+        run_logged(&mut realise, &self.folder.log_path()).await
     }
 
     fn flake_command(&self, subcommand: &[&str]) -> Command {
         let mut nix = nix_command(self.sandbox);
-        nix.current_dir(self.folder.source()).args(subcommand);
+        nix.current_dir(self.folder.source_folder()).args(subcommand);
         nix.args([&format!(".#{}", self.attribute), "--no-update-lock-file"]);
         nix.args(["--option", "accept-flake-config", "false", "--option", "pure-eval", "true"]);
-        self.restrict(&mut nix);
+        self.restrict_caches_and_sandbox(&mut nix);
         nix
     }
 
     /// Limits a command to the allowed caches, and to the sandbox of Nix.
-    fn restrict(&self, command: &mut Command) {
+    fn restrict_caches_and_sandbox(&self, command: &mut Command) {
         command.args(["--option", "substituters", &self.nix.caches.join(" ")]);
         if self.sandbox.is_some() {
             command.args(["--option", "sandbox", "true", "--option", "sandbox-fallback", "false"]);

@@ -5,59 +5,64 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
-use super::programs::{command, records, text};
+use super::programs::{command_with_umask, read_nul_separated_output, run_for_text};
 use crate::error::Error;
-use crate::process::keep_variables;
+use crate::process::keep_only_variables;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Git hosts also serve the commits of pull requests, under other refs.
 pub(super) const FETCHED_REFS: [&str; 2] = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
 
 /// Git without settings, so that no filter or hook runs, and no line ends change.
-pub(super) fn local_git() -> Command {
-    let mut git = command("git");
-    keep_variables(&mut git, |_| false);
+pub(super) fn isolated_git_command() -> Command {
+    let mut git = command_with_umask("git");
+    keep_only_variables(&mut git, |_| false);
     git.env("GIT_CONFIG_NOSYSTEM", "1");
     git
 }
 
-/// [`local_git`] in a working tree.
-pub(super) fn local_git_in(folder: &Path) -> Command {
-    let mut git = local_git();
+/// [`isolated_git_command`] in a working tree.
+pub(super) fn isolated_git_command_in(folder: &Path) -> Command {
+    let mut git = isolated_git_command();
     git.current_dir(folder);
     git
 }
 
 /// Git with the logins and settings of the user, for a bare repository. It never prompts.
-pub(super) fn user_git(repository: &Path) -> Command {
-    let mut git = command("git");
+pub(super) fn git_command_with_user_settings(repository: &Path) -> Command {
+    let mut git = command_with_umask("git");
     git.arg("--git-dir").arg(repository).args(["-c", "gc.autoDetach=false"]);
     git.env("GIT_TERMINAL_PROMPT", "0").env("SSH_ASKPASS_REQUIRE", "force");
     git
 }
 
 pub(super) async fn create_bare_repository(folder: &Path) -> Result<(), Error> {
-    text(local_git().args(["init", "--quiet", "--bare", "--template="]).arg(folder)).await.map(drop)
+    run_for_text(isolated_git_command().args(["init", "--quiet", "--bare", "--template="]).arg(folder))
+        .await
+        .map(drop)
 }
 
 /// Runs a command that uses the network.
 pub(super) async fn run_fetch(fetch: &mut Command) -> Result<(), Error> {
-    let fetched = tokio::time::timeout(FETCH_TIMEOUT, text(fetch)).await;
+    let fetched = tokio::time::timeout(FETCH_TIMEOUT, run_for_text(fetch)).await;
     fetched.map_err(|_| Error::undecided("git took longer than 30 minutes"))?.map(drop)
 }
 
 /// The keys and values of a file of the commit in git's configuration format. Empty if the commit lacks the file.
-pub(super) async fn read_settings(folder: &Path, file: &str) -> Result<Vec<(String, String)>, Error> {
-    if text(local_git_in(folder).args(["ls-files", "--", file])).await?.is_empty() {
+pub(super) async fn read_committed_git_config(
+    folder: &Path,
+    file: &str,
+) -> Result<Vec<(String, String)>, Error> {
+    if run_for_text(isolated_git_command_in(folder).args(["ls-files", "--", file])).await?.is_empty() {
         return Ok(Vec::new());
     }
     let list = ["config", "--no-includes", "--null", "--list", "--blob", &format!("HEAD:{file}")];
-    let entries = records(local_git_in(folder).args(list), |_| true).await?;
+    let entries = read_nul_separated_output(isolated_git_command_in(folder).args(list), |_| true).await?;
     let pairs = entries.iter().filter_map(|entry| entry.split_once('\n'));
     Ok(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
 }
 
 /// The value of a key. As in git, the last one applies.
-pub(super) fn find_setting<'a>(settings: &'a [(String, String)], key: &str) -> Option<&'a str> {
+pub(super) fn find_git_setting<'a>(settings: &'a [(String, String)], key: &str) -> Option<&'a str> {
     settings.iter().rev().find(|(found, _)| found == key).map(|(_, value)| value.as_str())
 }

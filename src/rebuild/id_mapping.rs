@@ -8,7 +8,7 @@ use std::ops::Range;
 use rustix::process::{getegid, geteuid};
 use tokio::process::Command;
 
-use super::programs::{command, find_program, text};
+use super::programs::{command_with_umask, find_program, run_for_text};
 
 const ENTER_NAMESPACE: &str = include_str!("user_namespace.sh");
 /// The user and group of builds that root starts. Root could change kernel settings in `/proc`, even without capabilities.
@@ -46,8 +46,9 @@ impl IdMapping {
     /// Finds the subordinate IDs of this user, and tries them.
     pub(crate) async fn detect() -> Self {
         let id = geteuid().as_raw().to_string();
-        let name =
-            text(command("id").arg("-un")).await.map_or_else(|_| id.clone(), |name| name.trim().to_owned());
+        let name = run_for_text(command_with_umask("id").arg("-un"))
+            .await
+            .map_or_else(|_| id.clone(), |name| name.trim().to_owned());
         let files = ID_FILES.map(|path| fs::read_to_string(path).unwrap_or_default());
         let [users, groups] = files.each_ref().map(|file| {
             let mut ranges = find_own_ranges(file, [&name, &id]);
@@ -69,7 +70,7 @@ impl IdMapping {
             return Self::Unusable { fix };
         }
         let ids = SubordinateIds { users, groups };
-        match text(ids.command_as_owner("sh").args(ids.enter_build()).arg("true")).await {
+        match run_for_text(ids.command_as_owner("sh").args(ids.enter_build()).arg("true")).await {
             Ok(_) => Self::Subordinate(ids),
             Err(_) if !is_root() && has_no_new_privileges() => Self::Unusable {
                 fix: "allow `newuidmap`: remove `NoNewPrivileges=` and `DynamicUser=` from the systemd unit"
@@ -97,11 +98,11 @@ impl SubordinateIds {
     /// A program that may use and remove the files of a build, whichever of its IDs owns them.
     pub(super) fn command_as_owner(&self, program: &str) -> Command {
         if is_root() {
-            return command(program);
+            return command_with_umask(program);
         }
         let maps =
-            [format_map(geteuid().as_raw(), &self.users), format_map(getegid().as_raw(), &self.groups)];
-        let mut owner = command("sh");
+            [format_id_map(geteuid().as_raw(), &self.users), format_id_map(getegid().as_raw(), &self.groups)];
+        let mut owner = command_with_umask("sh");
         owner.args(["-c", ENTER_NAMESPACE, "sh", "newidmap", "keep"]).args(maps).arg(program);
         owner
     }
@@ -111,9 +112,9 @@ impl SubordinateIds {
     pub(super) fn enter_build(&self) -> Vec<String> {
         let ranges = [&self.users, &self.groups];
         let (identity, maps) = if is_root() {
-            ("switch", ranges.map(|ranges| format_map(NOBODY, ranges)))
+            ("switch", ranges.map(|ranges| format_id_map(NOBODY, ranges)))
         } else {
-            ("keep", ranges.map(|ranges| format_map(0, &renumber(ranges))))
+            ("keep", ranges.map(|ranges| format_id_map(0, &to_namespace_ranges(ranges))))
         };
         ["-c", ENTER_NAMESPACE, "sh", "direct", identity].map(str::to_owned).into_iter().chain(maps).collect()
     }
@@ -124,7 +125,7 @@ pub(super) fn is_root() -> bool {
 }
 
 /// The owners and ranges in the text of `/etc/subuid`. Lines of another form are skipped, as `newuidmap` does.
-fn parse_ranges(file: &str) -> impl Iterator<Item = (&str, Range<u32>)> {
+fn parse_subordinate_ranges(file: &str) -> impl Iterator<Item = (&str, Range<u32>)> {
     file.lines().filter_map(|line| {
         let [owner, first, count] = line.trim().split(':').collect::<Vec<_>>().try_into().ok()?;
         let first: u32 = first.parse().ok()?;
@@ -134,7 +135,8 @@ fn parse_ranges(file: &str) -> impl Iterator<Item = (&str, Range<u32>)> {
 
 /// The ranges of a user, by name or number. The kernel refuses ranges that overlap.
 fn find_own_ranges(file: &str, names: [&str; 2]) -> Vec<Range<u32>> {
-    let own = parse_ranges(file).filter(|(owner, range)| names.contains(owner) && range.start > 0);
+    let own =
+        parse_subordinate_ranges(file).filter(|(owner, range)| names.contains(owner) && range.start > 0);
     let mut ranges: Vec<Range<u32>> = own.map(|(_, range)| range).filter(|range| !range.is_empty()).collect();
     ranges.sort_by_key(|range| range.start);
     ranges.dedup_by(|next, kept| next.start < kept.end);
@@ -142,12 +144,12 @@ fn find_own_ranges(file: &str, names: [&str; 2]) -> Vec<Range<u32>> {
 }
 
 fn find_first_free_id(files: &[String]) -> u32 {
-    let ends = files.iter().flat_map(|file| parse_ranges(file)).map(|(_, range)| range.end);
+    let ends = files.iter().flat_map(|file| parse_subordinate_ranges(file)).map(|(_, range)| range.end);
     ends.fold(FIRST_SUBORDINATE_ID, u32::max)
 }
 
 /// The IDs that the ranges have in a namespace: one after the other, from 1.
-fn renumber(ranges: &[Range<u32>]) -> Vec<Range<u32>> {
+fn to_namespace_ranges(ranges: &[Range<u32>]) -> Vec<Range<u32>> {
     let mut end = 1_u32;
     let inside = ranges.iter().map(|range| {
         let start = end;
@@ -158,8 +160,8 @@ fn renumber(ranges: &[Range<u32>]) -> Vec<Range<u32>> {
 }
 
 /// The text of `/proc/PID/uid_map` for a namespace whose root is `root` outside.
-fn format_map(root: u32, ranges: &[Range<u32>]) -> String {
-    let lines = renumber(ranges).into_iter().zip(ranges);
+fn format_id_map(root: u32, ranges: &[Range<u32>]) -> String {
+    let lines = to_namespace_ranges(ranges).into_iter().zip(ranges);
     let lines =
         lines.map(|(inside, outside)| format!("{} {} {}", inside.start, outside.start, outside.len()));
     [format!("0 {root} 1")].into_iter().chain(lines).collect::<Vec<_>>().join("\n")
@@ -187,8 +189,8 @@ mod tests {
     #[test]
     fn all_ranges_of_a_user_follow_root() {
         let ranges = find_own_ranges(FILE, ["home", "1000"]);
-        assert_eq!(format_map(1000, &ranges), "0 1000 1\n1 200000 1000\n1001 300000 64536");
-        assert_eq!(format_map(0, &renumber(&ranges)), "0 0 1\n1 1 1000\n1001 1001 64536");
+        assert_eq!(format_id_map(1000, &ranges), "0 1000 1\n1 200000 1000\n1001 300000 64536");
+        assert_eq!(format_id_map(0, &to_namespace_ranges(&ranges)), "0 0 1\n1 1 1000\n1001 1001 64536");
         assert!(find_own_ranges(FILE, ["guest", "1001"]).is_empty());
     }
 

@@ -13,14 +13,14 @@ use crate::oci::{Digest, NixSystem, Repository};
 /// A build, and the result that it should have. `--work` passes a list of jobs from the signing half to the building half.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct Job {
-    #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
+pub(crate) struct RebuildJob {
+    #[serde(serialize_with = "serialize_as_text", deserialize_with = "deserialize_from_text")]
     pub(crate) repository: Repository,
     pub(crate) source_uri: Option<String>,
     pub(crate) git_ref: String,
     pub(crate) commit: CommitHash,
     pub(crate) committer_time: u64,
-    #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
+    #[serde(serialize_with = "serialize_as_text", deserialize_with = "deserialize_from_text")]
     pub(crate) system: NixSystem,
     pub(crate) target: Option<String>,
     pub(crate) manifest: Digest,
@@ -41,7 +41,7 @@ pub(crate) enum ResultScope {
     AllRefs,
 }
 
-impl Job {
+impl RebuildJob {
     /// The name of the job's folder and of its stored results. A result is never compared with another image.
     pub(crate) fn id(&self, scope: ResultScope) -> String {
         let repository = self.repository.to_string();
@@ -63,16 +63,18 @@ impl Job {
     }
 
     /// Whether a result is the result of the other builders.
-    pub(crate) fn expects(&self, result: BuildContent) -> bool {
+    pub(crate) fn is_expected_result(&self, result: BuildContent) -> bool {
         result.config_digest == self.config_digest
             && (self.nar_hashes.is_empty() || self.nar_hashes.contains(&result.nar_hash))
     }
 }
 
-fn to_text<S: Serializer>(value: &impl Display, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_as_text<S: Serializer>(value: &impl Display, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(value)
 }
 
-fn from_text<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(deserializer: D) -> Result<T, D::Error> {
+fn deserialize_from_text<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
     String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
 }

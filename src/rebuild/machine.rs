@@ -8,20 +8,20 @@ use jiff::SignedDuration;
 use quorate_core::git_address::GitHost;
 use tokio::process::Command;
 
-use super::flake_build::{FlakeBuild, Repetition};
+use super::flake_build::{FlakeBuild, SecondBuildResult};
 use super::id_mapping::IdMapping;
 use super::job::ResultScope;
-use super::mirror::Mirror;
-use super::nix::Nix;
-use super::output::{BuildFolder, remove};
-use super::programs::{command, logged, text};
+use super::mirror::GitMirror;
+use super::nix::NixSettings;
+use super::output::{BuildFolder, force_remove_folder};
+use super::programs::{command_with_umask, run_for_text, run_logged};
 use super::requirements::{require_executable_folder, require_program};
-use super::sandbox::{Conditions, Sandbox};
-use super::unwritable;
+use super::sandbox::{BuildConditions, Sandbox};
+use super::unwritable_path_error;
 use crate::attestation::CommitHash;
 use crate::credentials::pull_login::PullLogin;
 use crate::error::Error;
-use crate::image::built::Built;
+use crate::image::build_output::BuildOutput;
 use crate::oci::{Digest, NixSystem};
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -30,16 +30,16 @@ const GB: u64 = 1_000 * MB;
 
 /// How an image is built. The owner of the machine chooses it, never a vote.
 #[derive(Debug)]
-pub(crate) enum Recipe {
+pub(crate) enum BuildRecipe {
     /// A package of the flake: this one, or else the target.
-    Flake(Nix, Option<String>),
+    Flake(NixSettings, Option<String>),
     /// A shell command.
     Command(String),
 }
 
 /// Why a job is built. This decides which outputs in the Nix store a flake may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Attempt {
+pub(crate) enum BuildAttempt {
     /// The first build may use all outputs that this machine has built.
     First,
     /// The first build after `--retry` deletes these outputs.
@@ -50,21 +50,21 @@ pub(crate) enum Attempt {
 
 /// One build of a commit.
 pub(crate) struct BuildOrder<'a> {
-    pub(crate) mirror: &'a Mirror,
+    pub(crate) mirror: &'a GitMirror,
     pub(crate) git_ref: &'a str,
     pub(crate) commit: &'a CommitHash,
     pub(crate) committer_time: u64,
     pub(crate) system: NixSystem,
     /// The package of a flake, unless the recipe names one.
     pub(crate) target: Option<&'a str>,
-    pub(crate) attempt: Attempt,
-    pub(crate) conditions: Conditions,
+    pub(crate) attempt: BuildAttempt,
+    pub(crate) conditions: BuildConditions,
 }
 
 /// The build settings of this machine.
 #[derive(Debug)]
-pub(crate) struct Machine {
-    pub(crate) recipe: Recipe,
+pub(crate) struct BuildMachine {
+    pub(crate) recipe: BuildRecipe,
     /// `None` in a container or job without secrets.
     pub(crate) sandbox: Option<Sandbox>,
     /// Further hosts from which submodules and LFS files are fetched.
@@ -75,15 +75,15 @@ pub(crate) struct Machine {
     pub(crate) min_free_gb: u64,
 }
 
-impl Machine {
+impl BuildMachine {
     /// Changes with each setting that can change the result of a build. The state stores it, so a change of its text repeats
     /// all unfinished builds.
     pub(crate) fn fingerprint(&self) -> Digest {
         let recipe = match &self.recipe {
-            Recipe::Flake(Nix { caches, cache_keys }, package) => {
+            BuildRecipe::Flake(NixSettings { caches, cache_keys }, package) => {
                 format!("Flake(Nix {{ caches: {caches:?}, cache_keys: {cache_keys:?} }}, {package:?})")
             }
-            Recipe::Command(script) => {
+            BuildRecipe::Command(script) => {
                 let has_ids =
                     self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
                 let hosts: Vec<String> = self.git_hosts.iter().map(GitHost::to_string).collect();
@@ -98,22 +98,24 @@ impl Machine {
     /// The git refs for which the result of one build is valid.
     pub(crate) fn result_scope(&self) -> ResultScope {
         match self.recipe {
-            Recipe::Flake(..) => ResultScope::AllRefs,
-            Recipe::Command(_) => ResultScope::OneRef,
+            BuildRecipe::Flake(..) => ResultScope::AllRefs,
+            BuildRecipe::Command(_) => ResultScope::OneRef,
         }
     }
 
     /// Checks that this machine can build in the folder `builds`, isolated from the key.
-    pub(crate) async fn check(&self, builds: &Path, tell: &dyn Fn(&str)) -> Result<(), Error> {
+    pub(crate) async fn check(&self, builds: &Path, progress: &dyn Fn(&str)) -> Result<(), Error> {
         require_program("git", "git")?;
         match (&self.sandbox, &self.recipe) {
-            (None, Recipe::Flake(..)) => Ok(()),
-            (None, Recipe::Command(_)) => require_executable_folder(builds),
-            (Some(sandbox), Recipe::Flake(..)) => Nix::check_sandbox(sandbox).await,
-            (Some(sandbox), Recipe::Command(_)) => {
-                sandbox.check().await?;
+            (None, BuildRecipe::Flake(..)) => Ok(()),
+            (None, BuildRecipe::Command(_)) => require_executable_folder(builds),
+            (Some(sandbox), BuildRecipe::Flake(..)) => NixSettings::check_sandbox(sandbox).await,
+            (Some(sandbox), BuildRecipe::Command(_)) => {
+                sandbox.check_isolation().await?;
                 if let Some(IdMapping::Unusable { fix }) = &sandbox.ids {
-                    tell(&format!("warning: builds get no subordinate IDs, so most Dockerfiles fail: {fix}"));
+                    progress(&format!(
+                        "warning: builds get no subordinate IDs, so most Dockerfiles fail: {fix}"
+                    ));
                 }
                 require_executable_folder(builds)
             }
@@ -122,28 +124,28 @@ impl Machine {
 
     /// Removes a folder with builds. Subordinate IDs may own its files.
     pub(crate) async fn remove_folder(&self, folder: &Path) -> Result<(), Error> {
-        if remove(folder).is_ok() {
+        if force_remove_folder(folder).is_ok() {
             return Ok(());
         }
         self.take_ownership(folder).await?;
-        remove(folder)
+        force_remove_folder(folder)
     }
 
     /// Makes this user the owner of all files that a build has left in a folder.
     async fn take_ownership(&self, folder: &Path) -> Result<(), Error> {
         match self.sandbox.as_ref().and_then(|sandbox| sandbox.command_as_owner("chown")) {
-            Some(mut chown) => text(chown.args(["-hR", "0:0"]).arg(folder)).await.map(drop),
+            Some(mut chown) => run_for_text(chown.args(["-hR", "0:0"]).arg(folder)).await.map(drop),
             None => Ok(()),
         }
     }
 
     /// Checks that there is enough disk space to start a build.
-    pub(crate) fn check_space(&self, builds: &Path) -> Result<(), Error> {
-        self.require_space(builds, self.min_free_gb.saturating_mul(GB))
+    pub(crate) fn check_space_to_start(&self, builds: &Path) -> Result<(), Error> {
+        self.require_free_bytes(builds, self.min_free_gb.saturating_mul(GB))
     }
 
-    fn require_space(&self, builds: &Path, bytes: u64) -> Result<(), Error> {
-        let store = matches!(self.recipe, Recipe::Flake(..)).then_some(Path::new("/nix/store"));
+    fn require_free_bytes(&self, builds: &Path, bytes: u64) -> Result<(), Error> {
+        let store = matches!(self.recipe, BuildRecipe::Flake(..)).then_some(Path::new("/nix/store"));
         for folder in store.into_iter().chain([builds]) {
             let free = rustix::fs::statvfs(folder).map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
             if let Some(free) = free.ok().filter(|free| *free < bytes) {
@@ -163,21 +165,21 @@ impl Machine {
         &self,
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
-        tell: &dyn Fn(&str),
+        progress: &dyn Fn(&str),
     ) -> Result<(), Error> {
         self.remove_folder(folder.path()).await?;
-        fs::create_dir_all(folder.out()).map_err(unwritable(folder.path()))?;
+        fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
         let least_space = self.min_free_gb.saturating_mul(GB / 10).max(MB);
         let disk_is_full = async {
             loop {
                 tokio::time::sleep(DISK_CHECK_INTERVAL).await;
-                if let Err(error) = self.require_space(folder.path(), least_space) {
+                if let Err(error) = self.require_free_bytes(folder.path(), least_space) {
                     return error;
                 }
             }
         };
         let built = tokio::select! {
-            built = Box::pin(self.run_recipe(order, folder, tell)) => built,
+            built = Box::pin(self.run_recipe(order, folder, progress)) => built,
             error = disk_is_full => Err(error),
             () = tokio::time::sleep(self.timeout) => {
                 let limit = SignedDuration::try_from(self.timeout).unwrap_or_default();
@@ -185,11 +187,12 @@ impl Machine {
             }
         };
         // On a full disk, the build cannot write the cause to its log.
-        let built = built.or_else(|error| self.require_space(folder.path(), least_space).and(Err(error)));
-        let cleaned = self.remove_folder(&folder.scratch()).await;
+        let built =
+            built.or_else(|error| self.require_free_bytes(folder.path(), least_space).and(Err(error)));
+        let cleaned = self.remove_folder(&folder.scratch_folder()).await;
         let Err(error) = built else { return cleaned };
         // The next build removes what is left.
-        let _ = (self.remove_folder(&folder.out()).await, fs::remove_file(folder.store_link()));
+        let _ = (self.remove_folder(&folder.out_folder()).await, fs::remove_file(folder.store_link()));
         Err(match folder.last_log_lines().pop() {
             Some(last) if error.causes().is_empty() => error.caused_by(last),
             _ => error,
@@ -200,30 +203,32 @@ impl Machine {
         &self,
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
-        tell: &dyn Fn(&str),
+        progress: &dyn Fn(&str),
     ) -> Result<(), Error> {
-        order.mirror.checkout(order.git_ref, order.commit, &folder.source()).await?;
+        order.mirror.checkout(order.git_ref, order.commit, &folder.source_folder()).await?;
         match &self.recipe {
-            Recipe::Command(script) => {
-                order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, tell).await?;
+            BuildRecipe::Command(script) => {
+                order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, progress).await?;
                 self.run_command(script, order, folder).await
             }
-            Recipe::Flake(nix, package) => {
-                let attribute = &attribute(package.as_deref(), order)?;
+            BuildRecipe::Flake(nix, package) => {
+                let attribute = &flake_attribute(package.as_deref(), order)?;
                 let flake = FlakeBuild { nix, folder, attribute, sandbox: self.sandbox.as_ref() };
                 let stored = match order.attempt {
-                    Attempt::First => flake.build().await?,
-                    Attempt::Retry => flake.build_again().await?,
-                    Attempt::Second => match flake.repeat().await? {
-                        Repetition::Output(stored) => stored,
-                        Repetition::UnstableStep(derivation) => return folder.mark_unstable(&derivation),
-                        Repetition::Impossible => return folder.mark_not_repeatable(),
+                    BuildAttempt::First => flake.build().await?,
+                    BuildAttempt::Retry => flake.delete_outputs_and_build().await?,
+                    BuildAttempt::Second => match flake.repeat_derivations().await? {
+                        SecondBuildResult::Output(stored) => stored,
+                        SecondBuildResult::UnstableStep(derivation) => {
+                            return folder.mark_unstable(&derivation);
+                        }
+                        SecondBuildResult::Impossible => return folder.mark_not_repeatable(),
                     },
                 };
-                let is_program = Built::Path(stored.clone()).is_program();
-                let copy = if is_program { folder.program() } else { folder.image() };
-                text(command("cp").arg("-RP").args([&stored, &copy])).await?;
-                if is_program { self.print_image(&stored, folder).await } else { Ok(()) }
+                let is_program = BuildOutput::Path(stored.clone()).is_program();
+                let copy = if is_program { folder.program_path() } else { folder.image_path() };
+                run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
+                if is_program { self.run_image_program(&stored, folder).await } else { Ok(()) }
             }
         }
     }
@@ -237,44 +242,44 @@ impl Machine {
         if let Some(login) = &self.pull_login {
             folder.write_login(login)?;
         }
-        let mut shell = shell(self.sandbox.as_ref(), folder, order.conditions).await?;
+        let mut shell = checkout_shell(self.sandbox.as_ref(), folder, order.conditions).await?;
         shell.env("SYSTEM", order.system.as_str()).env("SOURCE_DATE_EPOCH", order.committer_time.to_string());
-        logged(shell.arg(script), &folder.log()).await.map_err(|error| match &self.sandbox {
+        run_logged(shell.arg(script), &folder.log_path()).await.map_err(|error| match &self.sandbox {
             Some(sandbox) => error.hint(sandbox.describe_limits(&folder.last_log_lines())),
             None => error,
         })?;
-        self.take_ownership(&folder.out()).await
+        self.take_ownership(&folder.out_folder()).await
     }
 
     /// Runs the result of `streamLayeredImage`, which is code of the project.
-    async fn print_image(&self, program: &Path, folder: &BuildFolder) -> Result<(), Error> {
+    async fn run_image_program(&self, program: &Path, folder: &BuildFolder) -> Result<(), Error> {
         if let Some(sandbox) = &self.sandbox {
-            sandbox.check().await?;
+            sandbox.check_isolation().await?;
         }
         // The result of a flake is used for all refs of the commit, so the program must not find the ref.
-        remove(&folder.source().join(".git"))?;
-        let mut shell = shell(self.sandbox.as_ref(), folder, Conditions::Usual).await?;
-        logged(shell.arg("\"$PROGRAM\" >\"$RESULT\"").env("PROGRAM", program), &folder.log()).await
+        force_remove_folder(&folder.source_folder().join(".git"))?;
+        let mut shell = checkout_shell(self.sandbox.as_ref(), folder, BuildConditions::Usual).await?;
+        run_logged(shell.arg("\"$PROGRAM\" >\"$RESULT\"").env("PROGRAM", program), &folder.log_path()).await
     }
 }
 
 /// A shell in the checkout. The script is its next argument.
-async fn shell(
+async fn checkout_shell(
     sandbox: Option<&Sandbox>,
     folder: &BuildFolder,
-    conditions: Conditions,
+    conditions: BuildConditions,
 ) -> Result<Command, Error> {
     if let Some(sandbox) = sandbox {
-        return sandbox.shell(folder, conditions).await;
+        return sandbox.shell_command(folder, conditions).await;
     }
-    let mut shell = command("sh");
-    shell.arg("-euc").current_dir(folder.source()).env("RESULT", folder.image());
+    let mut shell = command_with_umask("sh");
+    shell.arg("-euc").current_dir(folder.source_folder()).env("RESULT", folder.image_path());
     shell.envs(folder.login_variables(&folder.login()));
     Ok(shell)
 }
 
 /// The flake attribute of a build. A name with `SYSTEM` or a system in it is a whole attribute path.
-fn attribute(package: Option<&str>, order: &BuildOrder<'_>) -> Result<String, Error> {
+fn flake_attribute(package: Option<&str>, order: &BuildOrder<'_>) -> Result<String, Error> {
     let name = package.or(order.target).ok_or_else(|| {
         Error::invalid_request("the votes name no target, so the package to build is not known")
             .hint("add `--package NAME` for a flake, or `--build COMMAND`")

@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 use quorate_core::git_address::{GitAddress, GitAddressError, GitHost};
 
 use super::checkout::{CheckoutCompletion, WorkingTree};
-use super::git::{FETCHED_REFS, create_bare_repository, local_git, local_git_in, run_fetch, user_git};
+use super::git::{
+    FETCHED_REFS, create_bare_repository, git_command_with_user_settings, isolated_git_command,
+    isolated_git_command_in, run_fetch,
+};
 use super::output::BuildFolder;
-use super::programs::{command, hash_output, text};
+use super::programs::{command_with_umask, hash_output, run_for_text};
 use super::requirements::require_program;
 use crate::attestation::CommitHash;
 use crate::error::Error;
@@ -47,7 +50,7 @@ impl GitRef {
 }
 
 /// A repository from which checkouts are made.
-pub(crate) struct Mirror {
+pub(crate) struct GitMirror {
     folder: PathBuf,
     /// The address that was fetched.
     origin: Result<GitAddress, GitAddressError>,
@@ -60,23 +63,26 @@ pub(crate) struct Mirror {
     pub(crate) new_tags: Vec<String>,
 }
 
-impl Mirror {
+impl GitMirror {
     /// Fetches a repository into the locked state folder. Git uses the logins and settings of the user.
     pub(crate) async fn fetch(state: &Path, url: &str, source_uri: Option<&str>) -> Result<Self, Error> {
         require_program("git", "git")?;
         let folder = state.join("git").join(Digest::of(url.as_bytes()).to_hex());
-        remove_locks(&folder);
+        remove_lock_files(&folder);
         create_bare_repository(&folder).await?;
-        let before = refs(&folder).await?;
+        let previous_refs = list_refs(&folder).await?;
         let fetch = ["fetch", "--quiet", "--prune", "--no-tags", "--", url];
-        run_fetch(user_git(&folder).args(fetch).args(FETCHED_REFS)).await.map_err(|error| {
-            // The URL may contain a login.
-            Error::undecided("cannot fetch the source")
-                .caused_by(error)
-                .hint("check that `git clone` works for this user; `--source URL` names another address")
-        })?;
-        let refs = refs(&folder).await?;
-        let new_tags = refs.difference(&before).filter(|new| new.is_tag() && !before.is_empty());
+        run_fetch(git_command_with_user_settings(&folder).args(fetch).args(FETCHED_REFS)).await.map_err(
+            |error| {
+                // The URL may contain a login.
+                Error::undecided("cannot fetch the source")
+                    .caused_by(error)
+                    .hint("check that `git clone` works for this user; `--source URL` names another address")
+            },
+        )?;
+        let refs = list_refs(&folder).await?;
+        let new_tags =
+            refs.difference(&previous_refs).filter(|new| new.is_tag() && !previous_refs.is_empty());
         let new_tags = new_tags.map(|new| new.name.clone()).collect();
         let named_host = source_uri.and_then(|uri| uri.trim_start_matches("git+").parse().ok());
         Ok(Self { folder, origin: parse_source(url), named_host, own_copy: None, refs, new_tags })
@@ -86,7 +92,7 @@ impl Mirror {
     pub(crate) async fn of_checkout(checkout: &Path) -> Result<(Self, GitRef), Error> {
         require_program("git", "git")?;
         let read = async |arguments: &[&str]| {
-            let line = text(command("git").current_dir(checkout).args(arguments)).await?;
+            let line = run_for_text(command_with_umask("git").current_dir(checkout).args(arguments)).await?;
             Ok::<_, Error>(line.trim_end_matches('\n').to_owned())
         };
         let no_commit = |error| {
@@ -102,7 +108,7 @@ impl Mirror {
             GitRef::parse(&head).ok_or_else(|| no_commit(Error::invalid_request("git names no commit")))?;
         let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
         let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top.clone());
-        let refs = refs(&folder).await?;
+        let refs = list_refs(&folder).await?;
         let tag = refs.iter().rfind(|one| one.is_tag() && one.commit == head.commit).cloned();
         let (origin, own_copy) = (parse_source(&url), Some(top.into()));
         Ok((
@@ -118,12 +124,12 @@ impl Mirror {
         commit: &CommitHash,
         folder: &Path,
     ) -> Result<(), Error> {
-        text(local_git().args(["init", "--quiet", "--template="]).arg(folder)).await?;
+        run_for_text(isolated_git_command().args(["init", "--quiet", "--template="]).arg(folder)).await?;
         let fetch = ["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok", "--"];
         let refspec = if git_ref == "HEAD" { git_ref.to_owned() } else { format!("+{git_ref}:{git_ref}") };
-        text(local_git_in(folder).args(fetch).arg(&self.folder).arg(refspec)).await?;
+        run_for_text(isolated_git_command_in(folder).args(fetch).arg(&self.folder).arg(refspec)).await?;
         let checkout = ["checkout", "--quiet", "--force", "--detach", commit.as_str()];
-        text(local_git_in(folder).args(checkout)).await.map(drop)
+        run_for_text(isolated_git_command_in(folder).args(checkout)).await.map(drop)
     }
 
     /// Adds the submodules and LFS files to the checkout of a build. They come from the source's host or `other_hosts`.
@@ -132,28 +138,30 @@ impl Mirror {
         commit: &CommitHash,
         folder: &BuildFolder,
         other_hosts: &[GitHost],
-        tell: &dyn Fn(&str),
+        progress: &dyn Fn(&str),
     ) -> Result<(), Error> {
         let own_hosts = self.origin.iter().filter_map(GitAddress::host).chain(&self.named_host);
         let hosts = own_hosts.chain(other_hosts).cloned().collect();
         let project = WorkingTree {
-            folder: folder.source(),
+            folder: folder.source_folder(),
             prefix: String::new(),
             commit: commit.to_string(),
             origin: self.origin.clone(),
             own_copy: self.own_copy.clone(),
         };
-        CheckoutCompletion { hosts, staging: folder.scratch().join("fetched.git"), tell }
+        CheckoutCompletion { hosts, staging: folder.scratch_folder().join("fetched.git"), progress }
             .complete(project)
             .await
     }
 
     /// The digest of `flake.lock`, if the commit has this file.
-    pub(crate) async fn flake_lock(&self, commit: &CommitHash) -> Option<Digest> {
+    pub(crate) async fn flake_lock_digest(&self, commit: &CommitHash) -> Option<Digest> {
         let file = format!("{commit}:flake.lock");
-        hash_output(local_git().arg("--git-dir").arg(&self.folder).args(["cat-file", "blob", &file]))
-            .await
-            .ok()
+        hash_output(
+            isolated_git_command().arg("--git-dir").arg(&self.folder).args(["cat-file", "blob", &file]),
+        )
+        .await
+        .ok()
     }
 }
 
@@ -162,17 +170,19 @@ fn parse_source(url: &str) -> Result<GitAddress, GitAddressError> {
     url.parse().or_else(|error| Path::new(url).canonicalize().map_err(|_| error)?.to_string_lossy().parse())
 }
 
-async fn refs(folder: &Path) -> Result<BTreeSet<GitRef>, Error> {
-    let lines = text(local_git().arg("--git-dir").arg(folder).args(["for-each-ref", REF_FORMAT])).await?;
+async fn list_refs(folder: &Path) -> Result<BTreeSet<GitRef>, Error> {
+    let lines =
+        run_for_text(isolated_git_command().arg("--git-dir").arg(folder).args(["for-each-ref", REF_FORMAT]))
+            .await?;
     Ok(lines.lines().filter_map(GitRef::parse).collect())
 }
 
 /// Removes the lock files of a git process that was killed. No ref has a name that ends in `.lock`.
-fn remove_locks(folder: &Path) {
+fn remove_lock_files(folder: &Path) {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let path = entry.path();
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            remove_locks(&path);
+            remove_lock_files(&path);
         } else if path.extension().is_some_and(|extension| extension == "lock") {
             let _ = fs::remove_file(path);
         }

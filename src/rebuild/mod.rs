@@ -40,7 +40,7 @@ use std::path::Path;
 use crate::error::Error;
 
 /// Makes the error for a file or folder that cannot be written.
-pub(crate) fn unwritable(path: &Path) -> impl Fn(io::Error) -> Error {
+pub(crate) fn unwritable_path_error(path: &Path) -> impl Fn(io::Error) -> Error {
     move |error| {
         Error::undecided(format!("cannot write `{}`", path.display()))
             .caused_by(error)

@@ -3,24 +3,24 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::nix::{NIXOS_CACHE_KEY, Nix, nix_command, store_command};
-use super::programs::text;
+use super::nix::{NIXOS_CACHE_KEY, NixSettings, nix_command, nix_store_command};
+use super::programs::run_for_text;
 use crate::error::Error;
 
 /// Keeps the arguments of a program below the limit of the kernel.
 const PATHS_PER_CALL: usize = 1_000;
 
 /// A derivation and all its inputs. Each path comes after the paths that it refers to.
-pub(super) struct Closure {
+pub(super) struct DerivationClosure {
     derivations: Vec<String>,
     /// Sources, and the outputs that the store has.
     contents: Vec<String>,
 }
 
-impl Closure {
+impl DerivationClosure {
     pub(super) async fn query(derivation: &str) -> Result<Self, Error> {
         let query = ["--query", "--requisites", "--include-outputs", derivation];
-        let paths = text(store_command(None).args(query)).await?;
+        let paths = run_for_text(nix_store_command(None).args(query)).await?;
         let is_derivation =
             |path: &String| Path::new(path).extension().is_some_and(|extension| extension == "drv");
         let (derivations, contents) = paths.lines().map(str::to_owned).partition(is_derivation);
@@ -29,12 +29,14 @@ impl Closure {
 
     /// The outputs that this machine or its remote builders have built. Outputs with a fixed hash cannot differ, and are
     /// left out.
-    pub(super) async fn own_outputs(&self, nix: &Nix) -> Result<Vec<String>, Error> {
+    pub(super) async fn locally_built_outputs(&self, nix: &NixSettings) -> Result<Vec<String>, Error> {
         let mut own = BTreeSet::new();
         for paths in self.contents.chunks(PATHS_PER_CALL) {
-            let lines = text(nix_command(None).args(["path-info", "--sigs"]).args(paths)).await?;
+            let lines = run_for_text(nix_command(None).args(["path-info", "--sigs"]).args(paths)).await?;
             for (path, origin) in lines.lines().map(parse_origin) {
-                if origin == Origin::Local || origin == Origin::Other && !is_cached(nix, path).await {
+                if origin == StorePathOrigin::Local
+                    || origin == StorePathOrigin::Other && !is_in_allowed_cache(nix, path).await
+                {
                     own.insert(path.to_owned());
                 }
             }
@@ -42,16 +44,17 @@ impl Closure {
         Ok(self.contents.iter().filter(|path| own.contains(*path)).cloned().collect())
     }
 
-    /// The derivations of [`Self::own_outputs`].
+    /// The derivations of [`Self::locally_built_outputs`].
     ///
     /// The deriver that the store has recorded for an output is not used: it can be another derivation, or be deleted.
-    pub(super) async fn own_derivations(&self, nix: &Nix) -> Result<Vec<String>, Error> {
-        let own: BTreeSet<String> = self.own_outputs(nix).await?.into_iter().collect();
-        let mut open: Vec<&[String]> = self.derivations.chunks(PATHS_PER_CALL).rev().collect();
+    pub(super) async fn locally_built_derivations(&self, nix: &NixSettings) -> Result<Vec<String>, Error> {
+        let own: BTreeSet<String> = self.locally_built_outputs(nix).await?.into_iter().collect();
+        let mut pending: Vec<&[String]> = self.derivations.chunks(PATHS_PER_CALL).rev().collect();
         let mut found = Vec::new();
         // Nix prints the outputs of several derivations as one list, so a group with an own output is halved.
-        while let Some(group) = open.pop() {
-            let outputs = text(store_command(None).args(["--query", "--outputs"]).args(group)).await?;
+        while let Some(group) = pending.pop() {
+            let outputs =
+                run_for_text(nix_store_command(None).args(["--query", "--outputs"]).args(group)).await?;
             if !outputs.lines().any(|output| own.contains(output)) {
                 continue;
             }
@@ -59,7 +62,7 @@ impl Closure {
                 found.push(derivation.clone());
             } else {
                 let (earlier, later) = group.split_at(group.len() / 2);
-                open.extend([later, earlier]);
+                pending.extend([later, earlier]);
             }
         }
         Ok(found)
@@ -69,16 +72,17 @@ impl Closure {
 /// Whether the output paths of a derivation follow from its inputs. They do not if it depends on a content-addressed
 /// derivation, whose output cannot be told from an output with a fixed hash.
 pub(super) async fn has_known_outputs(derivation: &str) -> bool {
-    text(store_command(None).args(["--query", "--outputs", derivation])).await.is_ok()
+    run_for_text(nix_store_command(None).args(["--query", "--outputs", derivation])).await.is_ok()
 }
 
 /// Checks that each store path of a build was built here, is named by its content, or is signed by an allowed cache.
 /// The store may have paths of the project's cache from other builds.
-pub(super) async fn check_origin(nix: &Nix, derivation: &str) -> Result<(), Error> {
+pub(super) async fn check_closure_origin(nix: &NixSettings, derivation: &str) -> Result<(), Error> {
     let keys = ["--option", "trusted-public-keys", &nix.cache_keys.join(" ")];
-    for paths in Closure::query(derivation).await?.contents.chunks(PATHS_PER_CALL) {
+    for paths in DerivationClosure::query(derivation).await?.contents.chunks(PATHS_PER_CALL) {
         let verified =
-            text(nix_command(None).args(["store", "verify", "--no-contents"]).args(keys).args(paths)).await;
+            run_for_text(nix_command(None).args(["store", "verify", "--no-contents"]).args(keys).args(paths))
+                .await;
         verified.map_err(|error| {
             Error::undecided("a part of the build was not built here, and no allowed cache has signed it")
                 .caused_by(error)
@@ -90,7 +94,7 @@ pub(super) async fn check_origin(nix: &Nix, derivation: &str) -> Result<(), Erro
 
 /// How a path came into the store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Origin {
+enum StorePathOrigin {
     /// A source, or an output with a fixed hash.
     ContentAddressed,
     Local,
@@ -101,27 +105,27 @@ enum Origin {
 
 /// Parses a line of `nix path-info --sigs`: the path, then `ultimate` if it was built here, its content address and its
 /// signatures.
-fn parse_origin(line: &str) -> (&str, Origin) {
+fn parse_origin(line: &str) -> (&str, StorePathOrigin) {
     let mut words = line.split_whitespace();
     let path = words.next().unwrap_or_default();
     let names: Vec<&str> = words.filter_map(|word| word.split(':').next()).collect();
     let origin = if names.contains(&"ca") {
-        Origin::ContentAddressed
+        StorePathOrigin::ContentAddressed
     } else if names.contains(&"ultimate") {
-        Origin::Local
+        StorePathOrigin::Local
     } else if NIXOS_CACHE_KEY.split_once(':').is_some_and(|(name, _)| names.contains(&name)) {
-        Origin::NixosCache
+        StorePathOrigin::NixosCache
     } else {
-        Origin::Other
+        StorePathOrigin::Other
     };
     (path, origin)
 }
 
 /// Whether an allowed cache has a path. If no cache answers, the path counts as built here, and is built again.
-async fn is_cached(nix: &Nix, path: &str) -> bool {
+async fn is_in_allowed_cache(nix: &NixSettings, path: &str) -> bool {
     for cache in &nix.caches {
         let query = ["path-info", "--option", "substituters", "", "--store", cache, path];
-        if text(nix_command(None).args(query)).await.is_ok() {
+        if run_for_text(nix_command(None).args(query)).await.is_ok() {
             return true;
         }
     }
@@ -135,12 +139,12 @@ mod tests {
     #[test]
     fn a_signature_does_not_hide_a_local_build() {
         for (words, origin) in [
-            ("ultimate", Origin::Local),
-            ("ultimate home-1:c2ln cache.nixos.org-1:c2ln", Origin::Local),
-            ("ultimate ca:fixed:r:sha256:1b8m", Origin::ContentAddressed),
-            ("cache.nixos.org-1:c2ln", Origin::NixosCache),
-            ("cachix-1:c2ln", Origin::Other),
-            ("", Origin::Other),
+            ("ultimate", StorePathOrigin::Local),
+            ("ultimate home-1:c2ln cache.nixos.org-1:c2ln", StorePathOrigin::Local),
+            ("ultimate ca:fixed:r:sha256:1b8m", StorePathOrigin::ContentAddressed),
+            ("cache.nixos.org-1:c2ln", StorePathOrigin::NixosCache),
+            ("cachix-1:c2ln", StorePathOrigin::Other),
+            ("", StorePathOrigin::Other),
         ] {
             assert_eq!(parse_origin(&format!("/nix/store/x-app  \t{words}")), ("/nix/store/x-app", origin));
         }

@@ -6,12 +6,12 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use super::build_log::read_last_lines;
-use super::unwritable;
+use super::unwritable_path_error;
 use crate::attestation::BuildContent;
 use crate::credentials::pull_login::PullLogin;
 use crate::error::Error;
 use crate::files;
-use crate::image::built::Built;
+use crate::image::build_output::BuildOutput;
 use crate::image::tree;
 use crate::oci::NixSystem;
 use crate::registry::Registry;
@@ -19,8 +19,8 @@ use crate::registry::Registry;
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.
 const MAX_RESULT_GIB: u64 = 64;
 const LOGIN_FILE: &str = "config.json";
-const UNSTABLE_STEP: &str = "unstable-step";
-const NOT_REPEATABLE: &str = "not-repeatable";
+const UNSTABLE_STEP_MARKER: &str = "unstable-step";
+const NOT_REPEATABLE_MARKER: &str = "not-repeatable";
 
 /// What a complete build has left.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,23 +46,23 @@ impl BuildFolder {
     }
 
     /// The files that are removed after the build.
-    pub(super) fn scratch(&self) -> PathBuf {
+    pub(super) fn scratch_folder(&self) -> PathBuf {
         self.0.join("scratch")
     }
 
-    pub(super) fn source(&self) -> PathBuf {
-        self.scratch().join("source")
+    pub(super) fn source_folder(&self) -> PathBuf {
+        self.scratch_folder().join("source")
     }
 
     /// The folder with the build's copy of `--pull-login`.
     pub(super) fn login(&self) -> PathBuf {
-        self.scratch().join("login")
+        self.scratch_folder().join("login")
     }
 
     pub(super) fn write_login(&self, login: &PullLogin) -> Result<(), Error> {
         let folder = self.login();
-        DirBuilder::new().mode(0o700).create(&folder).map_err(unwritable(&folder))?;
-        fs::write(folder.join(LOGIN_FILE), login.config().expose()).map_err(unwritable(&folder))
+        DirBuilder::new().mode(0o700).create(&folder).map_err(unwritable_path_error(&folder))?;
+        fs::write(folder.join(LOGIN_FILE), login.config().expose()).map_err(unwritable_path_error(&folder))
     }
 
     /// The variables with which build tools find the login, if there is one. The build sees its folder at `seen_at`.
@@ -73,17 +73,17 @@ impl BuildFolder {
         vec![("DOCKER_CONFIG", seen_at.to_owned()), ("REGISTRY_AUTH_FILE", seen_at.join(LOGIN_FILE))]
     }
 
-    pub(super) fn out(&self) -> PathBuf {
+    pub(super) fn out_folder(&self) -> PathBuf {
         self.0.join("out")
     }
 
     /// The image that the build wrote.
-    pub(crate) fn image(&self) -> PathBuf {
-        self.out().join("result")
+    pub(crate) fn image_path(&self) -> PathBuf {
+        self.out_folder().join("result")
     }
 
     /// The result of a flake if that is a program that prints the image. Votes contain the narHash of the program.
-    pub(super) fn program(&self) -> PathBuf {
+    pub(super) fn program_path(&self) -> PathBuf {
         self.0.join("program")
     }
 
@@ -98,21 +98,21 @@ impl BuildFolder {
 
     /// Records [`BuildResult::UnstableStep`], as a link to the derivation. The link is read, but never followed.
     pub(super) fn mark_unstable(&self, derivation: &str) -> Result<(), Error> {
-        symlink(derivation, self.0.join(UNSTABLE_STEP)).map_err(unwritable(&self.0))
+        symlink(derivation, self.0.join(UNSTABLE_STEP_MARKER)).map_err(unwritable_path_error(&self.0))
     }
 
     /// Records [`BuildResult::NotRepeatable`].
     pub(super) fn mark_not_repeatable(&self) -> Result<(), Error> {
-        fs::write(self.0.join(NOT_REPEATABLE), "").map_err(unwritable(&self.0))
+        fs::write(self.0.join(NOT_REPEATABLE_MARKER), "").map_err(unwritable_path_error(&self.0))
     }
 
-    pub(crate) fn log(&self) -> PathBuf {
+    pub(crate) fn log_path(&self) -> PathBuf {
         self.0.join("build.log")
     }
 
     /// Marks the build as complete. The next run replaces a folder without this mark.
     pub(crate) fn mark_complete(&self) -> Result<(), Error> {
-        fs::write(self.0.join("complete"), "").map_err(unwritable(&self.0))
+        fs::write(self.0.join("complete"), "").map_err(unwritable_path_error(&self.0))
     }
 
     pub(crate) fn is_complete(&self) -> bool {
@@ -121,15 +121,19 @@ impl BuildFolder {
 
     /// The last whole lines of the log, safe to print.
     pub(crate) fn last_log_lines(&self) -> Vec<String> {
-        read_last_lines(&self.log()).unwrap_or_default()
+        read_last_lines(&self.log_path()).unwrap_or_default()
     }
 
     /// Reads the result of the build.
-    pub(crate) async fn result(&self, registry: &Registry, system: NixSystem) -> Result<BuildResult, Error> {
-        if let Ok(derivation) = self.0.join(UNSTABLE_STEP).read_link() {
+    pub(crate) async fn read_result(
+        &self,
+        registry: &Registry,
+        system: NixSystem,
+    ) -> Result<BuildResult, Error> {
+        if let Ok(derivation) = self.0.join(UNSTABLE_STEP_MARKER).read_link() {
             return Ok(BuildResult::UnstableStep(derivation.display().to_string()));
         }
-        if self.0.join(NOT_REPEATABLE).exists() {
+        if self.0.join(NOT_REPEATABLE_MARKER).exists() {
             return Ok(BuildResult::NotRepeatable);
         }
         self.hash_image(registry, system).await.map(BuildResult::Image)
@@ -141,20 +145,23 @@ impl BuildFolder {
                 .caused_by(cause)
                 .hint("a build command must write an OCI layout or an image archive to `$RESULT`")
         };
-        let hashed = if files::is_absent(&self.program()) { self.image() } else { self.program() };
-        let image = Built::Path(self.contained(&self.image()).map_err(|error| unusable(error.into()))?);
-        let nar_hash = self.contained(&hashed).and_then(|path| tree::nar_hash(&path));
+        let hashed =
+            if files::is_absent(&self.program_path()) { self.image_path() } else { self.program_path() };
+        let image = BuildOutput::Path(
+            self.resolve_contained_path(&self.image_path()).map_err(|error| unusable(error.into()))?,
+        );
+        let nar_hash = self.resolve_contained_path(&hashed).and_then(|path| tree::compute_nar_hash(&path));
         let nar_hash = nar_hash.map_err(|error| unusable(error.into()))?;
         let digest = image
             .config_digest(registry, system)
             .await
-            .and_then(|found| found.ok_or_else(|| image.unknown()));
+            .and_then(|found| found.ok_or_else(|| image.unknown_format_error()));
         Ok(BuildContent { nar_hash, config_digest: digest.map_err(|error| unusable(error.into()))? })
     }
 
     /// Resolves a path. Fails if a link at or below it leaves this folder, if it contains a pipe or a device, or if it
     /// is too large.
-    fn contained(&self, path: &Path) -> io::Result<PathBuf> {
+    fn resolve_contained_path(&self, path: &Path) -> io::Result<PathBuf> {
         let resolve = |path: &Path| {
             let resolved = path.canonicalize()?;
             if resolved.starts_with(&self.0) {
@@ -163,11 +170,11 @@ impl BuildFolder {
             Err(io::Error::other(format!("the link `{}` leaves the folder of the build", path.display())))
         };
         let root = resolve(path)?;
-        let (mut open, mut bytes) = (vec![root.clone()], 0_u64);
-        while let Some(path) = open.pop() {
+        let (mut pending, mut bytes) = (vec![root.clone()], 0_u64);
+        while let Some(path) = pending.pop() {
             if path.symlink_metadata()?.is_dir() {
                 for entry in fs::read_dir(&path)? {
-                    open.push(entry?.path());
+                    pending.push(entry?.path());
                 }
             } else if !resolve(&path)?.is_file() {
                 return Err(io::Error::other(format!("`{}` is not a regular file", path.display())));
@@ -182,16 +189,16 @@ impl BuildFolder {
 }
 
 /// Removes a folder if it exists. Builds leave read-only folders, such as the module cache of Go.
-pub(crate) fn remove(folder: &Path) -> Result<(), Error> {
+pub(crate) fn force_remove_folder(folder: &Path) -> Result<(), Error> {
     if files::is_absent(folder) || fs::remove_dir_all(folder).is_ok() {
         return Ok(());
     }
-    let mut open = vec![folder.to_owned()];
-    while let Some(path) = open.pop() {
+    let mut pending = vec![folder.to_owned()];
+    while let Some(path) = pending.pop() {
         if path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
             let _ = fs::set_permissions(&path, Permissions::from_mode(0o700));
-            open.extend(fs::read_dir(&path).into_iter().flatten().flatten().map(|entry| entry.path()));
+            pending.extend(fs::read_dir(&path).into_iter().flatten().flatten().map(|entry| entry.path()));
         }
     }
-    fs::remove_dir_all(folder).map_err(unwritable(folder))
+    fs::remove_dir_all(folder).map_err(unwritable_path_error(folder))
 }

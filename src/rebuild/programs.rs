@@ -8,14 +8,14 @@ use std::process::Stdio;
 use ring::digest::{Context, SHA256};
 use tokio::process::Command;
 
-use super::unwritable;
+use super::unwritable_path_error;
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
 use crate::text::{to_printable_line, truncate_explanation};
 
 /// The exit code of a shell that does not find the program.
-const NOT_FOUND: i32 = 127;
+const EXIT_CODE_NOT_FOUND: i32 = 127;
 /// A program fails if it prints more text. This is enough for 200,000 git refs.
 const MAX_TEXT_BYTES: usize = 24 << 20;
 
@@ -32,7 +32,7 @@ pub(super) const NETWORK_VARIABLES: [&str; 8] = [
 ];
 
 /// A program with umask 022, so that its files have the same permissions on every machine.
-pub(super) fn command(program: &str) -> Command {
+pub(super) fn command_with_umask(program: &str) -> Command {
     let mut command = new_command("/bin/sh");
     command.args(["-c", "umask 022 && exec \"$0\" \"$@\"", program]);
     command
@@ -51,26 +51,26 @@ pub(super) fn find_program(name: &str) -> Option<PathBuf> {
 }
 
 /// Runs a program, and returns its output.
-pub(super) async fn text(command: &mut Command) -> Result<String, Error> {
+pub(super) async fn run_for_text(command: &mut Command) -> Result<String, Error> {
     let mut output = Vec::new();
     stream_output(command, |chunk| append_up_to(MAX_TEXT_BYTES, &mut output, chunk)).await?;
     Ok(String::from_utf8_lossy(&output).into_owned())
 }
 
-/// Runs a program that ends each record with a zero byte, and returns the records that are `kept`.
-pub(super) async fn records(
+/// Runs a program that ends each record with a zero byte, and returns the records that are `keep_record`.
+pub(super) async fn read_nul_separated_output(
     command: &mut Command,
-    kept: impl Fn(&str) -> bool,
+    keep_record: impl Fn(&str) -> bool,
 ) -> Result<Vec<String>, Error> {
-    let (mut records, mut record, mut room) = (Vec::new(), Vec::new(), MAX_TEXT_BYTES);
+    let (mut read_nul_separated_output, mut record, mut room) = (Vec::new(), Vec::new(), MAX_TEXT_BYTES);
     stream_output(command, |chunk| {
         for part in chunk.split_inclusive(|byte| *byte == 0) {
             append_up_to(room, &mut record, part)?;
             if record.pop_if(|byte| *byte == 0).is_some() {
                 let text = String::from_utf8_lossy(&record).into_owned();
-                if kept(&text) {
+                if keep_record(&text) {
                     room -= record.len() + 1;
-                    records.push(text);
+                    read_nul_separated_output.push(text);
                 }
                 record.clear();
             }
@@ -78,7 +78,7 @@ pub(super) async fn records(
         Ok(())
     })
     .await?;
-    Ok(records)
+    Ok(read_nul_separated_output)
 }
 
 /// Runs a program, and returns the digest of its output, which may have any size.
@@ -93,8 +93,8 @@ pub(super) async fn hash_output(command: &mut Command) -> Result<Digest, Error> 
 }
 
 /// Runs a step of a build, and appends its output to `log`.
-pub(super) async fn logged(command: &mut Command, log: &Path) -> Result<(), Error> {
-    let open = || File::options().create(true).append(true).open(log).map_err(unwritable(log));
+pub(super) async fn run_logged(command: &mut Command, log: &Path) -> Result<(), Error> {
+    let open = || File::options().create(true).append(true).open(log).map_err(unwritable_path_error(log));
     let run = ProgramRun::until_dropped(command.stdout(open()?).stderr(open()?)).in_own_group();
     let status = run.wait_for_exit().await.map_err(|error| Error::undecided(format!("the build {error}")))?;
     if status.success() { Ok(()) } else { Err(Error::undecided(format!("the build failed ({status})"))) }
@@ -112,7 +112,7 @@ async fn stream_output(
         run.stream_output(consume).await.map_err(|error| failed().caused_by(format!("it {error}")))?;
     match output.status.code() {
         Some(0) => Ok(()),
-        Some(NOT_FOUND) => {
+        Some(EXIT_CODE_NOT_FOUND) => {
             Err(Error::invalid_request(format!("`{program}` is not installed, or not on PATH")))
         }
         _ => Err(failed().caused_by(truncate_explanation(to_printable_line(
@@ -126,16 +126,16 @@ mod tests {
     use super::*;
 
     fn print_zeros(script: &str) -> Command {
-        let mut shell = command("sh");
+        let mut shell = command_with_umask("sh");
         shell.args(["-c", &format!("head -c {} /dev/zero {script}", MAX_TEXT_BYTES + 1)]);
         shell
     }
 
     #[tokio::test]
     async fn large_output_is_hashed_or_dropped_but_never_kept() {
-        let refused = text(&mut print_zeros("")).await.unwrap_err().to_string_with_causes();
+        let refused = run_for_text(&mut print_zeros("")).await.unwrap_err().to_string_with_causes();
         assert!(refused.contains("printed more than"), "{refused}");
-        assert_eq!(text(&mut print_zeros(">&2; echo done")).await.unwrap(), "done\n");
+        assert_eq!(run_for_text(&mut print_zeros(">&2; echo done")).await.unwrap(), "done\n");
         let zeros = Digest::of(&vec![0; MAX_TEXT_BYTES + 1]);
         assert_eq!(hash_output(&mut print_zeros("")).await.unwrap(), zeros);
     }

@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::fs::{Access, access};
 
 use super::programs::find_program;
-use super::unwritable;
+use super::unwritable_path_error;
 use crate::error::Error;
 
 /// The alternative to each fix of the sandbox.
@@ -32,8 +32,8 @@ pub(super) fn require_program(program: &str, package: &str) -> Result<(), Error>
 
 /// Fails if builds cannot start programs in their folder, such as `./gradlew` or the `sh` of a base image.
 pub(super) fn require_executable_folder(builds: &Path) -> Result<(), Error> {
-    let program = tempfile::NamedTempFile::new_in(builds).map_err(unwritable(builds))?;
-    fs::set_permissions(&program, Permissions::from_mode(0o700)).map_err(unwritable(builds))?;
+    let program = tempfile::NamedTempFile::new_in(builds).map_err(unwritable_path_error(builds))?;
+    fs::set_permissions(&program, Permissions::from_mode(0o700)).map_err(unwritable_path_error(builds))?;
     access(program.path(), Access::EXEC_OK).map_err(|_| {
         Error::invalid_request(format!("a build cannot start programs in `{}`: it is mounted `noexec`", builds.display()))
             .hint(

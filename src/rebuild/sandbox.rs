@@ -11,11 +11,11 @@ use tokio::process::Command;
 use super::build_log::find_missing_program;
 use super::id_mapping::{IdMapping, NOBODY, is_root};
 use super::output::BuildFolder;
-use super::programs::{NETWORK_VARIABLES, command, find_program, text};
+use super::programs::{NETWORK_VARIABLES, command_with_umask, find_program, run_for_text};
 use super::requirements::{describe_namespace_fix, require_program};
-use super::unwritable;
+use super::unwritable_path_error;
 use crate::error::Error;
-use crate::process::keep_variables;
+use crate::process::keep_only_variables;
 
 /// The programs of the machine and their settings. A build can read these paths.
 const SYSTEM_PATHS: &[&str] = &[
@@ -69,12 +69,12 @@ const RELAX_MOUNTS: &str = "for folder in /dev /build/*/ /tmp /var /var/tmp; do 
 const LOGIN_FOLDER: &str = "/build/login";
 
 /// The hint for a failed command.
-const LIMITS_HINT: &str = "the build sees only its checkout and the programs in /usr; allow more with \
+const SANDBOX_LIMITS_HINT: &str = "the build sees only its checkout and the programs in /usr; allow more with \
     `--network`, `--mount PATH` or `--pass-env NAME`";
 
 /// The surroundings of a build that must not change its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Conditions {
+pub(crate) enum BuildConditions {
     Usual,
     /// Other paths, another host name and another time zone, as on another builder.
     Varied,
@@ -95,7 +95,7 @@ pub(crate) struct Sandbox {
 }
 
 impl Sandbox {
-    fn readable(&self) -> Vec<PathBuf> {
+    fn readable_paths(&self) -> Vec<PathBuf> {
         let settings = fs::read_dir("/etc").into_iter().flatten().flatten();
         let java =
             settings.filter(|entry| entry.file_name().to_string_lossy().starts_with(JAVA_SETTINGS_PREFIX));
@@ -114,8 +114,8 @@ impl Sandbox {
     }
 
     /// Checks that no secret is below a readable path, and that this machine can isolate builds.
-    pub(super) async fn check(&self) -> Result<(), Error> {
-        let readable = self.readable();
+    pub(super) async fn check_isolation(&self) -> Result<(), Error> {
+        let readable = self.readable_paths();
         for secret in self.secrets.iter().filter_map(|path| path.canonicalize().ok()) {
             let contains_secret =
                 |path: &&PathBuf| path.canonicalize().is_ok_and(|path| secret.starts_with(path));
@@ -129,7 +129,7 @@ impl Sandbox {
         }
         require_program("bwrap", "bubblewrap")?;
         require_program("unshare", "util-linux")?;
-        text(self.bubblewrap(&[], "localhost").arg("true")).await.map(drop).map_err(|error| {
+        run_for_text(self.bubblewrap_command(&[], "localhost").arg("true")).await.map(drop).map_err(|error| {
             Error::invalid_request("this machine cannot isolate a build command")
                 .caused_by(error)
                 .hint(describe_namespace_fix())
@@ -138,7 +138,7 @@ impl Sandbox {
 
     /// The hint for a command that failed with these last lines.
     pub(super) fn describe_limits(&self, log: &[String]) -> String {
-        let readable = self.readable();
+        let readable = self.readable_paths();
         let hidden = find_missing_program(log).and_then(find_program).and_then(|program| {
             let files = [program.canonicalize().ok()?, program];
             files.into_iter().find(|file| !readable.iter().any(|path| file.starts_with(path)))
@@ -152,14 +152,14 @@ impl Sandbox {
         let ids = self.ids.as_ref().and_then(IdMapping::fix);
         let ids =
             ids.map(|fix| format!("base images, `RUN`, `USER` and `chown` need subordinate IDs: {fix}"));
-        mount.into_iter().chain(ids).chain([LIMITS_HINT.to_owned()]).collect::<Vec<_>>().join("; ")
+        mount.into_iter().chain(ids).chain([SANDBOX_LIMITS_HINT.to_owned()]).collect::<Vec<_>>().join("; ")
     }
 
     /// A program that sees this machine, except for the secret files and other processes.
     ///
     /// Nix evaluates a flake outside of its sandbox, and copies each local file that the flake fetches to the store.
-    pub(super) fn hiding_secrets(&self, program: &str) -> Command {
-        let mut hidden = command("bwrap");
+    pub(super) fn command_hiding_secrets(&self, program: &str) -> Command {
+        let mut hidden = command_with_umask("bwrap");
         hidden.args(["--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc", "--die-with-parent"]);
         for secret in self.secrets.iter().filter_map(|path| path.canonicalize().ok()) {
             if secret.is_file() {
@@ -175,12 +175,16 @@ impl Sandbox {
     }
 
     /// A shell in the checkout of a build. The script is its next argument, and writes the image to `$RESULT`.
-    pub(super) async fn shell(&self, folder: &BuildFolder, conditions: Conditions) -> Result<Command, Error> {
+    pub(super) async fn shell_command(
+        &self,
+        folder: &BuildFolder,
+        conditions: BuildConditions,
+    ) -> Result<Command, Error> {
         let [source, home, host_name] = match conditions {
-            Conditions::Usual => ["/build/source", "/build/home", "localhost"],
-            Conditions::Varied => ["/build/other-checkout", "/build/other-user", "other.localhost"],
+            BuildConditions::Usual => ["/build/source", "/build/home", "localhost"],
+            BuildConditions::Varied => ["/build/other-checkout", "/build/other-user", "other.localhost"],
         };
-        let scratch = |name: &str| folder.scratch().join(name);
+        let scratch = |name: &str| folder.scratch_folder().join(name);
         let writable = [
             (scratch("home"), home),
             (scratch("tmp"), "/tmp"),
@@ -188,20 +192,25 @@ impl Sandbox {
             (scratch("var"), "/var"),
             (scratch("tmp"), "/var/tmp"),
             (folder.login(), LOGIN_FOLDER),
-            (folder.source(), source),
-            (folder.out(), "/build/out"),
+            (folder.source_folder(), source),
+            (folder.out_folder(), "/build/out"),
         ];
         for (path, _) in &writable {
-            fs::create_dir_all(path).map_err(unwritable(path))?;
+            fs::create_dir_all(path).map_err(unwritable_path_error(path))?;
         }
         if is_root() {
             let owner = format!("{NOBODY}:{NOBODY}");
-            text(command("chown").args(["-hR", &owner]).args([folder.scratch(), folder.out()])).await?;
+            run_for_text(
+                command_with_umask("chown")
+                    .args(["-hR", &owner])
+                    .args([folder.scratch_folder(), folder.out_folder()]),
+            )
+            .await?;
         }
-        let mut shell = self.bubblewrap(&writable, host_name);
+        let mut shell = self.bubblewrap_command(&writable, host_name);
         shell.env("HOME", home).env("RESULT", "/build/out/result").envs(NAMESPACE_SETTINGS);
         shell.envs(folder.login_variables(Path::new(LOGIN_FOLDER)));
-        shell.envs((conditions == Conditions::Varied).then_some(("TZ", "UTC-13")));
+        shell.envs((conditions == BuildConditions::Varied).then_some(("TZ", "UTC-13")));
         shell.args(["sh", "-c", &format!("cd {source} && exec sh -euc \"$0\"")]);
         Ok(shell)
     }
@@ -215,9 +224,9 @@ impl Sandbox {
     }
 
     /// The sandbox, without the program to run in it.
-    fn bubblewrap(&self, writable: &[(PathBuf, &str)], host_name: &str) -> Command {
-        let mut sandbox = self.command_as_owner("bwrap").unwrap_or_else(|| command("bwrap"));
-        keep_variables(&mut sandbox, |name| {
+    fn bubblewrap_command(&self, writable: &[(PathBuf, &str)], host_name: &str) -> Command {
+        let mut sandbox = self.command_as_owner("bwrap").unwrap_or_else(|| command_with_umask("bwrap"));
+        keep_only_variables(&mut sandbox, |name| {
             self.variables.iter().any(|kept| kept == name)
                 || self.network && NETWORK_VARIABLES.contains(&name)
         });
@@ -228,7 +237,7 @@ impl Sandbox {
         for (path, inside) in writable {
             sandbox.arg("--bind").arg(path).arg(inside);
         }
-        let readable = self.readable();
+        let readable = self.readable_paths();
         // Without `--dir`, only their owner could enter these folders.
         for parent in readable.iter().flat_map(|path| path.ancestors().skip(1)).collect::<BTreeSet<_>>() {
             sandbox.arg("--dir").arg(parent);

@@ -9,20 +9,20 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::unwritable;
+use super::unwritable_path_error;
 use crate::attestation::BuildContent;
 use crate::error::Error;
 use crate::files;
 use crate::nix::NarHash;
 use crate::oci::Digest;
 
-const VERSION: u32 = 1;
-const FILE: &str = "state.json";
+const STATE_VERSION: u32 = 1;
+const STATE_FILE_NAME: &str = "state.json";
 
 /// The content of `state.json`.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct State {
+pub(crate) struct RebuildState {
     version: u32,
     /// The number of votes that this machine has signed for identical images.
     pub(crate) identical: u64,
@@ -89,30 +89,30 @@ impl BuildRecord {
 /// A state folder that no other process uses.
 pub(crate) struct StateFolder {
     path: PathBuf,
-    pub(crate) state: State,
+    pub(crate) state: RebuildState,
     _lock: File,
 }
 
 impl StateFolder {
     /// Creates and locks the folder. Only its owner can enter a new one: the stored results get signed.
     pub(crate) fn open(path: &Path) -> Result<Self, Error> {
-        DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unwritable(path))?;
-        let path = path.canonicalize().map_err(unwritable(path))?;
-        let lock = File::create(path.join("lock")).map_err(unwritable(&path))?;
+        DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unwritable_path_error(path))?;
+        let path = path.canonicalize().map_err(unwritable_path_error(path))?;
+        let lock = File::create(path.join("lock")).map_err(unwritable_path_error(&path))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
                 Error::undecided(format!("another `quorate rebuild` uses `{}`", path.display()))
                     .hint("wait for it to end, or use another `--state DIR`")
             }
-            TryLockError::Error(error) => unwritable(&path)(error),
+            TryLockError::Error(error) => unwritable_path_error(&path)(error),
         })?;
-        let file = path.join(FILE);
+        let file = path.join(STATE_FILE_NAME);
         let state = match std::fs::read(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                Ok(State { version: VERSION, ..State::default() })
+                Ok(RebuildState { version: STATE_VERSION, ..RebuildState::default() })
             }
             Err(error) => Err(error.to_string()),
-            Ok(bytes) => parse(&bytes),
+            Ok(bytes) => parse_state(&bytes),
         };
         let state = state.map_err(|why| {
             Error::invalid_request(format!("cannot read `{}`", file.display()))
@@ -127,15 +127,15 @@ impl StateFolder {
     }
 
     pub(crate) fn save(&self) -> Result<(), Error> {
-        let file = self.path.join(FILE);
+        let file = self.path.join(STATE_FILE_NAME);
         let bytes = serde_json::to_vec_pretty(&self.state).map_err(Into::into);
-        bytes.and_then(|bytes| files::write(&file, &bytes)).map_err(unwritable(&file))
+        bytes.and_then(|bytes| files::write_file(&file, &bytes)).map_err(unwritable_path_error(&file))
     }
 }
 
-fn parse(bytes: &[u8]) -> Result<State, String> {
-    let state: State = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
-    if state.version == VERSION {
+fn parse_state(bytes: &[u8]) -> Result<RebuildState, String> {
+    let state: RebuildState = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    if state.version == STATE_VERSION {
         Ok(state)
     } else {
         Err(format!("version {} needs a newer quorate", state.version))
@@ -161,7 +161,7 @@ mod tests {
         let file = |version| {
             format!(r#"{{"version":{version},"identical":7,"builds":{{}},"newTags":{{}},"notified":[]}}"#)
         };
-        assert_eq!(parse(file(1).as_bytes()).unwrap().identical, 7);
-        assert_eq!(parse(file(2).as_bytes()).unwrap_err(), "version 2 needs a newer quorate");
+        assert_eq!(parse_state(file(1).as_bytes()).unwrap().identical, 7);
+        assert_eq!(parse_state(file(2).as_bytes()).unwrap_err(), "version 2 needs a newer quorate");
     }
 }

@@ -8,8 +8,8 @@ use std::path::{Path, absolute};
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
-use super::job::Job;
-use super::unwritable;
+use super::job::RebuildJob;
+use super::unwritable_path_error;
 use crate::error::Error;
 use crate::files;
 
@@ -18,7 +18,7 @@ use crate::files;
 #[serde(tag = "mediaType")]
 pub(crate) enum WorkList {
     #[serde(rename = "application/vnd.quorate.rebuild-work.v1+json")]
-    V1 { jobs: Vec<Job> },
+    V1 { jobs: Vec<RebuildJob> },
 }
 
 impl WorkList {
@@ -28,7 +28,7 @@ impl WorkList {
         let write = || {
             let (path, bytes) = (absolute(path)?, serde_json::to_vec(self)?);
             if path.starts_with("/dev/fd") || path == Path::new("/dev/stdout") {
-                return files::write(&path, &bytes);
+                return files::write_file(&path, &bytes);
             }
             let (folder, builds) = (path.parent().unwrap_or(&path), absolute(builds)?);
             let mut shared =
@@ -38,7 +38,7 @@ impl WorkList {
             }
             replace_file(folder, &path, &bytes)
         };
-        write().map_err(unwritable(path))
+        write().map_err(unwritable_path_error(path))
     }
 }
 

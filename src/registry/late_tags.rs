@@ -26,7 +26,7 @@ pub(super) struct LateTagRecord(Option<PathBuf>);
 impl LateTagRecord {
     pub(super) fn for_tag(tag: &Reference) -> Self {
         Self(
-            files::state("late-tags")
+            files::state_folder("late-tags")
                 .map(|folder| folder.join(Digest::of(tag.to_string().as_bytes()).to_hex())),
         )
     }
@@ -35,7 +35,7 @@ impl LateTagRecord {
     pub(super) fn try_store(&self, manifest: Digest) -> bool {
         let Some(file) = &self.0 else { return false };
         let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
-        folder.and_then(|()| files::write(file, manifest.to_string().as_bytes())).is_ok()
+        folder.and_then(|()| files::write_file(file, manifest.to_string().as_bytes())).is_ok()
     }
 
     fn read(&self) -> Option<Digest> {
@@ -44,7 +44,7 @@ impl LateTagRecord {
             self.remove();
             return None;
         }
-        String::from_utf8(files::read(file).ok()?).ok()?.parse().ok()
+        String::from_utf8(files::read_file(file).ok()?).ok()?.parse().ok()
     }
 
     fn remove(&self) {

@@ -312,7 +312,7 @@ impl Registry {
             }
             // If the tag changed between two attempts, another client is moving it. After an interrupt, no
             // other write begins.
-            if *before.get_or_init(|| current_digest) != current_digest || interrupt.came() {
+            if *before.get_or_init(|| current_digest) != current_digest || interrupt.is_interrupted() {
                 return Err(error);
             }
         }

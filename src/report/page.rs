@@ -13,7 +13,9 @@ use super::verdict::{VerdictNoteCode, refusal_reason_and_hint};
 use crate::attestation::{RawBundle, Signer};
 use crate::error::Error;
 use crate::oci::Digest;
-use crate::page::data::{BUNDLE_FILE, Checked, POLICY_FILE, PageData, ROOT_FILE};
+use crate::page::data::{
+    BUNDLE_FILE_NAME, JudgedPageData, POLICY_FILE_NAME, PageData, TRUSTED_ROOT_FILE_NAME,
+};
 use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use crate::reason::Reason;
 
@@ -37,7 +39,7 @@ pub(crate) fn render_undecided_page(error: &Error) -> String {
 }
 
 /// The content of a page with a verdict.
-pub(crate) fn render_release_page(data: &PageData, checked: &Checked, now: Timestamp) -> String {
+pub(crate) fn render_release_page(data: &PageData, checked: &JudgedPageData, now: Timestamp) -> String {
     let verdict = &checked.verified.verdict;
     let document = VerdictDocument::from_verdict(verdict);
     let votes = collect_page_votes(checked);
@@ -141,7 +143,7 @@ struct PageVote<'a> {
     proven: &'a VerifiedBundle,
 }
 
-fn collect_page_votes(checked: &Checked) -> Vec<PageVote<'_>> {
+fn collect_page_votes(checked: &JudgedPageData) -> Vec<PageVote<'_>> {
     let mut votes = Vec::new();
     for row in &checked.verified.verdict.platforms {
         for (cell, builder) in row.cells.iter().zip(checked.policy.builders()) {
@@ -150,7 +152,11 @@ fn collect_page_votes(checked: &Checked) -> Vec<PageVote<'_>> {
                 let (statement, signer) = proven.attestation.statement_digest_and_signer();
                 cell.statements.contains_key(&statement) && builder.find_credential(signer).is_some()
             };
-            votes.extend(checked.proven.iter().filter(is_own).map(|proven| PageVote { row, cell, proven }));
+            votes.extend(checked.attestations.iter().filter(is_own).map(|proven| PageVote {
+                row,
+                cell,
+                proven,
+            }));
         }
     }
     votes
@@ -204,7 +210,7 @@ fn render_comparison_section(page: &mut HtmlWriter, verdict: &Verdict, document:
         .add_markup("<p id=\"compared\" role=\"status\"></p>\n");
 }
 
-fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &Checked, now: Timestamp) {
+fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &JudgedPageData, now: Timestamp) {
     let verified = &checked.verified;
     page.add_markup("<h2>What you have to trust</h2>\n<ul>\n")
         .add_markup("<li><strong>This page.</strong> Its author could make it show any result, or leave out a dissent. ")
@@ -213,7 +219,7 @@ fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &Checke
         .add_markup("Compare it with the policy in the project's repository. <small>")
         .add_code(&verified.verdict.policy.to_string())
         .add_markup("</small></li>\n");
-    for root in &checked.roots {
+    for root in &checked.trusted_roots {
         page.add_markup("<li><strong>The trusted root.</strong> It has the keys of logs and authorities: ");
         page.add_text(&list_service_urls(root).join(", "))
             .add_markup(" <small>")
@@ -248,7 +254,7 @@ fn list_service_urls(root: &[u8]) -> Vec<String> {
     addresses
 }
 
-fn render_repeat_check_section(page: &mut HtmlWriter, checked: &Checked, document: &VerdictDocument) {
+fn render_repeat_check_section(page: &mut HtmlWriter, checked: &JudgedPageData, document: &VerdictDocument) {
     page.add_markup("<h2>Repeat the check</h2>\n<p>Save these files under the names shown:</p>\n<p>");
     for (number, (name, _)) in checked.files.iter().enumerate() {
         page.add_markup("<button type=\"button\" data-file=\"")
@@ -256,12 +262,12 @@ fn render_repeat_check_section(page: &mut HtmlWriter, checked: &Checked, documen
             .add_markup("\">");
         page.add_text(name).add_markup("</button>");
     }
-    let has_root = checked.files.iter().any(|(name, _)| name == ROOT_FILE);
-    let root = if has_root { format!(" --trusted-root {ROOT_FILE}") } else { String::new() };
+    let has_root = checked.files.iter().any(|(name, _)| name == TRUSTED_ROOT_FILE_NAME);
+    let root = if has_root { format!(" --trusted-root {TRUSTED_ROOT_FILE_NAME}") } else { String::new() };
     let image = &document.image;
     page.add_markup("</p>\n<p>Then run this with an installed <code>quorate</code>. Without <code>--pack</code>, it reads ")
         .add_markup("the current votes in the registry.</p>\n")
-        .add_preformatted(&format!("quorate verify {image} \\\n  --pack {BUNDLE_FILE} --policy {POLICY_FILE}{root}"))
+        .add_preformatted(&format!("quorate verify {image} \\\n  --pack {BUNDLE_FILE_NAME} --policy {POLICY_FILE_NAME}{root}"))
         .add_markup("<p>A weaker check: compare the SHA-256 of this whole HTML file with the one in the log of the ")
         .add_markup("release job.</p>\n");
 }

@@ -13,7 +13,7 @@ use sigstore_types::DerCertificate;
 use tokio::sync::Mutex;
 use url::Url;
 
-use super::oidc::{AUDIENCE, Token, Tokens};
+use super::oidc::{DEFAULT_AUDIENCE, IdentityToken, IdentityTokenSource};
 use super::signer::KeyPair;
 use crate::attestation::CertificateIdentity;
 use crate::clock;
@@ -31,15 +31,15 @@ const LEAKED_TOKEN_BYTES: usize = 16;
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
 
 /// A keyless signer. Each run generates a key and requests a certificate for it.
-pub struct Keyless {
-    fulcio: Url,
-    tokens: Tokens,
+pub struct KeylessSigner {
+    fulcio_url: Url,
+    token_source: IdentityTokenSource,
     audience: String,
-    current: Mutex<Option<Arc<Certified>>>,
+    current: Mutex<Option<Arc<CertifiedKey>>>,
 }
 
 /// An ephemeral key and its certificate.
-pub struct Certified {
+pub struct CertifiedKey {
     /// The key. It never leaves this process.
     pub pair: KeyPair,
     /// The certificate, in DER.
@@ -47,14 +47,14 @@ pub struct Certified {
     /// The identity in the certificate.
     pub identity: CertificateIdentity,
     /// Whether the certificate has a timestamp of a certificate transparency log (SCT).
-    pub(crate) is_logged: bool,
+    pub(crate) has_embedded_sct: bool,
     not_after: Timestamp,
 }
 
-impl Keyless {
+impl KeylessSigner {
     /// Creates the signer without sending a request.
-    pub fn new(fulcio: Url, tokens: Tokens) -> Self {
-        Self { fulcio, tokens, audience: AUDIENCE.to_owned(), current: Mutex::default() }
+    pub fn new(fulcio_url: Url, token_source: IdentityTokenSource) -> Self {
+        Self { fulcio_url, token_source, audience: DEFAULT_AUDIENCE.to_owned(), current: Mutex::default() }
     }
 
     /// Sets the audience of the tokens. The default is `sigstore`.
@@ -68,11 +68,11 @@ impl Keyless {
     ///
     /// # Errors
     /// When there is no token, or Fulcio returns no valid certificate.
-    pub async fn certified(
+    pub async fn obtain_certified_key(
         &self,
         service: &ServiceClient,
-        spent: Option<&Arc<Certified>>,
-    ) -> Result<Arc<Certified>, Error> {
+        spent: Option<&Arc<CertifiedKey>>,
+    ) -> Result<Arc<CertifiedKey>, Error> {
         let mut current = self.current.lock().await;
         if let Some(certified) = current.as_ref()
             && spent.is_none_or(|spent| !Arc::ptr_eq(spent, certified))
@@ -80,8 +80,8 @@ impl Keyless {
         {
             return Ok(certified.clone());
         }
-        let token = self.tokens.get_for(service, &self.audience).await?;
-        let certified = Arc::new(certify(service, &self.fulcio, &token).await?);
+        let token = self.token_source.obtain_token(service, &self.audience).await?;
+        let certified = Arc::new(request_certificate(service, &self.fulcio_url, &token).await?);
         *current = Some(certified.clone());
         Ok(certified)
     }
@@ -89,19 +89,19 @@ impl Keyless {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Issued {
-    signed_certificate_embedded_sct: Option<Chain>,
+struct RawSigningCertificate {
+    signed_certificate_embedded_sct: Option<RawSignedCertificate>,
     /// The response of a Fulcio without a certificate transparency log.
-    signed_certificate_detached_sct: Option<Chain>,
+    signed_certificate_detached_sct: Option<RawSignedCertificate>,
 }
 
 #[derive(Deserialize)]
-struct Chain {
-    chain: Certificates,
+struct RawSignedCertificate {
+    chain: RawCertificateChain,
 }
 
 #[derive(Deserialize)]
-struct Certificates {
+struct RawCertificateChain {
     certificates: Vec<String>,
 }
 
@@ -109,7 +109,11 @@ struct Certificates {
 ///
 /// Checks the key, the identity and the validity period of the certificate. The chain and the SCT are
 /// verified later, with the bundle.
-async fn certify(service: &ServiceClient, fulcio: &Url, token: &Token) -> Result<Certified, Error> {
+async fn request_certificate(
+    service: &ServiceClient,
+    fulcio: &Url,
+    token: &IdentityToken,
+) -> Result<CertifiedKey, Error> {
     let (pair, _) = KeyPair::generate()?;
     let proof = pair.sign(token.challenge().as_bytes())?;
     let request = json!({
@@ -122,47 +126,48 @@ async fn certify(service: &ServiceClient, fulcio: &Url, token: &Token) -> Result
     let url = join_url(fulcio, "api/v2/signingCert")?;
     let bytes = request.to_string().into_bytes();
     let body = RequestBody { content_type: "application/json", accept: "application/json", bytes };
-    let answer = service.post(&url, &body).await.map_err(|error| hide_token(token, &url, error))?;
-    if !matches!(answer.status, 200 | 201) {
+    let response =
+        service.post(&url, &body).await.map_err(|error| redact_token_in_error(token, &url, error))?;
+    if !matches!(response.status, 200 | 201) {
         let issuer = token.issuer();
-        return Err(hide_token(token, &url, unexpected_response_error(&url, answer.status, &answer.bytes)).hint(format!(
+        return Err(redact_token_in_error(token, &url, unexpected_response_error(&url, response.status, &response.bytes)).hint(format!(
             "the token is from the issuer `{issuer}`; if this Fulcio does not know it, `--key FILE` signs with a key"
         )));
     }
-    let wrong = |why: String| {
+    let unusable = |why: String| {
         ServiceFailureKind::Malformed
             .to_error(format!("the certificate from {fulcio} cannot be used: {why}"))
             .hint("ask the operator of this Fulcio; `--key FILE` signs with a key")
     };
-    let issued: Issued = serde_json::from_slice(&answer.bytes)
-        .map_err(|_| wrong("the answer has no certificate".to_owned()))?;
-    let is_logged = issued.signed_certificate_embedded_sct.is_some();
+    let issued: RawSigningCertificate = serde_json::from_slice(&response.bytes)
+        .map_err(|_| unusable("the answer has no certificate".to_owned()))?;
+    let has_embedded_sct = issued.signed_certificate_embedded_sct.is_some();
     let chain = issued.signed_certificate_embedded_sct.or(issued.signed_certificate_detached_sct);
     let pem = chain.and_then(|issued| issued.chain.certificates.into_iter().next());
-    let pem = pem.ok_or_else(|| wrong("the answer has no certificate".to_owned()))?;
-    let certificate = DerCertificate::from_pem(&pem).map_err(|error| wrong(error.to_string()))?;
-    let info = parse_certificate_info(&certificate).map_err(|error| wrong(error.to_string()))?;
+    let pem = pem.ok_or_else(|| unusable("the answer has no certificate".to_owned()))?;
+    let certificate = DerCertificate::from_pem(&pem).map_err(|error| unusable(error.to_string()))?;
+    let info = parse_certificate_info(&certificate).map_err(|error| unusable(error.to_string()))?;
     if info.public_key.as_bytes() != pair.public().to_der() {
-        return Err(wrong("it is for another key".to_owned()));
+        return Err(unusable("it is for another key".to_owned()));
     }
     let identity = CertificateIdentity::from_der(certificate.as_bytes())
-        .map_err(|(reason, detail)| wrong(format!("{detail} ({})", reason.code())))?;
-    if !token.is(&identity) {
-        return Err(wrong(format!("it names {identity}, and not the bearer of the token")));
+        .map_err(|(reason, detail)| unusable(format!("{detail} ({})", reason.code())))?;
+    if !token.matches_identity(&identity) {
+        return Err(unusable(format!("it names {identity}, and not the bearer of the token")));
     }
     let now = clock::now();
     if now.duration_since(info.not_after) > MAX_CLOCK_SKEW
         || info.not_before.duration_since(now) > MAX_CLOCK_SKEW
     {
         let (start, end) = (info.not_before, info.not_after);
-        return Err(wrong(format!("it is valid from {start} to {end}, and it is {now}")));
+        return Err(unusable(format!("it is valid from {start} to {end}, and it is {now}")));
     }
     let (certificate, not_after) = (certificate.as_bytes().to_vec(), info.not_after);
-    Ok(Certified { pair, certificate, identity, is_logged, not_after })
+    Ok(CertifiedKey { pair, certificate, identity, has_embedded_sct, not_after })
 }
 
 /// Replaces an error that contains a part of the token.
-fn hide_token(token: &Token, url: &Url, error: Error) -> Error {
+fn redact_token_in_error(token: &IdentityToken, url: &Url, error: Error) -> Error {
     let (message, token) = (error.to_string(), token.expose().as_bytes());
     let has_token = message
         .as_bytes()

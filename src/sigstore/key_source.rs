@@ -37,17 +37,17 @@ pub enum KeySource {
 
 impl KeySource {
     /// Whether the user passed a JSON web token instead of a file name.
-    pub fn is_token(&self) -> bool {
-        self.given().is_some_and(|text| looks_like_token(&as_token(text)))
+    pub fn is_inline_token(&self) -> bool {
+        self.missing_file_name().is_some_and(|text| looks_like_token(&extract_token(text)))
     }
 
     /// Whether the user passed a private key instead of a file name.
-    pub fn is_key(&self) -> bool {
-        self.given().is_some_and(|text| pem::restore_pem(text, "KEY").contains("-----BEGIN"))
+    pub fn is_inline_key(&self) -> bool {
+        self.missing_file_name().is_some_and(|text| pem::restore_pem(text, "KEY").contains("-----BEGIN"))
     }
 
     /// The file name, if no such file exists.
-    fn given(&self) -> Option<&str> {
+    fn missing_file_name(&self) -> Option<&str> {
         let Self::File(path) = self else { return None };
         path.to_str().filter(|_| !path.is_file())
     }
@@ -58,22 +58,27 @@ impl KeySource {
     }
 
     /// The prefix, if the name refers to an external key store, such as `awskms://`.
-    pub(super) fn elsewhere(&self) -> Option<&'static str> {
+    pub(super) fn key_store_prefix(&self) -> Option<&'static str> {
         let Self::File(path) = self else { return None };
         let text = path.to_str()?;
         KEY_STORE_PREFIXES.into_iter().find(|scheme| text.starts_with(scheme))
     }
 
     /// Reads the secret. Errors never contain a part of it.
-    pub(super) fn read(&self) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
-        let file = |path: &Path| Ok(pem::decode_key_file(files::read(path)?).ok_or("it is not text")?);
+    pub(super) fn read_secret(&self) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
+        let read_text_file =
+            |path: &Path| Ok(pem::decode_key_file(files::read_file(path)?).ok_or("it is not text")?);
         match self {
-            Self::File(path) => file(path),
+            Self::File(path) => read_text_file(path),
             Self::Environment(name) => {
-                let value = variable(name)?;
+                let value = read_secret_variable(name)?;
                 // A GitLab variable of the type "file" contains the path of the secret.
-                let named = Path::new(value.trim());
-                if named.is_absolute() && named.is_file() { file(named) } else { Ok(value) }
+                let path_in_value = Path::new(value.trim());
+                if path_in_value.is_absolute() && path_in_value.is_file() {
+                    read_text_file(path_in_value)
+                } else {
+                    Ok(value)
+                }
             }
             Self::Program(_) => Err("`program:` can only be used for signing".into()),
         }
@@ -81,7 +86,7 @@ impl KeySource {
 }
 
 /// Reads an environment variable. Empty and unset variables have different errors.
-pub(super) fn variable(name: &str) -> Result<String, String> {
+pub(super) fn read_secret_variable(name: &str) -> Result<String, String> {
     match std::env::var(name) {
         Ok(value) if value.trim().is_empty() => Err(format!(
             "the variable `{name}` is empty: CI jobs get an empty value if a secret is not available to this \
@@ -95,17 +100,17 @@ pub(super) fn variable(name: &str) -> Result<String, String> {
 
 /// Extracts an identity token from plain text, base64, or the `value` of a runner's JSON response. Removes
 /// surrounding quotes and whitespace.
-pub(super) fn as_token(text: &str) -> String {
-    let bare = |text: &str| {
+pub(super) fn extract_token(text: &str) -> String {
+    let unquote = |text: &str| {
         text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\'')).to_owned()
     };
-    let text = bare(text);
+    let text = unquote(text);
     if let Ok(serde_json::Value::Object(answer)) = serde_json::from_str(&text) {
-        return answer.get("value").and_then(|value| value.as_str()).map_or(text, bare);
+        return answer.get("value").and_then(|value| value.as_str()).map_or(text, unquote);
     }
-    let hidden = if text.contains('.') { None } else { pem::decode_lenient_base64(&text) };
-    let hidden = hidden.and_then(|bytes| String::from_utf8(bytes).ok()).map(|token| bare(&token));
-    hidden.filter(|token| looks_like_token(token)).unwrap_or(text)
+    let decoded = if text.contains('.') { None } else { pem::decode_lenient_base64(&text) };
+    let decoded = decoded.and_then(|bytes| String::from_utf8(bytes).ok()).map(|token| unquote(&token));
+    decoded.filter(|token| looks_like_token(token)).unwrap_or(text)
 }
 
 /// Whether `text` has the three parts of a JSON web token, of which the first is a JSON object.
@@ -116,10 +121,10 @@ fn looks_like_token(text: &str) -> bool {
 impl From<OsString> for KeySource {
     /// Parses `env:NAME`, `program:PATH` or a file name.
     fn from(text: OsString) -> Self {
-        let shown = text.to_str().unwrap_or_default();
-        if let Some(name) = shown.strip_prefix("env://").or_else(|| shown.strip_prefix("env:")) {
+        let argument = text.to_str().unwrap_or_default();
+        if let Some(name) = argument.strip_prefix("env://").or_else(|| argument.strip_prefix("env:")) {
             Self::Environment(name.to_owned())
-        } else if let Some(program) = shown.strip_prefix(PROGRAM_PREFIX) {
+        } else if let Some(program) = argument.strip_prefix(PROGRAM_PREFIX) {
             Self::Program(program.into())
         } else {
             Self::File(text.into())
@@ -151,8 +156,8 @@ mod tests {
         assert_eq!(source("env://KEY"), KeySource::Environment("KEY".to_owned()));
         assert_eq!(source("program:./sign"), KeySource::Program("./sign".into()));
         assert_eq!(source("a/key"), KeySource::File("a/key".into()));
-        assert_eq!(source("awskms:///alias/app").elsewhere(), Some("awskms://"));
-        assert_eq!(source("./awskms").elsewhere(), None);
+        assert_eq!(source("awskms:///alias/app").key_store_prefix(), Some("awskms://"));
+        assert_eq!(source("./awskms").key_store_prefix(), None);
         assert!(source("").is_empty() && !source("a").is_empty());
     }
 
@@ -162,13 +167,13 @@ mod tests {
         let pem = pem::encode_pem_block("PRIVATE KEY", &[&[0x30][..], &[7; 99]].concat());
         let body = pem.lines().nth(1).unwrap();
         for key in [pem.clone(), STANDARD.encode(&pem), body.to_owned()] {
-            assert!(source(&key).is_key(), "{key}");
+            assert!(source(&key).is_inline_key(), "{key}");
         }
         for token in ["eyJh.eyJi.c2ln".to_owned(), STANDARD.encode("eyJh.eyJi.c2ln")] {
-            assert!(source(&token).is_token(), "{token}");
+            assert!(source(&token).is_inline_token(), "{token}");
         }
         for path in ["builder.key", "/run/secrets/builder", "keys/github.pem", "token.jwt", "eyJ"] {
-            assert!(!source(path).is_key() && !source(path).is_token(), "{path}");
+            assert!(!source(path).is_inline_key() && !source(path).is_inline_token(), "{path}");
         }
     }
 
@@ -183,10 +188,10 @@ mod tests {
             STANDARD.encode(token),
             STANDARD.encode(format!("{token}\n")),
         ] {
-            assert_eq!(as_token(&form), token, "{form}");
+            assert_eq!(extract_token(&form), token, "{form}");
         }
         for other in ["", "hunter2", "{}", "aGVsbG8="] {
-            assert_eq!(as_token(other), other);
+            assert_eq!(extract_token(other), other);
         }
     }
 }

@@ -16,7 +16,7 @@ pub(crate) mod fulcio;
 mod key_source;
 pub(crate) mod log;
 pub(crate) mod oidc;
-pub(crate) mod pending;
+pub(crate) mod pending_bundle;
 pub(crate) mod program;
 pub(crate) mod reader;
 pub(crate) mod signer;

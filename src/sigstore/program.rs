@@ -19,33 +19,34 @@ use crate::process::{ProgramError, ProgramRun, new_command};
 /// The signing program is killed after this time. A user may have to touch a key or type a PIN.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(120);
 /// The size limit of the program's output, in bytes.
-const MAX_OUTPUT: usize = 16 * 1024;
+const MAX_OUTPUT_BYTES: usize = 16 * 1024;
 /// The length of each of the two numbers of a P-256 signature.
 const SCALAR_BYTES: usize = 32;
-const HINT: &str = "`PROGRAM public` must print the public key, and `PROGRAM sign` the signature of the SHA-256 digest \
+const PROTOCOL_HINT: &str = "`PROGRAM public` must print the public key, and `PROGRAM sign` the signature of the SHA-256 digest \
                     on its standard input";
 
 /// A signing program and its public key.
-pub struct Program {
+pub struct SigningProgram {
     path: PathBuf,
     public: PublicKey,
 }
 
-impl Program {
+impl SigningProgram {
     /// Runs `PROGRAM public` to get the public key.
     ///
     /// # Errors
     /// When the program cannot be run, fails, or has no P-256 key.
     pub async fn new(path: &Path) -> Result<Self, Error> {
-        let printed = run_task(path, "public", &[]).await?;
-        let shown = path.display();
-        let unfit = |why: String| {
-            Error::invalid_request(format!("`{shown} public` did not print the public key: {why}")).hint(HINT)
+        let printed = run_signing_program(path, "public", &[]).await?;
+        let shown_path = path.display();
+        let no_public_key = |why: String| {
+            Error::invalid_request(format!("`{shown_path} public` did not print the public key: {why}"))
+                .hint(PROTOCOL_HINT)
         };
-        let text = pem::decode_key_file(printed).ok_or_else(|| unfit("it is not text".to_owned()))?;
-        let public = PublicKey::from_text(&text).map_err(|error| unfit(error.to_string()))?;
+        let text = pem::decode_key_file(printed).ok_or_else(|| no_public_key("it is not text".to_owned()))?;
+        let public = PublicKey::from_text(&text).map_err(|error| no_public_key(error.to_string()))?;
         if public.algorithm() != KeyAlgorithm::EcdsaP256 {
-            return Err(unfit("it is not an ECDSA P-256 key".to_owned()));
+            return Err(no_public_key("it is not an ECDSA P-256 key".to_owned()));
         }
         Ok(Self { path: path.to_owned(), public })
     }
@@ -60,35 +61,35 @@ impl Program {
     /// # Errors
     /// When the program fails, or signs something else or with another key.
     pub async fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
-        let printed = run_task(&self.path, "sign", Digest::of(message).as_bytes()).await?;
+        let printed = run_signing_program(&self.path, "sign", Digest::of(message).as_bytes()).await?;
         let is_valid = |signature: &Vec<u8>| self.public.is_valid_signature(message, signature);
-        decodings(&printed).into_iter().find(is_valid).ok_or_else(|| {
-            let (shown, key) = (self.path.display(), self.public.fingerprint());
+        possible_der_signatures(&printed).into_iter().find(is_valid).ok_or_else(|| {
+            let (shown_path, key) = (self.path.display(), self.public.fingerprint());
             Error::undecided(format!(
-                "the output of `{shown} sign` is not a signature of the digest by its key {key}"
+                "the output of `{shown_path} sign` is not a signature of the digest by its key {key}"
             ))
-            .hint(format!("nothing was logged; {HINT}"))
+            .hint(format!("nothing was logged; {PROTOCOL_HINT}"))
         })
     }
 }
 
 /// All possible decodings of a signature: DER or `r || s`, each as bytes, base64 or hex.
-fn decodings(printed: &[u8]) -> Vec<Vec<u8>> {
-    let mut bytes = vec![printed.to_vec()];
+fn possible_der_signatures(printed: &[u8]) -> Vec<Vec<u8>> {
+    let mut candidates = vec![printed.to_vec()];
     if let Ok(text) = std::str::from_utf8(printed) {
         let text = text.trim().trim_matches('"');
         // Vault adds the key version as a prefix.
         let text = text.rsplit_once(':').map_or(text, |(_, signature)| signature);
-        bytes.extend(pem::decode_lenient_base64(text));
-        bytes.extend(HEXLOWER_PERMISSIVE.decode(text.as_bytes()));
+        candidates.extend(pem::decode_lenient_base64(text));
+        candidates.extend(HEXLOWER_PERMISSIVE.decode(text.as_bytes()));
     }
-    let numbers: Vec<_> = bytes.iter().filter_map(|bytes| from_numbers(bytes)).collect();
-    bytes.extend(numbers);
-    bytes
+    let numbers: Vec<_> = candidates.iter().filter_map(|bytes| raw_signature_to_der(bytes)).collect();
+    candidates.extend(numbers);
+    candidates
 }
 
 /// Converts a signature from `r || s` to DER (RFC 3279, section 2.2.3).
-fn from_numbers(bytes: &[u8]) -> Option<Vec<u8>> {
+fn raw_signature_to_der(bytes: &[u8]) -> Option<Vec<u8>> {
     let (r, s) = bytes.split_at_checked(SCALAR_BYTES).filter(|(_, s)| s.len() == SCALAR_BYTES)?;
     let integer = |number: &[u8]| {
         let zeros = number.iter().take_while(|byte| **byte == 0).count().min(SCALAR_BYTES - 1);
@@ -104,16 +105,16 @@ fn from_numbers(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Runs the program without a shell, and returns its stdout. Its stderr goes to the user.
-async fn run_task(path: &Path, task: &str, input: &[u8]) -> Result<Vec<u8>, Error> {
-    let shown = path.display();
-    let failed = |why: String| Error::undecided(format!("`{shown} {task}` {why}")).hint(HINT);
+async fn run_signing_program(path: &Path, task: &str, input: &[u8]) -> Result<Vec<u8>, Error> {
+    let shown_path = path.display();
+    let failed = |why: String| Error::undecided(format!("`{shown_path} {task}` {why}")).hint(PROTOCOL_HINT);
     let mut command = new_command(path);
     let run = ProgramRun::new(command.arg(task), PROGRAM_TIMEOUT).with_input(input);
-    match run.capture_output(MAX_OUTPUT).await {
+    match run.capture_output(MAX_OUTPUT_BYTES).await {
         Ok(output) if output.status.success() => Ok(output.stdout),
         Ok(output) => Err(failed(format!("failed ({})", output.status))),
         Err(ProgramError::NotStarted(error)) => Err(Error::invalid_request(format!(
-            "the program `{shown}` cannot be started"
+            "the program `{shown_path}` cannot be started"
         ))
         .caused_by(error)
         .hint("`--key program:PATH` names one program, which is run without a shell and without options")),
@@ -135,7 +136,10 @@ mod tests {
         let (pair, _) = KeyPair::generate().unwrap();
         let message = b"message";
         let known = |printed: &[u8]| {
-            decodings(printed).iter().filter(|one| pair.public().is_valid_signature(message, one)).count()
+            possible_der_signatures(printed)
+                .iter()
+                .filter(|one| pair.public().is_valid_signature(message, one))
+                .count()
         };
         // Some signatures have numbers with leading zeros.
         for _ in 0..300 {

@@ -23,33 +23,33 @@ use crate::tlog::merkle::{self, MerkleFrontier};
 use crate::tlog::tiles::{self, Tile};
 
 /// The path of the read API of a Rekor v2 (rekor-tiles, `rekor_service.proto`).
-const API: &str = "api/v2";
+const V2_API_PATH: &str = "api/v2";
 /// The size limit of a checkpoint, log information or a consistency proof, in bytes.
-const MAX_HEAD: usize = 1 << 20;
+const MAX_CHECKPOINT_BYTES: usize = 1 << 20;
 /// The size limit of a tile: 256 entries of 64 KiB, with their lengths.
-const MAX_TILE: usize = 256 * ((1 << 16) + 1);
+const MAX_TILE_BYTES: usize = 256 * ((1 << 16) + 1);
 /// The maximum number of entries in one response of a Rekor v1.
 const V1_BATCH_SIZE: u64 = 10;
 /// The size limits of a response with several entries and with one entry. A log may store complete attestations.
-const MAX_PART: usize = 2 << 20;
-const MAX_ENTRY: usize = 16 << 20;
+const MAX_BATCH_BYTES: usize = 2 << 20;
+const MAX_ENTRY_BYTES: usize = 16 << 20;
 /// The size limit of a search result. It allows for 400,000 entries.
-const MAX_SEARCH_RESULT: usize = 32 << 20;
+const MAX_SEARCH_RESULT_BYTES: usize = 32 << 20;
 
 /// A client that reads one log.
 #[derive(Clone)]
-pub struct Reader {
+pub struct RekorReader {
     service: ServiceClient,
     base: Url,
     is_v2: bool,
     /// Locked while a large entry is in memory, so that there is only one.
-    large: Arc<Mutex<()>>,
+    large_entry_lock: Arc<Mutex<()>>,
 }
 
 /// An entry with its inclusion proof in a tree of `size`.
-pub(crate) struct Included {
+pub(crate) struct EntryWithProof {
     pub(crate) entry: Vec<u8>,
-    pub(crate) size: u64,
+    pub(crate) tree_size: u64,
     pub(crate) hashes: Vec<Digest>,
     /// The checkpoint of that tree, if it is not the requested one.
     pub(crate) checkpoint: Option<String>,
@@ -57,7 +57,7 @@ pub(crate) struct Included {
 
 /// The unverified state of one tree of a log.
 #[derive(Debug, Clone)]
-pub struct Shown {
+pub struct UnverifiedTreeHead {
     /// The latest checkpoint, not yet verified.
     pub checkpoint: String,
     /// The number of entries in earlier trees, which is the offset of this tree's log indexes.
@@ -68,7 +68,7 @@ pub struct Shown {
 
 /// A batch of entries that one request reads.
 #[derive(Debug, Clone, Copy)]
-pub struct Part {
+pub struct EntryBatch {
     /// The index of the first entry in its tree.
     pub first: u64,
     tile: Option<Tile>,
@@ -77,15 +77,15 @@ pub struct Part {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct V1 {
+struct RawLogInfo {
     signed_tree_head: String,
     #[serde(default)]
-    inactive_shards: Vec<Shard>,
+    inactive_shards: Vec<RawInactiveShard>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Shard {
+struct RawInactiveShard {
     signed_tree_head: String,
     tree_size: u64,
 }
@@ -93,81 +93,83 @@ struct Shard {
 /// An entry as a Rekor v1 returns it.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Entry {
+struct RawRekorEntry {
     body: String,
     log_index: u64,
     #[serde(default)]
-    verification: Option<Verification>,
+    verification: Option<RawEntryVerification>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Verification {
-    inclusion_proof: Option<Proof>,
+struct RawEntryVerification {
+    inclusion_proof: Option<RawInclusionProof>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Proof {
+struct RawInclusionProof {
     tree_size: u64,
     hashes: Vec<String>,
     checkpoint: String,
 }
 
-impl Entry {
+impl RawRekorEntry {
     /// The bytes whose hash is the leaf in the tree.
-    fn entry(&self) -> Option<Vec<u8>> {
+    fn decode_body(&self) -> Option<Vec<u8>> {
         STANDARD.decode(&self.body).ok()
     }
 }
 
 /// Parses hexadecimal hashes.
-fn digests(hashes: &[String]) -> Option<Vec<Digest>> {
+fn parse_hex_hashes(hashes: &[String]) -> Option<Vec<Digest>> {
     let read = |hash: &String| Some(Digest::from_bytes(*Sha256Hash::from_hex(hash).ok()?.as_bytes()));
     hashes.iter().map(read).collect()
 }
 
-impl Reader {
+impl RekorReader {
     /// Creates a reader for a log's base URL from the trusted root.
     ///
     /// # Errors
     /// When the URL of the API cannot be built.
-    pub fn of(service: &ServiceClient, address: &Url, is_v2: bool) -> Result<Self, Error> {
-        let base = if is_v2 { join_url(address, API)? } else { address.clone() };
-        Ok(Self::at(service, &base, is_v2))
+    pub fn from_log_url(service: &ServiceClient, address: &Url, is_v2: bool) -> Result<Self, Error> {
+        let base = if is_v2 { join_url(address, V2_API_PATH)? } else { address.clone() };
+        Ok(Self::from_api_url(service, &base, is_v2))
     }
 
     /// Creates a reader for the tiles or the API below `base`.
-    pub fn at(service: &ServiceClient, base: &Url, is_v2: bool) -> Self {
-        Self { service: service.clone(), base: base.clone(), is_v2, large: Arc::default() }
+    pub fn from_api_url(service: &ServiceClient, base: &Url, is_v2: bool) -> Self {
+        Self { service: service.clone(), base: base.clone(), is_v2, large_entry_lock: Arc::default() }
     }
 
-    /// Finds the log at a URL: the URL of its API or, with `files`, of its tiles. Tries a Rekor v2 first, because the key
+    /// Finds the log at a URL: the URL of its API or, with `may_be_tiles_url`, of its tiles. Tries a Rekor v2 first, because the key
     /// of a log does not show its version.
     ///
     /// # Errors
     /// When there is no log at this URL, or it does not respond.
-    pub(crate) async fn find(
+    pub(crate) async fn discover(
         service: &ServiceClient,
         address: &Url,
-        files: bool,
+        may_be_tiles_url: bool,
         may_be_v1: bool,
     ) -> Result<Self, Error> {
         let mut refusal = None;
-        for base in files.then(|| address.clone()).into_iter().chain([join_url(address, API)?]) {
+        for base in
+            may_be_tiles_url.then(|| address.clone()).into_iter().chain([join_url(address, V2_API_PATH)?])
+        {
             let url = join_url(&base, "checkpoint")?;
-            let answer = service.fetch(&url, MAX_HEAD).await?;
-            let text = std::str::from_utf8(&answer.bytes).unwrap_or_default();
-            if answer.status == StatusCode::OK.as_u16() && Checkpoint::from_text(text).is_ok() {
-                return Ok(Self::at(service, &base, true));
+            let response = service.fetch(&url, MAX_CHECKPOINT_BYTES).await?;
+            let text = std::str::from_utf8(&response.bytes).unwrap_or_default();
+            if response.status == StatusCode::OK.as_u16() && Checkpoint::from_text(text).is_ok() {
+                return Ok(Self::from_api_url(service, &base, true));
             }
-            refusal = Some(unexpected_response_error(&url, answer.status, &answer.bytes));
+            refusal = Some(unexpected_response_error(&url, response.status, &response.bytes));
         }
         match refusal {
             Some(refusal) if !may_be_v1 => {
                 Err(refusal.hint("set the URL of the log's `checkpoint` and tiles: `--log-url NAME=URL`"))
             }
-            _ => Ok(Self::at(service, address, false)),
+            _ => Ok(Self::from_api_url(service, address, false)),
         }
     }
 
@@ -180,22 +182,22 @@ impl Reader {
     ///
     /// # Errors
     /// When the log returns no valid response.
-    pub async fn trees(&self) -> Result<Vec<Shown>, Error> {
+    pub async fn fetch_tree_heads(&self) -> Result<Vec<UnverifiedTreeHead>, Error> {
         if self.is_v2 {
-            let checkpoint = self.get("checkpoint", MAX_HEAD).await?;
+            let checkpoint = self.get("checkpoint", MAX_CHECKPOINT_BYTES).await?;
             let checkpoint = String::from_utf8(checkpoint)
                 .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
-            return Ok(vec![Shown { checkpoint, before: 0, grows: true }]);
+            return Ok(vec![UnverifiedTreeHead { checkpoint, before: 0, grows: true }]);
         }
-        let log: V1 = serde_json::from_slice(&self.get("api/v1/log", MAX_HEAD).await?)
+        let log: RawLogInfo = serde_json::from_slice(&self.get("api/v1/log", MAX_CHECKPOINT_BYTES).await?)
             .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
         let mut before = 0_u64;
         let mut trees = Vec::new();
         for shard in log.inactive_shards {
-            trees.push(Shown { checkpoint: shard.signed_tree_head, before, grows: false });
+            trees.push(UnverifiedTreeHead { checkpoint: shard.signed_tree_head, before, grows: false });
             before = before.saturating_add(shard.tree_size);
         }
-        trees.push(Shown { checkpoint: log.signed_tree_head, before, grows: true });
+        trees.push(UnverifiedTreeHead { checkpoint: log.signed_tree_head, before, grows: true });
         Ok(trees)
     }
 
@@ -203,142 +205,177 @@ impl Reader {
     ///
     /// # Errors
     /// When the log returns no valid response.
-    pub async fn edge(&self, shown: &Shown, size: u64) -> Result<MerkleFrontier, Error> {
-        let short = || {
+    pub async fn fetch_frontier(
+        &self,
+        tree_head: &UnverifiedTreeHead,
+        size: u64,
+    ) -> Result<MerkleFrontier, Error> {
+        let too_few_hashes = || {
             ServiceFailureKind::Malformed
                 .to_error("the log returned too few hashes to prove its earlier state")
         };
         if self.is_v2 {
-            let whole = Checkpoint::from_text(&shown.checkpoint).map_or(size, |signed| signed.tree_size());
+            let current_size =
+                Checkpoint::from_text(&tree_head.checkpoint).map_or(size, |signed| signed.tree_size());
             let mut edge = Vec::new();
             for tile in tiles::list_frontier_tiles(size) {
-                edge.push(self.tile(tile.for_tree_size(whole.max(size))).await?);
+                edge.push(self.fetch_tile(tile.for_tree_size(current_size.max(size))).await?);
             }
-            return tiles::frontier_from_tiles(size, &edge).ok_or_else(short);
+            return tiles::frontier_from_tiles(size, &edge).ok_or_else(too_few_hashes);
         }
         let Some(last) = size.checked_sub(1) else { return Ok(MerkleFrontier::default()) };
-        let found = self.included(shown, last, size).await?;
-        let mut edge = merkle::frontier_before(last, found.size, &found.hashes).ok_or_else(short)?;
+        let found = self.fetch_entry_with_proof(tree_head, last, size).await?;
+        let mut edge =
+            merkle::frontier_before(last, found.tree_size, &found.hashes).ok_or_else(too_few_hashes)?;
         edge.push(merkle::hash_leaf(&found.entry));
         Ok(edge)
     }
 
     /// The batches for the entries `from..to` of a tree of size `to`.
-    pub fn parts(&self, from: u64, to: u64) -> Box<dyn Iterator<Item = Part> + Send> {
-        self.parts_of(from, to, to)
+    pub fn batches(&self, from: u64, to: u64) -> Box<dyn Iterator<Item = EntryBatch> + Send> {
+        self.batches_in_tree(from, to, to)
     }
 
-    /// Like [`Self::parts`], for a tree of `size`. A log serves a partial tile only at its current width.
-    pub(crate) fn parts_of(&self, from: u64, to: u64, size: u64) -> Box<dyn Iterator<Item = Part> + Send> {
+    /// Like [`Self::batches`], for a tree of `size`. A log serves a partial tile only at its current width.
+    pub(crate) fn batches_in_tree(
+        &self,
+        from: u64,
+        to: u64,
+        size: u64,
+    ) -> Box<dyn Iterator<Item = EntryBatch> + Send> {
         if self.is_v2 {
-            let part = move |tile: Tile| Part {
+            let batch = move |tile: Tile| EntryBatch {
                 first: tile.first_entry_index(),
                 tile: Some(tile.for_tree_size(size)),
                 count: tile.width(),
             };
-            return Box::new(tiles::list_entry_tiles(from, to).map(part));
+            return Box::new(tiles::list_entry_tiles(from, to).map(batch));
         }
-        let starts =
-            (0..to.saturating_sub(from).div_ceil(V1_BATCH_SIZE)).map(move |part| from + part * V1_BATCH_SIZE);
-        Box::new(starts.map(move |first| Part { first, tile: None, count: V1_BATCH_SIZE.min(to - first) }))
+        let starts = (0..to.saturating_sub(from).div_ceil(V1_BATCH_SIZE))
+            .map(move |batch| from + batch * V1_BATCH_SIZE);
+        Box::new(starts.map(move |first| EntryBatch {
+            first,
+            tile: None,
+            count: V1_BATCH_SIZE.min(to - first),
+        }))
     }
 
     /// The entries of a part, in their order.
     ///
     /// # Errors
     /// When the log does not return all entries.
-    pub async fn entries(&self, shown: &Shown, part: Part) -> Result<Vec<Vec<u8>>, Error> {
-        let few = || ServiceFailureKind::Malformed.to_error("the log returned fewer entries than it has");
-        if let Some(tile) = part.tile {
-            let bytes = self.tile(tile).await?;
-            let entries = tiles::split_tile_entries(&bytes, part.count).ok_or_else(few)?;
+    pub async fn fetch_entries(
+        &self,
+        tree_head: &UnverifiedTreeHead,
+        batch: EntryBatch,
+    ) -> Result<Vec<Vec<u8>>, Error> {
+        let incomplete =
+            || ServiceFailureKind::Malformed.to_error("the log returned fewer entries than it has");
+        if let Some(tile) = batch.tile {
+            let bytes = self.fetch_tile(tile).await?;
+            let entries = tiles::split_tile_entries(&bytes, batch.count).ok_or_else(incomplete)?;
             return Ok(entries.into_iter().map(<[u8]>::to_vec).collect());
         }
-        let found = self.retrieve(shown, part.first, part.count).await?;
-        let entries: Option<Vec<_>> = found.iter().map(Entry::entry).collect();
-        entries.filter(|all| all.len() as u64 == part.count).ok_or_else(few)
+        let found = self.fetch_entry_range(tree_head, batch.first, batch.count).await?;
+        let entries: Option<Vec<_>> = found.iter().map(RawRekorEntry::decode_body).collect();
+        entries.filter(|all| all.len() as u64 == batch.count).ok_or_else(incomplete)
     }
 
     /// An entry with its inclusion proof. A Rekor v1 always uses its newest tree.
     ///
     /// # Errors
     /// When the log does not return them.
-    pub(crate) async fn included(&self, shown: &Shown, index: u64, size: u64) -> Result<Included, Error> {
-        let few =
+    pub(crate) async fn fetch_entry_with_proof(
+        &self,
+        tree_head: &UnverifiedTreeHead,
+        index: u64,
+        size: u64,
+    ) -> Result<EntryWithProof, Error> {
+        let incomplete =
             || ServiceFailureKind::Malformed.to_error("the log returned no complete proof for an entry");
         if !self.is_v2 {
-            let found = self.retrieve(shown, index, 1).await?;
-            let found = found.first().ok_or_else(few)?;
-            let proof =
-                found.verification.as_ref().and_then(|of| of.inclusion_proof.as_ref()).ok_or_else(few)?;
-            return Ok(Included {
-                entry: found.entry().ok_or_else(few)?,
-                size: proof.tree_size,
-                hashes: digests(&proof.hashes).ok_or_else(few)?,
+            let found = self.fetch_entry_range(tree_head, index, 1).await?;
+            let found = found.first().ok_or_else(incomplete)?;
+            let proof = found
+                .verification
+                .as_ref()
+                .and_then(|of| of.inclusion_proof.as_ref())
+                .ok_or_else(incomplete)?;
+            return Ok(EntryWithProof {
+                entry: found.decode_body().ok_or_else(incomplete)?,
+                tree_size: proof.tree_size,
+                hashes: parse_hex_hashes(&proof.hashes).ok_or_else(incomplete)?,
                 checkpoint: Some(proof.checkpoint.clone()),
             });
         }
-        let tile = tiles::list_entry_tiles(index, size).next().ok_or_else(few)?;
-        let bytes = self.tile(tile).await?;
-        let entries = tiles::split_tile_entries(&bytes, tile.width()).ok_or_else(few)?;
+        let tile = tiles::list_entry_tiles(index, size).next().ok_or_else(incomplete)?;
+        let bytes = self.fetch_tile(tile).await?;
+        let entries = tiles::split_tile_entries(&bytes, tile.width()).ok_or_else(incomplete)?;
         let entry = usize::try_from(index - tile.first_entry_index())
             .ok()
             .and_then(|at| entries.get(at))
-            .ok_or_else(few)?;
-        let mut around = Vec::new();
+            .ok_or_else(incomplete)?;
+        let mut proof_tiles = Vec::new();
         for tile in tiles::list_inclusion_proof_tiles(index, size) {
-            around.push((tile, self.tile(tile).await?));
+            proof_tiles.push((tile, self.fetch_tile(tile).await?));
         }
-        let hashes = tiles::inclusion_proof_from_tiles(index, size, &around).ok_or_else(few)?;
-        Ok(Included { entry: entry.to_vec(), size, hashes, checkpoint: None })
+        let hashes = tiles::inclusion_proof_from_tiles(index, size, &proof_tiles).ok_or_else(incomplete)?;
+        Ok(EntryWithProof { entry: entry.to_vec(), tree_size: size, hashes, checkpoint: None })
     }
 
     /// The consistency proof of a Rekor v1 between the sizes `from` and `to` of a tree.
     ///
     /// # Errors
     /// When the log does not return it.
-    pub(crate) async fn growth(&self, tree: &str, from: u64, to: u64) -> Result<Vec<Digest>, Error> {
+    pub(crate) async fn fetch_consistency_proof(
+        &self,
+        tree_id: &str,
+        from: u64,
+        to: u64,
+    ) -> Result<Vec<Digest>, Error> {
         #[derive(Deserialize)]
-        struct Growth {
+        struct RawConsistencyProof {
             hashes: Vec<String>,
         }
         let mut url = join_url(&self.base, "api/v1/log/proof")?;
         url.query_pairs_mut()
             .append_pair("firstSize", &from.to_string())
             .append_pair("lastSize", &to.to_string())
-            .append_pair("treeID", tree);
-        let answer = self.service.fetch(&url, MAX_HEAD).await?;
-        let read = serde_json::from_slice::<Growth>(&answer.bytes).ok().and_then(|of| digests(&of.hashes));
-        read.ok_or_else(|| unexpected_response_error(&url, answer.status, &answer.bytes))
+            .append_pair("treeID", tree_id);
+        let response = self.service.fetch(&url, MAX_CHECKPOINT_BYTES).await?;
+        let read = serde_json::from_slice::<RawConsistencyProof>(&response.bytes)
+            .ok()
+            .and_then(|of| parse_hex_hashes(&of.hashes));
+        read.ok_or_else(|| unexpected_response_error(&url, response.status, &response.bytes))
     }
 
     /// The IDs of the entries with this key, from the index of a Rekor v1. The list may be incomplete.
     ///
     /// # Errors
     /// When the log cannot be searched.
-    pub(crate) async fn with_key(&self, key: &PublicKey) -> Result<Vec<String>, Error> {
+    pub(crate) async fn search_by_key(&self, key: &PublicKey) -> Result<Vec<String>, Error> {
         let content = STANDARD.encode(key.to_pem());
-        self.search(&json!({ "publicKey": { "format": "x509", "content": content } })).await
+        self.search_index(&json!({ "publicKey": { "format": "x509", "content": content } })).await
     }
 
     /// The IDs of the entries whose certificate has this name. The list may be incomplete.
     ///
     /// # Errors
     /// When the log cannot be searched.
-    pub(crate) async fn with_name(&self, name: &SubjectAlternativeName) -> Result<Vec<String>, Error> {
+    pub(crate) async fn search_by_name(&self, name: &SubjectAlternativeName) -> Result<Vec<String>, Error> {
         match name {
-            SubjectAlternativeName::Email(mail) => self.search(&json!({ "email": mail })).await,
-            SubjectAlternativeName::Uri(uri) => self.search(&json!({ "subject": uri })).await,
+            SubjectAlternativeName::Email(mail) => self.search_index(&json!({ "email": mail })).await,
+            SubjectAlternativeName::Uri(uri) => self.search_index(&json!({ "subject": uri })).await,
         }
     }
 
-    async fn search(&self, query: &Value) -> Result<Vec<String>, Error> {
+    async fn search_index(&self, query: &Value) -> Result<Vec<String>, Error> {
         let url = join_url(&self.base, "api/v1/index/retrieve")?;
-        let Some(answer) = self.post(MAX_SEARCH_RESULT, &url, query).await? else {
+        let Some(response) = self.post(MAX_SEARCH_RESULT_BYTES, &url, query).await? else {
             return Err(ServiceFailureKind::TooLarge
                 .to_error(format!("the index of {} lists too many entries", self.base)));
         };
-        let found = serde_json::from_slice::<Vec<String>>(&answer)
+        let found = serde_json::from_slice::<Vec<String>>(&response)
             .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
         // The ID of the tree may be in front of the hash.
         let is_id = |id: &String| matches!(id.len(), 64 | 80) && id.bytes().all(|b| b.is_ascii_hexdigit());
@@ -354,31 +391,36 @@ impl Reader {
     ///
     /// # Errors
     /// When the log does not return all of them.
-    pub(crate) async fn named(&self, ids: &[String]) -> Result<Vec<(u64, Vec<u8>)>, Error> {
-        let found = self.found(ids, "entryUUIDs").await?;
+    pub(crate) async fn fetch_entries_by_id(&self, ids: &[String]) -> Result<Vec<(u64, Vec<u8>)>, Error> {
+        let found = self.retrieve_entries(ids, "entryUUIDs").await?;
         let entries: Option<Vec<_>> =
-            found.iter().map(|entry| Some((entry.log_index, entry.entry()?))).collect();
+            found.iter().map(|entry| Some((entry.log_index, entry.decode_body()?))).collect();
         entries.filter(|entries| entries.len() == ids.len()).ok_or_else(|| {
             ServiceFailureKind::Malformed.to_error("the log lacks entries that its index lists")
         })
     }
 
     /// Fetches a tile. If a partial tile no longer exists, fetches the full tile.
-    async fn tile(&self, tile: Tile) -> Result<Vec<u8>, Error> {
+    async fn fetch_tile(&self, tile: Tile) -> Result<Vec<u8>, Error> {
         let url = join_url(&self.base, &tile.path())?;
-        let answer = self.service.fetch(&url, MAX_TILE).await?;
-        match answer.status {
-            200 => Ok(answer.bytes),
-            404 if !tile.is_full() => Box::pin(self.tile(tile.to_full_tile())).await,
-            status => Err(unexpected_response_error(&url, status, &answer.bytes)),
+        let response = self.service.fetch(&url, MAX_TILE_BYTES).await?;
+        match response.status {
+            200 => Ok(response.bytes),
+            404 if !tile.is_full() => Box::pin(self.fetch_tile(tile.to_full_tile())).await,
+            status => Err(unexpected_response_error(&url, status, &response.bytes)),
         }
     }
 
     /// Entries of a Rekor v1, in their order.
-    async fn retrieve(&self, shown: &Shown, first: u64, count: u64) -> Result<Vec<Entry>, Error> {
-        let first = shown.before.saturating_add(first);
+    async fn fetch_entry_range(
+        &self,
+        tree_head: &UnverifiedTreeHead,
+        first: u64,
+        count: u64,
+    ) -> Result<Vec<RawRekorEntry>, Error> {
+        let first = tree_head.before.saturating_add(first);
         let wanted: Vec<u64> = (first..first.saturating_add(count)).collect();
-        let mut entries = self.found(&wanted, "logIndexes").await?;
+        let mut entries = self.retrieve_entries(&wanted, "logIndexes").await?;
         entries.retain(|entry| wanted.contains(&entry.log_index));
         entries.sort_by_key(|entry| entry.log_index);
         entries.dedup_by_key(|entry| entry.log_index);
@@ -386,20 +428,24 @@ impl Reader {
     }
 
     /// Up to ten entries of a Rekor v1 by their indexes or IDs. Large entries are read one at a time.
-    async fn found<T: serde::Serialize>(&self, wanted: &[T], by: &str) -> Result<Vec<Entry>, Error> {
+    async fn retrieve_entries<T: serde::Serialize>(
+        &self,
+        wanted: &[T],
+        query_field: &str,
+    ) -> Result<Vec<RawRekorEntry>, Error> {
         let url = join_url(&self.base, "api/v1/log/entries/retrieve")?;
-        if let Some(answer) = self.post(MAX_PART, &url, &json!({ by: wanted })).await? {
-            return listed(&answer);
+        if let Some(response) = self.post(MAX_BATCH_BYTES, &url, &json!({ query_field: wanted })).await? {
+            return parse_v1_entries(&response);
         }
-        let _lock = self.large.lock().await;
+        let _lock = self.large_entry_lock.lock().await;
         let mut entries = Vec::new();
         for one in wanted {
-            let answer = self.post(MAX_ENTRY, &url, &json!({ by: [one] })).await?;
-            let answer = answer.ok_or_else(|| {
+            let response = self.post(MAX_ENTRY_BYTES, &url, &json!({ query_field: [one] })).await?;
+            let response = response.ok_or_else(|| {
                 ServiceFailureKind::TooLarge
-                    .to_error(format!("an entry of {} has more than {MAX_ENTRY} bytes", self.base))
+                    .to_error(format!("an entry of {} has more than {MAX_ENTRY_BYTES} bytes", self.base))
             })?;
-            entries.extend(listed(&answer)?);
+            entries.extend(parse_v1_entries(&response)?);
         }
         Ok(entries)
     }
@@ -408,27 +454,27 @@ impl Reader {
         let bytes = query.to_string().into_bytes();
         let body = RequestBody { content_type: "application/json", accept: "application/json", bytes };
         match self.service.post_up_to(limit, url, &body).await? {
-            Some(answer) if answer.status != StatusCode::OK.as_u16() => {
-                Err(unexpected_response_error(url, answer.status, &answer.bytes))
+            Some(response) if response.status != StatusCode::OK.as_u16() => {
+                Err(unexpected_response_error(url, response.status, &response.bytes))
             }
-            answer => Ok(answer.map(|answer| answer.bytes)),
+            response => Ok(response.map(|response| response.bytes)),
         }
     }
 
     async fn get(&self, path: &str, limit: usize) -> Result<Vec<u8>, Error> {
         let url = join_url(&self.base, path)?;
-        let answer = self.service.fetch(&url, limit).await?;
-        if answer.status == StatusCode::OK.as_u16() {
-            Ok(answer.bytes)
+        let response = self.service.fetch(&url, limit).await?;
+        if response.status == StatusCode::OK.as_u16() {
+            Ok(response.bytes)
         } else {
-            Err(unexpected_response_error(&url, answer.status, &answer.bytes))
+            Err(unexpected_response_error(&url, response.status, &response.bytes))
         }
     }
 }
 
 /// Parses a response of a Rekor v1, which has an object with the ID as key for each entry.
-fn listed(answer: &[u8]) -> Result<Vec<Entry>, Error> {
-    let found: Vec<BTreeMap<String, Entry>> =
-        serde_json::from_slice(answer).map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
+fn parse_v1_entries(response: &[u8]) -> Result<Vec<RawRekorEntry>, Error> {
+    let found: Vec<BTreeMap<String, RawRekorEntry>> =
+        serde_json::from_slice(response).map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
     Ok(found.into_iter().flat_map(BTreeMap::into_values).collect())
 }

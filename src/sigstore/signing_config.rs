@@ -11,8 +11,8 @@ use sigstore_trust_root::{
 };
 use url::Url;
 
-use super::log::{Log, Version};
-use super::trust::Instance;
+use super::log::{RekorLog, RekorVersion};
+use super::trust::BuiltInInstance;
 use crate::error::Error;
 
 /// The maximum number of services of each kind. A bundle may not have more entries.
@@ -20,31 +20,31 @@ const MAX_SERVICES: usize = 8;
 
 /// The signing services of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Services {
+pub struct SigningServices {
     /// The certificate authority, if there is one.
     pub fulcio: Option<Url>,
     /// The logs, at least one.
-    pub logs: Vec<Log>,
+    pub logs: Vec<RekorLog>,
     /// The timestamp authorities. At least one is required if no log signs a time.
     pub tsas: Vec<Url>,
 }
 
 /// How many of the matching services to use.
-enum Wanted {
+enum ServiceCount {
     One,
     All,
-    Just(NonZeroUsize),
+    Exactly(NonZeroUsize),
 }
 
-impl Services {
+impl SigningServices {
     /// The built-in services of a Sigstore instance.
     ///
     /// # Errors
     /// When a required service is not valid at `now`.
-    pub fn of(instance: Instance, now: Timestamp) -> Result<Self, Error> {
+    pub fn from_instance(instance: BuiltInInstance, now: Timestamp) -> Result<Self, Error> {
         let config = match instance {
-            Instance::PublicGood => SIGSTORE_PRODUCTION_SIGNING_CONFIG,
-            Instance::Staging => SIGSTORE_STAGING_SIGNING_CONFIG,
+            BuiltInInstance::PublicGood => SIGSTORE_PRODUCTION_SIGNING_CONFIG,
+            BuiltInInstance::Staging => SIGSTORE_STAGING_SIGNING_CONFIG,
         };
         Self::from_json(config, now)
     }
@@ -58,45 +58,49 @@ impl Services {
     /// # Errors
     /// When the configuration is malformed, or has fewer services than its selectors require.
     pub fn from_json(text: &str, now: Timestamp) -> Result<Self, Error> {
-        let unfit = |why: String| {
+        let unusable = |why: String| {
             Error::invalid_request(format!("the signing configuration cannot be used: {why}"))
                 .hint("it must be a Sigstore SigningConfig of version 0.2")
         };
-        let config = SigningConfig::from_json(text).map_err(|error| unfit(error.to_string()))?;
+        let config = SigningConfig::from_json(text).map_err(|error| unusable(error.to_string()))?;
         let pick = |what, services: &[ServiceEndpoint], versions: &[u32], config: &ServiceConfiguration| {
-            select(services, versions, &wanted(config)?, now).map_err(|why| format!("{what}: {why}"))
+            select_services(services, versions, &parse_service_count(config)?, now)
+                .map_err(|why| format!("{what}: {why}"))
         };
         let logs = pick("rekorTlogUrls", &config.rekor_tlog_urls, &[2, 1], &config.rekor_tlog_config)
-            .map_err(unfit)?;
+            .map_err(unusable)?;
         let logs = logs
             .into_iter()
-            .map(|(url, version)| Log { url, version: if version == 1 { Version::V1 } else { Version::V2 } })
+            .map(|(url, version)| RekorLog {
+                url,
+                version: if version == 1 { RekorVersion::V1 } else { RekorVersion::V2 },
+            })
             .collect();
         let tsas = if config.tsa_urls.is_empty() {
             Vec::new()
         } else {
-            pick("tsaUrls", &config.tsa_urls, &[1], &config.tsa_config).map_err(unfit)?
+            pick("tsaUrls", &config.tsa_urls, &[1], &config.tsa_config).map_err(unusable)?
         };
         let fulcio = if config.ca_urls.is_empty() {
             None
         } else {
-            let found = select(&config.ca_urls, &[1], &Wanted::One, now);
-            found.map_err(|why| unfit(format!("caUrls: {why}")))?.into_iter().next().map(|(url, _)| url)
+            let found = select_services(&config.ca_urls, &[1], &ServiceCount::One, now);
+            found.map_err(|why| unusable(format!("caUrls: {why}")))?.into_iter().next().map(|(url, _)| url)
         };
-        Self { fulcio, logs, tsas: tsas.into_iter().map(|(url, _)| url).collect() }.timed()
+        Self { fulcio, logs, tsas: tsas.into_iter().map(|(url, _)| url).collect() }.require_log_and_time()
     }
 
     /// Checks that the services include a log and a source of verified time.
     ///
     /// # Errors
     /// When either is missing.
-    pub fn timed(self) -> Result<Self, Error> {
+    pub fn require_log_and_time(self) -> Result<Self, Error> {
         if self.logs.is_empty() {
             return Err(
                 Error::invalid_request("no transparency log is named").hint("`--rekor-url URL` names one")
             );
         }
-        if self.tsas.is_empty() && self.logs.iter().all(|log| log.version == Version::V2) {
+        if self.tsas.is_empty() && self.logs.iter().all(|log| log.version == RekorVersion::V2) {
             return Err(Error::invalid_request(
                 "the signature would have no verified time: Rekor v2 signs no times",
             )
@@ -106,43 +110,45 @@ impl Services {
     }
 }
 
-fn wanted(config: &ServiceConfiguration) -> Result<Wanted, String> {
+fn parse_service_count(config: &ServiceConfiguration) -> Result<ServiceCount, String> {
     match (config.selector, config.count) {
-        (ServiceSelector::Any, _) => Ok(Wanted::One),
-        (ServiceSelector::All, _) => Ok(Wanted::All),
+        (ServiceSelector::Any, _) => Ok(ServiceCount::One),
+        (ServiceSelector::All, _) => Ok(ServiceCount::All),
         (ServiceSelector::Exact, count) => usize::try_from(count.unwrap_or_default())
             .ok()
             .and_then(NonZeroUsize::new)
-            .map(Wanted::Just)
+            .map(ServiceCount::Exactly)
             .ok_or_else(|| "the selector is EXACT, and `count` is not a number above 0".to_owned()),
         _ => Err("the selector is not one of ALL, ANY and EXACT".to_owned()),
     }
 }
 
 /// The URL and API version of each selected service, best first. `versions` lists the supported versions.
-fn select(
+fn select_services(
     services: &[ServiceEndpoint],
     versions: &[u32],
-    wanted: &Wanted,
+    wanted: &ServiceCount,
     now: Timestamp,
 ) -> Result<Vec<(Url, u32)>, String> {
-    let mut fit: Vec<&ServiceEndpoint> = services
+    let mut matching: Vec<&ServiceEndpoint> = services
         .iter()
         .filter(|service| service.valid_for.contains(now) && versions.contains(&service.major_api_version))
         .collect();
-    fit.sort_by_key(|service| std::cmp::Reverse((service.major_api_version, service.valid_for.start)));
-    if let (Wanted::All, Some(highest)) = (wanted, fit.first().map(|service| service.major_api_version)) {
-        fit.retain(|service| service.major_api_version == highest);
+    matching.sort_by_key(|service| std::cmp::Reverse((service.major_api_version, service.valid_for.start)));
+    if let (ServiceCount::All, Some(highest)) =
+        (wanted, matching.first().map(|service| service.major_api_version))
+    {
+        matching.retain(|service| service.major_api_version == highest);
     }
     let mut operators = BTreeSet::new();
-    fit.retain(|service| service.operator.is_none() || operators.insert(service.operator.as_deref()));
+    matching.retain(|service| service.operator.is_none() || operators.insert(service.operator.as_deref()));
     let count = match wanted {
-        Wanted::One => 1,
-        Wanted::All => fit.len().max(1),
-        Wanted::Just(count) => count.get(),
+        ServiceCount::One => 1,
+        ServiceCount::All => matching.len().max(1),
+        ServiceCount::Exactly(count) => count.get(),
     };
-    if count > fit.len() {
-        let found = fit.len();
+    if count > matching.len() {
+        let found = matching.len();
         return Err(format!(
             "the selector requires {count}, but {found} match (valid now, API version {versions:?})"
         ));
@@ -154,7 +160,7 @@ fn select(
         let url = service.url.parse().map_err(|error| format!("`{}`: {error}", service.url))?;
         Ok((url, service.major_api_version))
     };
-    fit.into_iter().take(count).map(url).collect()
+    matching.into_iter().take(count).map(url).collect()
 }
 
 #[cfg(test)]
@@ -163,57 +169,63 @@ mod tests {
 
     use super::*;
 
-    fn service(url: &str, version: u32, start: &str, operator: &str) -> Value {
+    fn service_json(url: &str, version: u32, start: &str, operator: &str) -> Value {
         json!({"url": url, "majorApiVersion": version, "validFor": {"start": start}, "operator": operator})
     }
 
-    fn services(change: impl FnOnce(&mut Value)) -> Result<Services, Error> {
+    fn services_after(change: impl FnOnce(&mut Value)) -> Result<SigningServices, Error> {
         let mut config = json!({
             "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
-            "caUrls": [service("https://ca", 1, "2025-01-01T00:00:00Z", "a")],
+            "caUrls": [service_json("https://ca", 1, "2025-01-01T00:00:00Z", "a")],
             "oidcUrls": [],
             "rekorTlogUrls": [
-                service("https://a-v1", 1, "2025-06-01T00:00:00Z", "a"),
-                service("https://a-old", 2, "2025-01-01T00:00:00Z", "a"),
-                service("https://a-new", 2, "2025-07-01T00:00:00Z", "a"),
-                service("https://a-next", 2, "2027-01-01T00:00:00Z", "a"),
-                service("https://a-v9", 9, "2025-01-01T00:00:00Z", "a"),
-                service("https://b", 2, "2025-02-01T00:00:00Z", "b"),
+                service_json("https://a-v1", 1, "2025-06-01T00:00:00Z", "a"),
+                service_json("https://a-old", 2, "2025-01-01T00:00:00Z", "a"),
+                service_json("https://a-new", 2, "2025-07-01T00:00:00Z", "a"),
+                service_json("https://a-next", 2, "2027-01-01T00:00:00Z", "a"),
+                service_json("https://a-v9", 9, "2025-01-01T00:00:00Z", "a"),
+                service_json("https://b", 2, "2025-02-01T00:00:00Z", "b"),
             ],
-            "tsaUrls": [service("https://tsa", 1, "2025-01-01T00:00:00Z", "a")],
+            "tsaUrls": [service_json("https://tsa", 1, "2025-01-01T00:00:00Z", "a")],
             "rekorTlogConfig": {"selector": "ANY"},
             "tsaConfig": {"selector": "ANY"},
         });
         change(&mut config);
-        Services::from_json(&config.to_string(), "2026-01-01T00:00:00Z".parse().unwrap())
+        SigningServices::from_json(&config.to_string(), "2026-01-01T00:00:00Z".parse().unwrap())
     }
 
-    fn logs(config: Value) -> Result<Vec<String>, String> {
+    fn selected_log_hosts(config: Value) -> Result<Vec<String>, String> {
         let services =
-            services(|json| json["rekorTlogConfig"] = config).map_err(|error| error.to_string())?;
+            services_after(|json| json["rekorTlogConfig"] = config).map_err(|error| error.to_string())?;
         Ok(services.logs.iter().map(|log| log.url.host_str().unwrap().to_owned()).collect())
     }
 
     #[test]
     fn the_newest_valid_service_of_the_highest_version_and_one_of_each_operator() {
-        assert_eq!(logs(json!({"selector": "ANY"})).unwrap(), ["a-new"]);
-        assert_eq!(logs(json!({"selector": "ALL"})).unwrap(), ["a-new", "b"]);
-        assert_eq!(logs(json!({"selector": "EXACT", "count": 2})).unwrap(), ["a-new", "b"]);
-        assert_eq!(logs(json!({"selector": "EXACT", "count": 1})).unwrap(), ["a-new"]);
-        let error = logs(json!({"selector": "EXACT", "count": 3})).unwrap_err();
+        assert_eq!(selected_log_hosts(json!({"selector": "ANY"})).unwrap(), ["a-new"]);
+        assert_eq!(selected_log_hosts(json!({"selector": "ALL"})).unwrap(), ["a-new", "b"]);
+        assert_eq!(selected_log_hosts(json!({"selector": "EXACT", "count": 2})).unwrap(), ["a-new", "b"]);
+        assert_eq!(selected_log_hosts(json!({"selector": "EXACT", "count": 1})).unwrap(), ["a-new"]);
+        let error = selected_log_hosts(json!({"selector": "EXACT", "count": 3})).unwrap_err();
         assert!(error.contains("requires 3, but 2 match"), "{error}");
-        assert!(logs(json!({"selector": "EXACT"})).unwrap_err().contains("count"));
-        assert!(logs(json!({"selector": "SERVICE_SELECTOR_UNDEFINED"})).unwrap_err().contains("not one of"));
+        assert!(selected_log_hosts(json!({"selector": "EXACT"})).unwrap_err().contains("count"));
+        assert!(
+            selected_log_hosts(json!({"selector": "SERVICE_SELECTOR_UNDEFINED"}))
+                .unwrap_err()
+                .contains("not one of")
+        );
     }
 
     #[test]
     fn an_older_version_is_used_only_if_no_newer_one_fits() {
-        let asked = |selector: Value, logs: &[(&str, u32, &str)]| {
-            let services = services(|json| {
+        let select_logs = |selector: Value, logs: &[(&str, u32, &str)]| {
+            let services = services_after(|json| {
                 json["rekorTlogConfig"] = selector;
                 json["rekorTlogUrls"] = logs
                     .iter()
-                    .map(|(name, version, start)| service(&format!("https://{name}"), *version, start, name))
+                    .map(|(name, version, start)| {
+                        service_json(&format!("https://{name}"), *version, start, name)
+                    })
                     .collect();
             });
             services.map(|services| {
@@ -226,36 +238,40 @@ mod tests {
             ("next", 2, "2027-01-01T00:00:00Z"),
         );
         let all = json!({"selector": "ALL"});
-        assert_eq!(asked(all.clone(), &[old, new]).unwrap(), ["new"]);
-        assert_eq!(asked(all, &[old, next]).unwrap(), ["old"]);
+        assert_eq!(select_logs(all.clone(), &[old, new]).unwrap(), ["new"]);
+        assert_eq!(select_logs(all, &[old, next]).unwrap(), ["old"]);
         let exact = |count| json!({"selector": "EXACT", "count": count});
-        assert_eq!(asked(exact(1), &[old, new]).unwrap(), ["new"]);
-        assert_eq!(asked(exact(2), &[old, new]).unwrap(), ["new", "old"]);
-        let two = asked(exact(2), &[old, next]).unwrap_err().to_string();
+        assert_eq!(select_logs(exact(1), &[old, new]).unwrap(), ["new"]);
+        assert_eq!(select_logs(exact(2), &[old, new]).unwrap(), ["new", "old"]);
+        let two = select_logs(exact(2), &[old, next]).unwrap_err().to_string();
         assert!(two.contains("requires 2, but 1 match"), "{two}");
     }
 
     #[test]
     fn without_a_time_there_are_no_services() {
-        assert!(services(|_| {}).is_ok());
+        assert!(services_after(|_| {}).is_ok());
         assert!(
-            services(|json| json["tsaUrls"] = json!([]))
+            services_after(|json| json["tsaUrls"] = json!([]))
                 .unwrap_err()
                 .to_string()
                 .contains("no verified time")
         );
         let old = |json: &mut Value| {
             json["tsaUrls"] = json!([]);
-            json["rekorTlogUrls"] = json!([service("https://v1", 1, "2025-01-01T00:00:00Z", "a")]);
+            json["rekorTlogUrls"] = json!([service_json("https://v1", 1, "2025-01-01T00:00:00Z", "a")]);
         };
-        assert_eq!(services(old).unwrap().logs[0].version, Version::V1);
-        assert!(services(|json| json["rekorTlogUrls"] = json!([])).is_err());
-        assert!(services(|json| json["mediaType"] = json!("x")).is_err());
+        assert_eq!(services_after(old).unwrap().logs[0].version, RekorVersion::V1);
+        assert!(services_after(|json| json["rekorTlogUrls"] = json!([])).is_err());
+        assert!(services_after(|json| json["mediaType"] = json!("x")).is_err());
     }
 
     #[test]
     fn the_public_good_instance_can_be_used() {
-        let services = Services::of(Instance::PublicGood, "2026-01-01T00:00:00Z".parse().unwrap()).unwrap();
+        let services = SigningServices::from_instance(
+            BuiltInInstance::PublicGood,
+            "2026-01-01T00:00:00Z".parse().unwrap(),
+        )
+        .unwrap();
         assert_eq!(services.fulcio.unwrap().as_str(), "https://fulcio.sigstore.dev/");
         assert!(!services.logs.is_empty());
     }

@@ -22,20 +22,20 @@ use crate::policy::TrustRule;
 use crate::text::decode_byte_order_mark;
 
 /// The TUF target with the trusted root.
-const TARGET: &str = "trusted_root.json";
+const TRUSTED_ROOT_TARGET: &str = "trusted_root.json";
 /// The targets with the signing services: all of them, and only those with a Rekor v2.
-const SERVICES: &str = "signing_config.v0.2.json";
-const SERVICES_V2: &str = "signing_config_rekor_v2.v0.2.json";
+const SIGNING_CONFIG_TARGET: &str = "signing_config.v0.2.json";
+const REKOR_V2_SIGNING_CONFIG_TARGET: &str = "signing_config_rekor_v2.v0.2.json";
 /// The file in the cache whose modification time is the time of the last fetch.
-pub(crate) const FETCHED: &str = "fetched";
+pub(crate) const LAST_FETCH_FILE: &str = "fetched";
 /// The size limit of a file in a TUF repository: 4 MiB. Most metadata has lower limits.
-const MAX_BYTES: u64 = 4 << 20;
+const MAX_TUF_FILE_BYTES: u64 = 4 << 20;
 
 /// Where a trusted root comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TrustSource {
+pub enum TrustedRootLocation {
     /// A built-in Sigstore instance: its TUF repository, or offline its embedded trusted root.
-    Instance(Instance),
+    Instance(BuiltInInstance),
     /// A file.
     File(PathBuf),
     /// The contents of a file.
@@ -49,45 +49,45 @@ pub enum TrustSource {
     },
 }
 
-impl TrustSource {
+impl TrustedRootLocation {
     /// The address of the TUF repository, if the trusted root comes from one.
     pub(crate) fn tuf_url(&self) -> Option<&str> {
         match self {
-            Self::Instance(instance) => Some(instance.url()),
+            Self::Instance(instance) => Some(instance.tuf_url()),
             Self::Tuf { url, .. } => Some(url.as_str()),
             Self::File(_) | Self::Json(_) => None,
         }
     }
 
     /// The folder of the TUF repository in a cache. Each combination of address and initial root has its own.
-    pub(crate) fn cache_folder(&self) -> Option<String> {
-        let (url, first) = match self {
-            Self::Instance(instance) => (instance.url().parse().ok()?, instance.root()),
+    pub(crate) fn cache_folder_name(&self) -> Option<String> {
+        let (url, initial_root) = match self {
+            Self::Instance(instance) => (instance.tuf_url().parse().ok()?, instance.initial_tuf_root()),
             Self::Tuf { url, root } => (url.clone(), root.as_slice()),
             Self::File(_) | Self::Json(_) => return None,
         };
-        let key = Digest::of(&[url.as_str().as_bytes(), first].concat()).to_hex();
+        let key = Digest::of(&[url.as_str().as_bytes(), initial_root].concat()).to_hex();
         Some(format!("{}-{}", url.host_str().unwrap_or_default(), key.get(..16).unwrap_or_default()))
     }
 }
 
 /// The instances that are built in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Instance {
+pub enum BuiltInInstance {
     /// The public-good instance of the Sigstore project.
     PublicGood,
     /// The staging instance, only for tests.
     Staging,
 }
 
-impl Instance {
+impl BuiltInInstance {
     /// Whether `url` is the Fulcio of a built-in instance.
-    pub fn of_fulcio(url: &Url) -> bool {
+    pub fn is_built_in_fulcio(url: &Url) -> bool {
         url.scheme() == "https"
             && matches!(url.host_str(), Some("fulcio.sigstore.dev" | "fulcio.sigstage.dev"))
     }
 
-    fn url(self) -> &'static str {
+    fn tuf_url(self) -> &'static str {
         match self {
             Self::PublicGood => "https://tuf-repo-cdn.sigstore.dev/",
             Self::Staging => "https://tuf-repo-cdn.sigstage.dev/",
@@ -95,7 +95,7 @@ impl Instance {
     }
 
     /// The initial TUF root, from which later roots are verified.
-    fn root(self) -> &'static [u8] {
+    fn initial_tuf_root(self) -> &'static [u8] {
         match self {
             Self::PublicGood => include_bytes!("trust/public-good.root.json"),
             Self::Staging => include_bytes!("trust/staging.root.json"),
@@ -103,7 +103,7 @@ impl Instance {
     }
 
     /// The trusted root of the day when the `sigstore-*` crates were released.
-    fn trusted_root(self) -> &'static str {
+    fn embedded_trusted_root(self) -> &'static str {
         match self {
             Self::PublicGood => SigstoreInstance::PublicGood,
             Self::Staging => SigstoreInstance::Staging,
@@ -112,44 +112,50 @@ impl Instance {
     }
 }
 
-/// The files that a [`TrustSource`] provides.
-struct Published {
+/// The files that a [`TrustedRootLocation`] provides.
+struct TrustFiles {
     /// The JSON of a trusted root.
-    root: Vec<u8>,
+    trusted_root: Vec<u8>,
     /// The JSON of the `SigningConfig`, if the source has one.
-    services: Option<Vec<u8>>,
+    signing_config: Option<Vec<u8>>,
     /// A description of the source, for messages.
-    from: String,
+    description: String,
 }
 
 /// Loads trusted roots, with the TLS roots, the proxies and the deadline of a run.
-pub struct Roots {
+pub struct TrustedRootLoader {
     http: HttpClient,
     offline: bool,
     cache: Option<PathBuf>,
     /// How long the cache is used without a fetch. If set, the cache is also used when a fetch fails.
-    lasts: Option<Duration>,
+    cache_lifetime: Option<Duration>,
     /// The target with the signing services.
-    services: &'static str,
+    signing_config_target: &'static str,
 }
 
-impl Roots {
+impl TrustedRootLoader {
     /// Creates a loader. If `offline` is set, it contacts no TUF repository.
     pub(crate) fn with_client(http: &HttpClient, offline: bool) -> Self {
-        Self { http: http.clone(), offline, cache: files::cache("tuf"), lasts: None, services: SERVICES }
+        Self {
+            http: http.clone(),
+            offline,
+            cache: files::cache_folder("tuf"),
+            cache_lifetime: None,
+            signing_config_target: SIGNING_CONFIG_TARGET,
+        }
     }
 
     /// Uses only signing services with a Rekor v2.
     #[must_use]
-    pub(crate) fn only_v2(self) -> Self {
-        Self { services: SERVICES_V2, ..self }
+    pub(crate) fn with_only_rekor_v2(self) -> Self {
+        Self { signing_config_target: REKOR_V2_SIGNING_CONFIG_TARGET, ..self }
     }
 
-    /// Caches TUF files in `folder`, and fetches them again only after `lasts`. If that fails, the cache is
+    /// Caches TUF files in `folder`, and fetches them again only after `lifetime`. If that fails, the cache is
     /// used until its metadata expires.
     #[must_use]
-    pub fn kept(self, folder: &Path, lasts: Duration) -> Self {
-        Self { cache: Some(folder.to_owned()), lasts: Some(lasts), ..self }
+    pub fn with_cache(self, folder: &Path, lifetime: Duration) -> Self {
+        Self { cache: Some(folder.to_owned()), cache_lifetime: Some(lifetime), ..self }
     }
 
     /// Loads a trusted root. `note` receives messages for the user.
@@ -159,159 +165,179 @@ impl Roots {
     /// built-in root does not replace it.
     pub async fn load(
         &self,
-        source: &TrustSource,
+        source: &TrustedRootLocation,
         transparency: TransparencyRequirement,
         note: impl Fn(&str),
     ) -> Result<SigstoreTrust, Error> {
-        self.load_with(source, transparency, &LogOperators::default(), note).await
+        self.load_with_operators(source, transparency, &LogOperators::default(), note).await
     }
 
     /// Like [`load`](Self::load), with requirements on the operators of the logs.
     ///
     /// # Errors
     /// As [`load`](Self::load).
-    pub async fn load_with(
+    pub async fn load_with_operators(
         &self,
-        source: &TrustSource,
+        source: &TrustedRootLocation,
         transparency: TransparencyRequirement,
         operators: &LogOperators,
         note: impl Fn(&str),
     ) -> Result<SigstoreTrust, Error> {
-        self.published(source, false, &note).await?.trust(transparency, operators, note)
+        self.load_files(source, false, &note).await?.to_trust(transparency, operators, note)
     }
 
     /// Loads a trusted root with the requirements of a policy, and also returns its JSON.
     pub(crate) async fn load_for_rule(
         &self,
-        source: &TrustSource,
+        source: &TrustedRootLocation,
         rule: &TrustRule,
         note: impl Fn(&str),
     ) -> Result<(SigstoreTrust, Vec<u8>), Error> {
-        let published = self.published(source, false, &note).await?;
-        let trust = published.trust(rule.transparency.clone(), &rule.operators, note)?;
-        Ok((if rule.only_v2 { trust.require_rekor_v2() } else { trust }, published.root))
+        let trust_files = self.load_files(source, false, &note).await?;
+        let trust = trust_files.to_trust(rule.transparency.clone(), &rule.operators, note)?;
+        Ok((if rule.only_v2 { trust.require_rekor_v2() } else { trust }, trust_files.trusted_root))
     }
 
     /// Loads the JSON of a trusted root, without parsing it.
     pub(crate) async fn load_json(
         &self,
-        source: &TrustSource,
+        source: &TrustedRootLocation,
         note: impl Fn(&str),
     ) -> Result<Vec<u8>, Error> {
-        Ok(self.published(source, false, note).await?.root)
+        Ok(self.load_files(source, false, note).await?.trusted_root)
     }
 
     /// Loads a trusted root, and the `SigningConfig` that is published with it, if there is one.
     ///
     /// # Errors
     /// As [`load`](Self::load).
-    pub async fn load_to_sign(
+    pub async fn load_with_signing_config(
         &self,
-        source: &TrustSource,
+        source: &TrustedRootLocation,
         note: impl Fn(&str),
     ) -> Result<(SigstoreTrust, Option<Vec<u8>>), Error> {
-        let published = self.published(source, true, &note).await?;
-        let trust = published.trust(TransparencyRequirement::default(), &LogOperators::default(), note)?;
-        Ok((trust, published.services))
+        let trust_files = self.load_files(source, true, &note).await?;
+        let trust =
+            trust_files.to_trust(TransparencyRequirement::default(), &LogOperators::default(), note)?;
+        Ok((trust, trust_files.signing_config))
     }
 
-    async fn published(
+    async fn load_files(
         &self,
-        source: &TrustSource,
-        services: bool,
+        source: &TrustedRootLocation,
+        wants_signing_config: bool,
         note: impl Fn(&str),
-    ) -> Result<Published, Error> {
-        let services = services.then_some(self.services);
-        let only_root = |root: Vec<u8>, from: String| Ok(Published { root, services: None, from });
-        let (url, first) = match source {
-            TrustSource::File(path) => {
+    ) -> Result<TrustFiles, Error> {
+        let config_target = wants_signing_config.then_some(self.signing_config_target);
+        let only_root = |root: Vec<u8>, from: String| {
+            Ok(TrustFiles { trusted_root: root, signing_config: None, description: from })
+        };
+        let (url, initial_root) = match source {
+            TrustedRootLocation::File(path) => {
                 let shown = path.display();
-                let bytes = files::read(path).map_err(|error| {
+                let bytes = files::read_file(path).map_err(|error| {
                     Error::undecided(format!("cannot read the trusted root `{shown}`")).caused_by(error)
                 })?;
                 return only_root(decode_byte_order_mark(bytes), format!("`{shown}`"));
             }
-            TrustSource::Json(bytes) => return only_root(bytes.clone(), "of the policy".to_owned()),
-            TrustSource::Instance(instance) => (parse(instance.url())?, instance.root().to_vec()),
-            TrustSource::Tuf { url, root } => (url.clone(), root.clone()),
+            TrustedRootLocation::Json(bytes) => return only_root(bytes.clone(), "of the policy".to_owned()),
+            TrustedRootLocation::Instance(instance) => {
+                (parse_url(instance.tuf_url())?, instance.initial_tuf_root().to_vec())
+            }
+            TrustedRootLocation::Tuf { url, root } => (url.clone(), root.clone()),
         };
-        let cache = self.cache.as_deref().zip(source.cache_folder());
-        let cache = cache.map(|(folder, name)| Cache::new(&folder.join(name)));
-        let kept = cache.as_ref().filter(|cache| cache.is_filled());
-        let (root, services) = match (self.offline, kept, source) {
-            (false, Some(cache), _) if self.lasts.is_some() => {
-                self.cached_or_fetched(&url, &first, cache).await?
+        let cache = self.cache.as_deref().zip(source.cache_folder_name());
+        let cache = cache.map(|(folder, name)| TufCache::new(&folder.join(name)));
+        let filled_cache = cache.as_ref().filter(|cache| cache.is_filled());
+        let (root, signing_config) = match (self.offline, filled_cache, source) {
+            (false, Some(cache), _) if self.cache_lifetime.is_some() => {
+                self.read_cache_or_fetch(&url, &initial_root, cache).await?
             }
             (false, ..) => {
-                self.fetch(ServiceClient::with_client(&self.http), &url, &first, cache.as_ref(), services)
+                self.fetch_targets(
+                    ServiceClient::with_client(&self.http),
+                    &url,
+                    &initial_root,
+                    cache.as_ref(),
+                    config_target,
+                )
+                .await?
+            }
+            (true, Some(cache), _) => {
+                read_cached_targets(cache, &initial_root, config_target.filter(|name| cache.has_target(name)))
                     .await?
             }
-            (true, Some(cache), _) => read(cache, &first, services.filter(|name| cache.has(name))).await?,
-            (true, None, TrustSource::Instance(instance)) => {
+            (true, None, TrustedRootLocation::Instance(instance)) => {
                 note(
                     "the TUF repository is not cached: the trusted root that is built in \
                      is used, and may contain keys that have been replaced",
                 );
-                (instance.trusted_root().as_bytes().to_vec(), None)
+                (instance.embedded_trusted_root().as_bytes().to_vec(), None)
             }
             (true, None, _) => {
                 return Err(Error::undecided(format!("the TUF repository {url} is not cached"))
                     .hint("run the command once without `--offline`, or give `--trusted-root`"));
             }
         };
-        Ok(Published { root, services, from: format!("of {url}") })
+        Ok(TrustFiles { trusted_root: root, signing_config, description: format!("of {url}") })
     }
 
     /// Uses the cache if it is recent. Otherwise fetches the targets, and falls back to the cache.
-    async fn cached_or_fetched(&self, url: &Url, root: &[u8], cache: &Cache) -> Result<Targets, Error> {
-        let is_new = cache.age().zip(self.lasts).is_some_and(|(age, lasts)| age < lasts);
-        if is_new && let Ok(kept) = read(cache, root, None).await {
-            return Ok(kept);
+    async fn read_cache_or_fetch(
+        &self,
+        url: &Url,
+        root: &[u8],
+        cache: &TufCache,
+    ) -> Result<TufTargets, Error> {
+        let is_recent = cache.age().zip(self.cache_lifetime).is_some_and(|(age, lifetime)| age < lifetime);
+        if is_recent && let Ok(cached) = read_cached_targets(cache, root, None).await {
+            return Ok(cached);
         }
         let service = ServiceClient::with_client(&self.http).with_few_retries();
-        match self.fetch(service, url, root, Some(cache), None).await {
-            Err(error) => read(cache, root, None).await.map_err(|_| error),
+        match self.fetch_targets(service, url, root, Some(cache), None).await {
+            Err(error) => read_cached_targets(cache, root, None).await.map_err(|_| error),
             fetched => fetched,
         }
     }
 
-    async fn fetch(
+    async fn fetch_targets(
         &self,
         service: ServiceClient,
         url: &Url,
         root: &[u8],
-        cache: Option<&Cache>,
-        services: Option<&str>,
-    ) -> Result<Targets, Error> {
+        cache: Option<&TufCache>,
+        config_target: Option<&str>,
+    ) -> Result<TufTargets, Error> {
         let failed = || Error::undecided(format!("cannot get the trusted root from {url}"));
         let hint = "`--offline` uses the cache until it expires; `--trusted-root` uses a file";
-        let remote = Remote { service, base: directory(url)? };
+        let remote = RemoteTufRepository { service, base: with_trailing_slash(url)? };
         let work = async {
-            let updater = updater(remote, root)?;
+            let updater = new_tuf_updater(remote, root)?;
             let updater = match cache {
                 Some(cache) => updater.with_store(cache.clone()),
                 None => updater,
             };
-            targets(updater, services).await
+            refresh_and_get_targets(updater, config_target).await
         };
         // The deadline of the run limits each request.
         let targets = work.await.map_err(|error| failed().caused_by(error).hint(hint))?;
-        cache.inspect(|cache| cache.fetched());
+        cache.inspect(|cache| cache.record_fetch());
         Ok(targets)
     }
 }
 
-impl Published {
-    fn trust(
+impl TrustFiles {
+    fn to_trust(
         &self,
         transparency: TransparencyRequirement,
         operators: &LogOperators,
         note: impl Fn(&str),
     ) -> Result<SigstoreTrust, Error> {
-        let from = &self.from;
-        let trust = SigstoreTrust::with_operators(&self.root, transparency, operators).map_err(|error| {
-            Error::undecided(format!("the trusted root {from} cannot be used")).caused_by(error)
-        })?;
+        let from = &self.description;
+        let trust =
+            SigstoreTrust::with_operators(&self.trusted_root, transparency, operators).map_err(|error| {
+                Error::undecided(format!("the trusted root {from} cannot be used")).caused_by(error)
+            })?;
         for entry in trust.ignored_entries() {
             note(&format!("an entry of the trusted root {from} cannot be read and is ignored: {entry}"));
         }
@@ -320,10 +346,14 @@ impl Published {
 }
 
 /// Reads the targets from the cache. Verifies all metadata again, because other programs can write there.
-async fn read(cache: &Cache, root: &[u8], services: Option<&str>) -> Result<Targets, Error> {
+async fn read_cached_targets(
+    cache: &TufCache,
+    root: &[u8],
+    config_target: Option<&str>,
+) -> Result<TufTargets, Error> {
     let work = async {
-        let updater = updater(StoreRepository::new(cache.clone()), root)?;
-        targets(updater.with_store(cache.clone()), services).await
+        let updater = new_tuf_updater(StoreRepository::new(cache.clone()), root)?;
+        refresh_and_get_targets(updater.with_store(cache.clone()), config_target).await
     };
     work.await.map_err(|error| {
         Error::undecided(format!("the cached TUF repository is invalid: `{}`", cache.folder.display()))
@@ -332,83 +362,86 @@ async fn read(cache: &Cache, root: &[u8], services: Option<&str>) -> Result<Targ
     })
 }
 
-fn updater(repository: impl Repository + 'static, root: &[u8]) -> sigstore_tuf::Result<Updater> {
+fn new_tuf_updater(repository: impl Repository + 'static, root: &[u8]) -> sigstore_tuf::Result<Updater> {
     let mut config = UpdaterConfig::default();
-    config.target_max_length = MAX_BYTES;
+    config.target_max_length = MAX_TUF_FILE_BYTES;
     Ok(Updater::new(repository, root)?.with_config(config))
 }
 
 /// The trusted root, and the `SigningConfig` if it was requested and exists.
-type Targets = (Vec<u8>, Option<Vec<u8>>);
+type TufTargets = (Vec<u8>, Option<Vec<u8>>);
 
-async fn targets(mut updater: Updater, services: Option<&str>) -> sigstore_tuf::Result<Targets> {
+async fn refresh_and_get_targets(
+    mut updater: Updater,
+    config_target: Option<&str>,
+) -> sigstore_tuf::Result<TufTargets> {
     let now = clock::now();
     updater.refresh(now).await?;
-    let root = updater.get_target(TARGET, now).await?;
-    let services = match services {
+    let root = updater.get_target(TRUSTED_ROOT_TARGET, now).await?;
+    let signing_config = match config_target {
         Some(name) if updater.get_target_info(name, now).await?.is_some() => {
             Some(updater.get_target(name, now).await?)
         }
         _ => None,
     };
-    Ok((root, services))
+    Ok((root, signing_config))
 }
 
 /// A TUF repository on the network.
-struct Remote {
+struct RemoteTufRepository {
     service: ServiceClient,
     base: Url,
 }
 
-impl Remote {
-    async fn get(&self, path: &str, max: u64) -> sigstore_tuf::Result<Option<Vec<u8>>> {
+impl RemoteTufRepository {
+    async fn fetch_file(&self, path: &str, max_bytes: u64) -> sigstore_tuf::Result<Option<Vec<u8>>> {
         let url = self.base.join(path).map_err(|error| {
             sigstore_tuf::Error::transport_with_source(format!("no URL for {path:?}"), error)
         })?;
-        let limit = usize::try_from(max.min(MAX_BYTES)).unwrap_or(usize::MAX);
-        let answer = self.service.fetch(&url, limit).await.map_err(|error| {
+        let limit = usize::try_from(max_bytes.min(MAX_TUF_FILE_BYTES)).unwrap_or(usize::MAX);
+        let response = self.service.fetch(&url, limit).await.map_err(|error| {
             sigstore_tuf::Error::transport_with_source(
                 format!("cannot fetch {path} from the repository"),
                 error,
             )
         })?;
-        match answer.status {
-            200 => Ok(Some(answer.bytes)),
+        match response.status {
+            200 => Ok(Some(response.bytes)),
             404 => Ok(None),
             // Object stores return 403 for missing files, such as the next root. The 403 of a proxy is an
             // error.
-            403 if path.ends_with(".root.json") && is_object_store(&answer.bytes) => Ok(None),
+            403 if path.ends_with(".root.json") && is_object_store_denial(&response.bytes) => Ok(None),
             status => Err(sigstore_tuf::Error::transport(
-                unexpected_response_error(&url, status, &answer.bytes).to_string(),
+                unexpected_response_error(&url, status, &response.bytes).to_string(),
             )),
         }
     }
 }
 
 /// Whether a response is the `AccessDenied` that S3-compatible stores return for a missing object.
-fn is_object_store(answer: &[u8]) -> bool {
-    let (code, start) = (b"<Code>AccessDenied</Code>", &answer[..answer.len().min(1024)]);
+fn is_object_store_denial(response: &[u8]) -> bool {
+    let (code, start) = (b"<Code>AccessDenied</Code>", &response[..response.len().min(1024)]);
     start.windows(code.len()).any(|part| part == code)
 }
 
-impl Repository for Remote {
+impl Repository for RemoteTufRepository {
     fn fetch_metadata<'a>(&'a self, name: &'a str, max_length: u64) -> FetchFuture<'a> {
-        Box::pin(self.get(name, max_length))
+        Box::pin(self.fetch_file(name, max_length))
     }
 
     fn fetch_target<'a>(&'a self, path: &'a str, max_length: u64) -> FetchFuture<'a> {
-        Box::pin(async move { self.get(&format!("targets/{path}"), max_length).await })
+        Box::pin(async move { self.fetch_file(&format!("targets/{path}"), max_length).await })
     }
 }
 
 /// The cached files of one TUF repository. Reads have a size limit.
 #[derive(Debug, Clone)]
-struct Cache {
+struct TufCache {
     folder: PathBuf,
     files: FileStore,
 }
 
-impl Cache {
+impl TufCache {
     fn new(folder: &Path) -> Self {
         Self { folder: folder.to_owned(), files: FileStore::new(folder) }
     }
@@ -421,27 +454,27 @@ impl Cache {
     }
 }
 
-impl Cache {
+impl TufCache {
     /// Records the time of a successful fetch.
-    fn fetched(&self) {
+    fn record_fetch(&self) {
         // If this fails, the next run fetches again.
-        let _ = std::fs::write(self.folder.join(FETCHED), b"");
+        let _ = std::fs::write(self.folder.join(LAST_FETCH_FILE), b"");
     }
 
     /// The time since the last successful fetch.
     fn age(&self) -> Option<Duration> {
-        std::fs::metadata(self.folder.join(FETCHED)).ok()?.modified().ok()?.elapsed().ok()
+        std::fs::metadata(self.folder.join(LAST_FETCH_FILE)).ok()?.modified().ok()?.elapsed().ok()
     }
 
     /// Whether a target is cached. An unreadable target counts as cached.
-    fn has(&self, target: &str) -> bool {
+    fn has_target(&self, target: &str) -> bool {
         !matches!(self.folder.join("targets").join(target).try_exists(), Ok(false))
     }
 }
 
-impl MetadataStore for Cache {
+impl MetadataStore for TufCache {
     fn load(&self, name: &str) -> sigstore_tuf::Result<Option<Vec<u8>>> {
-        match files::read(&self.folder.join(name)) {
+        match files::read_file(&self.folder.join(name)) {
             Ok(bytes) => Ok(Some(bytes)),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(sigstore_tuf::Error::io(format!("reading {name}"), error)),
@@ -453,13 +486,13 @@ impl MetadataStore for Cache {
     }
 }
 
-fn parse(url: &str) -> Result<Url, Error> {
+fn parse_url(url: &str) -> Result<Url, Error> {
     Url::parse(url).map_err(|error| Error::invalid_request(format!("`{url}` is not a URL")).caused_by(error))
 }
 
 /// Adds a trailing slash, so that `Url::join` appends to the path.
-fn directory(url: &Url) -> Result<Url, Error> {
-    if url.path().ends_with('/') { Ok(url.clone()) } else { parse(&format!("{url}/")) }
+fn with_trailing_slash(url: &Url) -> Result<Url, Error> {
+    if url.path().ends_with('/') { Ok(url.clone()) } else { parse_url(&format!("{url}/")) }
 }
 
 #[cfg(test)]
@@ -471,11 +504,11 @@ mod tests {
     #[test]
     fn the_built_in_roots_are_valid() {
         crate::init().unwrap();
-        for instance in [Instance::PublicGood, Instance::Staging] {
-            let metadata = TrustedMetadataSet::from_root(instance.root()).unwrap();
+        for instance in [BuiltInInstance::PublicGood, BuiltInInstance::Staging] {
+            let metadata = TrustedMetadataSet::from_root(instance.initial_tuf_root()).unwrap();
             assert!(metadata.root().consistent_snapshot);
-            SigstoreTrust::from_json(instance.trusted_root().as_bytes()).unwrap();
-            assert!(parse(instance.url()).unwrap().path().ends_with('/'));
+            SigstoreTrust::from_json(instance.embedded_trusted_root().as_bytes()).unwrap();
+            assert!(parse_url(instance.tuf_url()).unwrap().path().ends_with('/'));
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::tlog::policy::PolicyWitness;
 const MAX_ATTEMPTS: usize = 3;
 
 /// The answer of a witness.
-pub enum Answered {
+pub enum WitnessResponse {
     /// The witness signed; the signature is verified.
     Cosigned(String),
     /// The witness saw another history of the log. The number is the size of that log, if the witness
@@ -27,53 +27,53 @@ pub enum Answered {
 ///
 /// # Errors
 /// When the witness cannot be reached, refuses, or returns anything else.
-pub async fn ask(
+pub async fn request_cosignature(
     service: &ServiceClient,
-    known: &PolicyWitness,
+    witness: &PolicyWitness,
     log: &ReleaseLog,
     note: &SignedCheckpoint,
-) -> Result<Answered, Error> {
-    let name = &known.witness;
-    let url = known.url.as_deref().unwrap_or_default();
+) -> Result<WitnessResponse, Error> {
+    let name = &witness.witness;
+    let url = witness.url.as_deref().unwrap_or_default();
     let url: Url = url
         .parse()
         .map_err(|error| Error::invalid_request(format!("the witness `{name}` has no valid URL: {error}")))?;
     let url = join_url(&url, "add-checkpoint")?;
-    let mut old = log.size_cosigned_by(&known.witness);
+    let mut old_size = log.size_cosigned_by(&witness.witness);
     for _ in 0..MAX_ATTEMPTS {
-        let proof: String = usize::try_from(old)
+        let proof: String = usize::try_from(old_size)
             .map(|old| log.consistency_proof(old))
             .unwrap_or_default()
             .iter()
             .map(|hash| STANDARD.encode(hash.as_bytes()) + "\n")
             .collect();
-        let bytes = format!("old {old}\n{proof}\n{}", note.text()).into_bytes();
+        let bytes = format!("old {old_size}\n{proof}\n{}", note.text()).into_bytes();
         let body = RequestBody { content_type: "text/plain; charset=utf-8", accept: "*/*", bytes };
-        let answer = service.post(&url, &body).await?;
-        let text = String::from_utf8_lossy(&answer.bytes);
-        match answer.status {
+        let response = service.post(&url, &body).await?;
+        let text = String::from_utf8_lossy(&response.bytes);
+        match response.status {
             200 => {
                 if note.with_cosignature(name, &text).is_some() {
-                    return Ok(Answered::Cosigned(text.into_owned()));
+                    return Ok(WitnessResponse::Cosigned(text.into_owned()));
                 }
                 return Err(Error::undecided(format!("the witness `{name}` returned no valid cosignature"))
                     .hint("the file of the log may contain an old key of the witness"));
             }
             409 => match text.trim().parse() {
                 // The answer is the size that the witness last saw.
-                Ok(seen) if seen != old && seen <= note.tree_size() => old = seen,
-                Ok(seen) => return Ok(Answered::Elsewhere(Some(seen))),
-                Err(_) => return Ok(Answered::Elsewhere(None)),
+                Ok(seen) if seen != old_size && seen <= note.tree_size() => old_size = seen,
+                Ok(seen) => return Ok(WitnessResponse::Elsewhere(Some(seen))),
+                Err(_) => return Ok(WitnessResponse::Elsewhere(None)),
             },
-            422 => return Ok(Answered::Elsewhere(None)),
+            422 => return Ok(WitnessResponse::Elsewhere(None)),
             404 => {
-                return Err(unexpected_response_error(&url, 404, &answer.bytes).hint(format!(
+                return Err(unexpected_response_error(&url, 404, &response.bytes).hint(format!(
                     "the operator of the witness must add the log first: {}",
                     note.checkpoint().origin()
                 )));
             }
-            status => return Err(unexpected_response_error(&url, status, &answer.bytes)),
+            status => return Err(unexpected_response_error(&url, status, &response.bytes)),
         }
     }
-    Ok(Answered::Elsewhere(None))
+    Ok(WitnessResponse::Elsewhere(None))
 }

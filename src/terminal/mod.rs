@@ -18,7 +18,7 @@ use crate::text::strip_hidden_chars;
 /// When to colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[cfg_attr(feature = "cli", derive(clap::ValueEnum))]
-pub enum Color {
+pub enum ColorChoice {
     /// On a terminal, unless `NO_COLOR` is set
     #[default]
     Auto,
@@ -41,22 +41,24 @@ pub struct Printer {
 impl Printer {
     /// Creates a printer. `quiet` drops messages, but never results or errors. With `ci`, text that a CI
     /// runner would execute as a command is neutralized; only errors become annotations.
-    pub fn new(color: Color, quiet: bool, ci: bool) -> Self {
-        let wanted = |terminal: bool| match color {
-            Color::Always => true,
-            Color::Never => false,
-            Color::Auto => terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
+    pub fn new(color: ColorChoice, quiet: bool, ci: bool) -> Self {
+        let uses_color = |terminal: bool| match color {
+            ColorChoice::Always => true,
+            ColorChoice::Never => false,
+            ColorChoice::Auto => {
+                terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+            }
         };
         Self {
             quiet,
-            color_stdout: wanted(std::io::stdout().is_terminal()),
-            color_stderr: wanted(std::io::stderr().is_terminal()),
+            color_stdout: uses_color(std::io::stdout().is_terminal()),
+            color_stderr: uses_color(std::io::stderr().is_terminal()),
             ci,
         }
     }
 
     /// From now on, prints one line to stderr for each request to a registry, and for each retry.
-    pub fn trace(&self) {
+    pub fn enable_tracing(&self) {
         let lines = tracing_subscriber::fmt::layer()
             .with_writer(std::io::stderr)
             .with_ansi(self.color_stderr)
@@ -68,7 +70,7 @@ impl Printer {
     }
 
     /// Whether results may be coloured.
-    pub fn colors(&self) -> bool {
+    pub fn uses_color(&self) -> bool {
         self.color_stdout
     }
 
@@ -76,15 +78,15 @@ impl Printer {
     ///
     /// # Errors
     /// When stdout is closed. The run has failed then, whatever its result is.
-    pub fn data(&self, text: &str) -> std::io::Result<()> {
-        let mut text = self.neutralize(text);
-        if let Some(columns) = width::columns(std::io::stdout()) {
+    pub fn print_result(&self, text: &str) -> std::io::Result<()> {
+        let mut text = self.neutralize_in_ci(text);
+        if let Some(columns) = width::terminal_columns(std::io::stdout()) {
             text = width::fit_headline(&text, columns);
         }
         if !text.ends_with('\n') {
             text.push('\n');
         }
-        self.bytes(text.as_bytes())
+        self.print_bytes(text.as_bytes())
     }
 
     /// Prints bytes unchanged.
@@ -92,39 +94,39 @@ impl Printer {
     /// # Errors
     /// When stdout is closed.
     #[allow(clippy::unused_self, reason = "all output goes through a printer")]
-    pub fn bytes(&self, bytes: &[u8]) -> std::io::Result<()> {
-        progress::clear();
+    pub fn print_bytes(&self, bytes: &[u8]) -> std::io::Result<()> {
+        progress::clear_progress();
         let mut out = std::io::stdout().lock();
         out.write_all(bytes)?;
         out.flush()
     }
 
-    fn neutralize(self, text: &str) -> String {
-        if self.ci { ci::neutralize(text) } else { text.to_owned() }
+    fn neutralize_in_ci(self, text: &str) -> String {
+        if self.ci { ci::neutralize_runner_commands(text) } else { text.to_owned() }
     }
 
     /// Shows progress on a terminal for as long as this future is polled.
-    pub async fn progress(self) {
+    pub async fn show_progress(self) {
         let dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
         if !self.quiet && !self.ci && !dumb && std::io::stderr().is_terminal() {
-            progress::show().await;
+            progress::show_progress().await;
         }
     }
 
     /// Prints a message, unless the printer is quiet.
-    pub fn talk(&self, text: &str) {
+    pub fn print_message(&self, text: &str) {
         if !self.quiet {
-            write_stderr(&self.neutralize(text));
+            write_stderr(&self.neutralize_in_ci(text));
         }
     }
 
     /// Asks a question and waits for a line of input; `None` at the end of the input. Only call this if
-    /// [`is_attended`].
+    /// [`is_interactive`].
     ///
     /// # Errors
     /// When stdin cannot be read.
     #[allow(clippy::unused_self, reason = "all output goes through a printer")]
-    pub fn ask(&self, question: &str) -> std::io::Result<Option<String>> {
+    pub fn prompt(&self, question: &str) -> std::io::Result<Option<String>> {
         // Stderr is not locked while waiting, so that an interrupt can be reported.
         write!(std::io::stderr(), "{} ", strip_hidden_chars(question))?;
         let mut answer = String::new();
@@ -135,39 +137,39 @@ impl Printer {
     /// The width to which messages are wrapped. `None` if stderr is not a terminal.
     pub(crate) fn message_columns(self) -> Option<usize> {
         // A CI runner would execute a command at the start of a new line.
-        width::columns(std::io::stderr()).filter(|_| !self.ci)
+        width::terminal_columns(std::io::stderr()).filter(|_| !self.ci)
     }
 
     /// Prints an error, its causes and the hint.
-    pub fn error(&self, error: &Error) {
+    pub fn print_error(&self, error: &Error) {
         let bold =
             |word: &str| if self.color_stderr { format!("\x1b[1;31m{word}\x1b[0m") } else { word.to_owned() };
         let columns = self.message_columns();
-        let after = |label: &str, message: &str| {
+        let wrap_after = |label: &str, message: &str| {
             let message = strip_hidden_chars(message);
-            columns.map(|columns| width::wrap(&message, label.len(), columns)).unwrap_or(message)
+            columns.map(|columns| width::wrap_first_line(&message, label.len(), columns)).unwrap_or(message)
         };
-        let mut text = format!("{} {}", bold("error:"), after("error: ", &error.to_string()));
+        let mut text = format!("{} {}", bold("error:"), wrap_after("error: ", &error.to_string()));
         for cause in error.causes() {
-            let _ = write!(text, "\n  caused by: {}", after("  caused by: ", &cause));
+            let _ = write!(text, "\n  caused by: {}", wrap_after("  caused by: ", &cause));
         }
         if let Some(hint) = error.hint_text() {
-            let _ = write!(text, "\n\nhint: {}", after("hint: ", hint));
+            let _ = write!(text, "\n\nhint: {}", wrap_after("hint: ", hint));
         }
-        write_stderr(&self.neutralize(&text));
+        write_stderr(&self.neutralize_in_ci(&text));
         if self.ci {
-            write_stderr(&ci::annotation(error));
+            write_stderr(&ci::format_error_annotation(error));
         }
     }
 }
 
 /// Whether a person can read stderr and type an answer.
-pub fn is_attended() -> bool {
+pub fn is_interactive() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
 fn write_stderr(text: &str) {
-    progress::clear();
+    progress::clear_progress();
     // If stderr is closed, there is no other place to report that.
     let _ = writeln!(std::io::stderr().lock(), "{text}");
 }

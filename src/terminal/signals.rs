@@ -23,19 +23,28 @@ impl Interrupt {
     ///
     /// # Errors
     /// When the thread cannot be started.
-    pub fn listen_until(self: &Arc<Self>, printer: Printer, limit: Option<Duration>) -> io::Result<()> {
+    pub fn listen_with_time_limit(
+        self: &Arc<Self>,
+        printer: Printer,
+        limit: Option<Duration>,
+    ) -> io::Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let signals = {
             let _inside = runtime.enter();
-            Signals::new()?
+            TerminationSignals::new()?
         };
         let interrupt = Arc::clone(self);
-        let handle = move || runtime.block_on(interrupt.handle(signals, printer, limit));
+        let handle = move || runtime.block_on(interrupt.exit_at_signal_or_timeout(signals, printer, limit));
         thread::Builder::new().name("signals".to_owned()).spawn(handle)?;
         Ok(())
     }
 
-    async fn handle(&self, mut signals: Signals, printer: Printer, limit: Option<Duration>) {
+    async fn exit_at_signal_or_timeout(
+        &self,
+        mut signals: TerminationSignals,
+        printer: Printer,
+        limit: Option<Duration>,
+    ) {
         let late = async {
             let Some(limit) = limit else { return std::future::pending().await };
             tokio::time::sleep(limit).await;
@@ -54,14 +63,14 @@ impl Interrupt {
                 break (error, code);
             }
         };
-        let ended = async {
+        let print_error_late = async {
             tokio::time::sleep(EXIT_AFTER).await;
             // Stderr may block, so the exit does not wait for this.
-            let _ = tokio::task::spawn_blocking(move || printer.error(&error)).await;
+            let _ = tokio::task::spawn_blocking(move || printer.print_error(&error)).await;
         };
         tokio::select! {
             () = signals.next() => {}
-            () = ended => {}
+            () = print_error_late => {}
         }
         #[allow(clippy::exit, reason = "the main thread may be blocked forever")]
         std::process::exit(code)
@@ -69,10 +78,10 @@ impl Interrupt {
 }
 
 #[cfg(unix)]
-struct Signals([tokio::signal::unix::Signal; 2]);
+struct TerminationSignals([tokio::signal::unix::Signal; 2]);
 
 #[cfg(unix)]
-impl Signals {
+impl TerminationSignals {
     fn new() -> std::io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
         Ok(Self([signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?]))
@@ -88,10 +97,10 @@ impl Signals {
 }
 
 #[cfg(not(unix))]
-struct Signals;
+struct TerminationSignals;
 
 #[cfg(not(unix))]
-impl Signals {
+impl TerminationSignals {
     #[allow(clippy::unnecessary_wraps, reason = "the signature is the same on Unix")]
     fn new() -> std::io::Result<Self> {
         Ok(Self)

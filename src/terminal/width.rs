@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 use crate::report::style::shorten_digests;
 
 /// The columns of a terminal. `None` for a file or a pipe, which gets all text unchanged.
-pub(super) fn columns(stream: impl AsFd) -> Option<usize> {
+pub(super) fn terminal_columns(stream: impl AsFd) -> Option<usize> {
     rustix::termios::tcgetwinsize(stream).ok().map(|size| usize::from(size.ws_col)).filter(|width| *width > 0)
 }
 
@@ -22,10 +22,10 @@ pub(super) fn fit_headline(text: &str, columns: usize) -> String {
 
 /// Breaks the first line of a message between words. It begins after `used` columns. Further lines are meant to be
 /// copied, and stay as they are.
-pub(super) fn wrap(message: &str, mut used: usize, columns: usize) -> String {
+pub(super) fn wrap_first_line(message: &str, mut used: usize, columns: usize) -> String {
     let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
     let mut text = String::new();
-    for (number, word) in words(first).enumerate() {
+    for (number, word) in split_words(first).enumerate() {
         // A reference that is wider than the terminal breaks before its digest.
         let is_too_wide = word.chars().count() + 2 > columns;
         let at = word.find("@sha256:").filter(|_| is_too_wide).map_or(word.len(), |at| at + 1);
@@ -47,7 +47,7 @@ pub(super) fn wrap(message: &str, mut used: usize, columns: usize) -> String {
 }
 
 /// The words of a line. A command between backticks is one word.
-fn words(line: &str) -> impl Iterator<Item = &str> {
+fn split_words(line: &str) -> impl Iterator<Item = &str> {
     let mut is_code = false;
     line.split(move |letter| {
         is_code ^= letter == '`';
@@ -59,15 +59,15 @@ fn words(line: &str) -> impl Iterator<Item = &str> {
 mod tests {
     use super::*;
 
-    fn digest() -> String {
+    fn sample_digest() -> String {
         format!("sha256:{}", "a1".repeat(32))
     }
 
     #[test]
     fn a_headline_is_shortened_only_if_no_digest_is_lost() {
-        let headline = format!("✓ approved  ghcr.io/acme/app@{}\n", digest());
-        let report = format!("{headline}  {}\n", digest());
-        let short = format!("✓ approved  ghcr.io/acme/app@sha256:a1a1a1a1a1a1…\n  {}\n", digest());
+        let headline = format!("✓ approved  ghcr.io/acme/app@{}\n", sample_digest());
+        let report = format!("{headline}  {}\n", sample_digest());
+        let short = format!("✓ approved  ghcr.io/acme/app@sha256:a1a1a1a1a1a1…\n  {}\n", sample_digest());
         assert_eq!(fit_headline(&report, 80), short);
         assert_eq!(fit_headline(&report, 120), report);
         assert_eq!(fit_headline(&headline, 80), headline);
@@ -75,10 +75,19 @@ mod tests {
 
     #[test]
     fn messages_break_between_words_and_outside_of_commands() {
-        assert_eq!(wrap("then run `quorate attest` again", 6, 24), "then run\n  `quorate attest` again");
-        assert_eq!(wrap("add this:\n--adopt a b c d e f", 6, 16), "add this:\n--adopt a b c d e f");
-        let missing = format!("no image `ghcr.io/acme/app@{}`", digest());
-        assert_eq!(wrap(&missing, 7, 80), format!("no image `ghcr.io/acme/app@\n  {}`", digest()));
-        assert_eq!(wrap(&missing, 7, 120), missing);
+        assert_eq!(
+            wrap_first_line("then run `quorate attest` again", 6, 24),
+            "then run\n  `quorate attest` again"
+        );
+        assert_eq!(
+            wrap_first_line("add this:\n--adopt a b c d e f", 6, 16),
+            "add this:\n--adopt a b c d e f"
+        );
+        let missing = format!("no image `ghcr.io/acme/app@{}`", sample_digest());
+        assert_eq!(
+            wrap_first_line(&missing, 7, 80),
+            format!("no image `ghcr.io/acme/app@\n  {}`", sample_digest())
+        );
+        assert_eq!(wrap_first_line(&missing, 7, 120), missing);
     }
 }

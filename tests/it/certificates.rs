@@ -20,7 +20,7 @@ use quorate::attestation::{
     SubjectAlternativeName, TransparencyRequirement, WitnessQuorum, envelope,
 };
 use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
-use quorate::edge::sigstore::log::{self, By, Version};
+use quorate::edge::sigstore::log::{self, By as EntryVerifier, Version as RekorVersion};
 use quorate::edge::sigstore::service::Service as ServiceClient;
 use quorate::edge::sigstore::signer::{KeyPair, KeySource};
 use quorate::edge::sigstore::tsa;
@@ -141,17 +141,17 @@ impl World {
     fn bundle(&self, pair: &KeyPair, certificate: Option<&[u8]>, payload: &[u8], seen: Seen) -> Value {
         let signature = pair.sign(&envelope::pre_auth_encoding(payload)).unwrap();
         let sealed = envelope::build_envelope(payload.to_vec(), signature.clone());
-        let by = certificate.map_or(By::Key(pair.public()), By::Certificate);
+        let by = certificate.map_or(EntryVerifier::Key(pair.public()), EntryVerifier::Certificate);
         let entry = |url: String, version| {
             let log = log::Log { url: url.parse().unwrap(), version };
             runtime().block_on(log::submit(&self.service, &log, by, &sealed)).unwrap().unwrap()
         };
         let mut entries = Vec::new();
         if matches!(seen, Seen::Old | Seen::Both) {
-            entries.push(entry(self.old.url(), Version::V1));
+            entries.push(entry(self.old.url(), RekorVersion::V1));
         }
         if matches!(seen, Seen::New | Seen::Both) {
-            entries.push(entry(self.new.url(), Version::V2));
+            entries.push(entry(self.new.url(), RekorVersion::V2));
         }
         let stamps = if matches!(seen, Seen::Old | Seen::Nowhere) {
             Vec::new()

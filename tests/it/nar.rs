@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
 use proptest::prelude::*;
-use quorate::edge::image::tree::nar_hash;
+use quorate::edge::image::tree::nar_hash as compute_nar_hash;
 use quorate::nix::NarHash;
 use quorate::oci::Digest;
 
@@ -66,7 +66,7 @@ proptest! {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("tree");
         make(&path, &node);
-        prop_assert_eq!(nar_hash(&path).unwrap(), reference_hash(&path));
+        prop_assert_eq!(compute_nar_hash(&path).unwrap(), reference_hash(&path));
     }
 }
 
@@ -76,7 +76,7 @@ fn padding_is_right_around_eight() {
     for length in [0, 1, 7, 8, 9, 15, 16, 17, (1 << 18) - 1, 1 << 18, (1 << 18) + 1] {
         let path = folder.path().join(length.to_string());
         fs::write(&path, vec![7; length]).unwrap();
-        assert_eq!(nar_hash(&path).unwrap(), reference_hash(&path), "{length} bytes");
+        assert_eq!(compute_nar_hash(&path).unwrap(), reference_hash(&path), "{length} bytes");
     }
 }
 
@@ -85,8 +85,8 @@ fn sockets_and_missing_files_are_errors() {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("socket");
     let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
-    assert!(nar_hash(&socket).unwrap_err().to_string().contains("neither a file"));
-    assert!(nar_hash(&folder.path().join("absent")).unwrap_err().to_string().contains("absent"));
+    assert!(compute_nar_hash(&socket).unwrap_err().to_string().contains("neither a file"));
+    assert!(compute_nar_hash(&folder.path().join("absent")).unwrap_err().to_string().contains("absent"));
 }
 
 #[test]
@@ -99,5 +99,8 @@ fn names_that_are_not_utf8_are_hashed_by_their_bytes() {
         fs::write(tree.join(std::ffi::OsStr::from_bytes(name)), name).unwrap();
     }
     // From `nix-store --dump | sha256sum` of Nix 2.8. `tests/peers/nar.rs` runs Nix itself.
-    assert_eq!(nar_hash(&tree).unwrap().to_string(), "sha256-rPiJNffRtwZ69r6C2KJM/HnJPS8CPBS0KHeYtHKb/F0=");
+    assert_eq!(
+        compute_nar_hash(&tree).unwrap().to_string(),
+        "sha256-rPiJNffRtwZ69r6C2KJM/HnJPS8CPBS0KHeYtHKb/F0="
+    );
 }

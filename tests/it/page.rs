@@ -87,7 +87,7 @@ fn written(env: &TestEnv) -> (String, Value) {
 }
 
 fn view(data: &Value, now: Timestamp) -> Value {
-    serde_json::from_str(&quorate::page::view(data.to_string().as_bytes(), now)).unwrap()
+    serde_json::from_str(&quorate::page::render_view_json(data.to_string().as_bytes(), now)).unwrap()
 }
 
 #[track_caller]

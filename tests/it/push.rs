@@ -6,8 +6,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
-use quorate::edge::image::built::Built;
-use quorate::edge::image::outgoing::{How, Outgoing};
+use quorate::edge::image::built::Built as BuildOutput;
+use quorate::edge::image::outgoing::{How as PrepareOptions, Outgoing as OutgoingImage};
 use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, client};
@@ -162,8 +162,9 @@ async fn an_archive_that_changes_during_the_push_is_refused() {
     let mut archive = build("amd64", "hello").docker_archive();
     fs::write(&path, &archive).unwrap();
     let registry = Registry::new(RegistryClientOptions::default()).unwrap();
-    let how = How { store_root: "/".into(), gzip: false, run: false, system: None };
-    let outgoing = Outgoing::of(&registry, &Built::Path(path.clone()), &how).await.unwrap();
+    let how = PrepareOptions { store_root: "/".into(), gzip: false, run: false, system: None };
+    let outgoing =
+        OutgoingImage::from_build_output(&registry, &BuildOutput::Path(path.clone()), &how).await.unwrap();
     let mut layer = Vec::new();
     outgoing.write_layer(0, &mut layer).unwrap();
     assert_eq!(image::digest(&layer), outgoing.manifest.layers[0].digest.to_string());
@@ -172,7 +173,7 @@ async fn an_archive_that_changes_during_the_push_is_refused() {
     fs::write(&path, &archive).unwrap();
     let changed = outgoing.write_layer(0, &mut Vec::new()).unwrap_err();
     assert!(changed.to_string().contains("changed while it was read"), "{changed}");
-    let changed = outgoing.compressed(None).await.err().unwrap();
+    let changed = outgoing.compress_with_gzip(None).await.err().unwrap();
     assert!(changed.to_string().contains("changed while it was read"), "{changed}");
 }
 

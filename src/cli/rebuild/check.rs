@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::oci::Digest;
 use crate::ops::rebuild::check::{BUILD_SCRIPT, CheckoutCheck};
 use crate::rebuild::committed_files::{has_uncommitted_changes, read_committed_file};
-use crate::rebuild::mirror::Mirror;
+use crate::rebuild::mirror::GitMirror;
 use crate::rebuild::state::StateFolder;
 use crate::text::to_printable_line;
 
@@ -24,7 +24,7 @@ impl RebuildArgs {
     ) -> Result<CommandOutput, Error> {
         let checkout = std::env::current_dir()
             .map_err(|error| Error::invalid_request("cannot read the current folder").caused_by(error))?;
-        let (mirror, head) = Mirror::of_checkout(&checkout).await?;
+        let (mirror, head) = GitMirror::of_checkout(&checkout).await?;
         if !self.machine.has_fixed_recipe() && read_committed_file(BUILD_SCRIPT).await.is_none() {
             return Err(Error::invalid_request(format!("the commit has no script `{BUILD_SCRIPT}`")).hint(
                 "commit the script that `quorate init` writes, or add `--build COMMAND`, or `--package NAME` for a flake",
@@ -34,7 +34,7 @@ impl RebuildArgs {
             return Err(Error::invalid_request("`--check` builds for one system")
                 .hint("run it once for each `--system`"));
         };
-        let tell = |text: &str| session.printer.talk(&to_printable_line(text));
+        let tell = |text: &str| session.printer.print_message(&to_printable_line(text));
         if has_uncommitted_changes().await {
             tell(
                 "warning: only the commit HEAD is built, and this checkout has changes that are not committed",
@@ -56,7 +56,7 @@ impl RebuildArgs {
             progress: &tell,
         };
         // The first signal ends the build.
-        let report = session.interrupt.within(Duration::ZERO, check.run()).await;
+        let report = session.interrupt.run_with_grace_period(Duration::ZERO, check.run()).await;
         let report = report.unwrap_or_else(|| Err(Error::interrupted("interrupted")))?;
         let error = (!report.is_same).then(|| {
             Error::refusal("two builds of this commit differ")

@@ -5,14 +5,14 @@ use crate::cli::value_parsers::flatten_lists;
 use crate::credentials::pull_login::{PullLogin, contains_secret};
 use crate::error::Error;
 use crate::oci::Repository;
-use crate::rebuild::machine::Machine;
+use crate::rebuild::machine::BuildMachine;
 use crate::registry::Registry;
 
 const READ_ONLY_HINT: &str = "give the build a token of its own that can only read";
 
 /// Fails if `--pull-login` or `--pass-env` contains the login with which this builder pushes to `vote_stores`.
 pub(super) async fn refuse_own_login(
-    machine: &Machine,
+    machine: &BuildMachine,
     registry: &Registry,
     vote_stores: &[&Repository],
 ) -> Result<(), Error> {

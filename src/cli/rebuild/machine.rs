@@ -16,8 +16,8 @@ use crate::credentials::{Credentials, Login};
 use crate::error::Error;
 use crate::ops::rebuild::RebuildProject;
 use crate::rebuild::id_mapping::IdMapping;
-use crate::rebuild::machine::{Machine, Recipe};
-use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, Nix};
+use crate::rebuild::machine::{BuildMachine, BuildRecipe};
+use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, NixSettings};
 use crate::rebuild::sandbox::Sandbox;
 
 /// Folders with the open files of this process.
@@ -84,7 +84,7 @@ impl BuildMachineArgs {
     }
 
     /// A machine that keeps its builds away from the secrets.
-    pub(super) async fn to_sandboxed_machine(&self, secrets: SecretLocations) -> Result<Machine, Error> {
+    pub(super) async fn to_sandboxed_machine(&self, secrets: SecretLocations) -> Result<BuildMachine, Error> {
         if let Some(name) = flatten_lists(&self.pass_env).iter().find(|name| secrets.is_secret_variable(name))
         {
             return Err(Error::invalid_request(format!(
@@ -122,7 +122,7 @@ impl BuildMachineArgs {
     pub(super) async fn to_machine_without_secrets(
         &self,
         projects: &[RebuildProject],
-    ) -> Result<Machine, Error> {
+    ) -> Result<BuildMachine, Error> {
         let mut secret = find_signing_secret();
         for project in projects {
             let found = Credentials::from_environment().find_login(&project.repository, true).await;
@@ -139,21 +139,21 @@ impl BuildMachineArgs {
         }
     }
 
-    async fn to_machine(&self, sandbox: Option<Sandbox>) -> Result<Machine, Error> {
+    async fn to_machine(&self, sandbox: Option<Sandbox>) -> Result<BuildMachine, Error> {
         let flake = || {
             let (caches, mut cache_keys) =
                 (self.binary_caches().unwrap_or_default(), flatten_lists(&self.cache_key));
             if caches.iter().any(|cache| cache.trim_end_matches('/') == NIXOS_CACHE.trim_end_matches('/')) {
                 cache_keys.push(NIXOS_CACHE_KEY.to_owned());
             }
-            Recipe::Flake(Nix { caches, cache_keys }, self.package.clone())
+            BuildRecipe::Flake(NixSettings { caches, cache_keys }, self.package.clone())
         };
-        let recipe = self.build.clone().map_or_else(flake, Recipe::Command);
+        let recipe = self.build.clone().map_or_else(flake, BuildRecipe::Command);
         let pull_login = match &self.pull_login {
             Some(path) => Some(PullLogin::read(path).await?),
             None => None,
         };
         let (git_hosts, timeout) = (flatten_lists(&self.git_host), self.build_timeout);
-        Ok(Machine { recipe, sandbox, git_hosts, pull_login, timeout, min_free_gb: self.min_free })
+        Ok(BuildMachine { recipe, sandbox, git_hosts, pull_login, timeout, min_free_gb: self.min_free })
     }
 }

@@ -32,16 +32,16 @@ use crate::ops::rebuild::{RebuildProject, RebuildRun, SignVoteCallback, VoterSet
 use crate::ops::sign::{SigningMethod, SigningSetup};
 use crate::policy::{Builder, Policy};
 use crate::process::hide_open_files_from_children;
-use crate::rebuild::job::Job;
-use crate::rebuild::machine::Machine;
+use crate::rebuild::job::RebuildJob;
+use crate::rebuild::machine::BuildMachine;
 use crate::rebuild::state::StateFolder;
-use crate::rebuild::unwritable;
+use crate::rebuild::unwritable_path_error;
 use crate::rebuild::work_list::WorkList;
 use crate::registry::{Access, Registry};
 use crate::report::RenderReport as _;
 use crate::report::rebuild::RebuildReport;
 use crate::sigstore::signer::KeySource;
-use crate::sigstore::signing_config::Services;
+use crate::sigstore::signing_config::SigningServices;
 use crate::{clock, files, report};
 use machine::BuildMachineArgs;
 use scope::RebuildScopeArgs;
@@ -168,7 +168,7 @@ impl CliCommand for RebuildArgs {
             .hint("add `--policy FILE`, or leave out `--record-dissent`"));
         }
         hide_open_files_from_children();
-        let path = self.state.clone().or_else(|| files::state("rebuild"));
+        let path = self.state.clone().or_else(|| files::state_folder("rebuild"));
         let path = path.ok_or_else(|| {
             Error::invalid_request("this user has no home folder").hint("add `--state DIR`")
         })?;
@@ -181,7 +181,7 @@ impl CliCommand for RebuildArgs {
         let run_once = async || {
             let run = Box::pin(self.run_once(&mut folder, std::mem::take(&mut retry), session));
             // A service ends its build at the first signal.
-            let run = session.interrupt.within(Duration::ZERO, run).await;
+            let run = session.interrupt.run_with_grace_period(Duration::ZERO, run).await;
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
         let final_document = || RebuildReport::new(Vec::new(), 0, clock::now()).render_json();
@@ -252,7 +252,7 @@ impl RebuildArgs {
             sign: is_signing.then_some(sign),
             builds_folder: std::fs::create_dir_all(&builds)
                 .and_then(|()| builds.canonicalize())
-                .map_err(unwritable(&builds))?,
+                .map_err(unwritable_path_error(&builds))?,
             published_folder: folder.path().join("published"),
             given_jobs: self
                 .work
@@ -262,7 +262,7 @@ impl RebuildArgs {
                 .transpose()?,
             dry_run: self.dry_run,
             retry,
-            progress: &|text| session.printer.talk(&crate::text::to_printable_line(text)),
+            progress: &|text| session.printer.print_message(&crate::text::to_printable_line(text)),
         };
         let (report, jobs) = rebuild.run(folder).await?;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
@@ -274,14 +274,14 @@ impl RebuildArgs {
             .into_iter()
             .flatten();
         let error = errors.next();
-        errors.for_each(|error| session.printer.error(&error));
+        errors.for_each(|error| session.printer.print_error(&error));
         Ok((CommandOutput::new(report, error), metrics))
     }
 
     /// Checks that a build gets no login that can push.
     async fn check_logins(
         &self,
-        machine: &Machine,
+        machine: &BuildMachine,
         projects: &[RebuildProject],
         registry: &Registry,
         session: &CommandSession,
@@ -392,7 +392,7 @@ impl RebuildArgs {
         policy: Option<&Policy>,
         registry: &Registry,
         session: &CommandSession,
-    ) -> Result<(SigningMethod, SigstoreTrust, Services), Error> {
+    ) -> Result<(SigningMethod, SigstoreTrust, SigningServices), Error> {
         let trust = self.rules.trust.for_signing_under(policy);
         let (trust, services) = trust.load_trust_and_services(&self.signing, registry, session).await?;
         let hand = self
@@ -427,7 +427,7 @@ fn unknown_builder_error() -> Error {
     Error::invalid_request("the name of this builder is not known").hint("add `--builder NAME`")
 }
 
-fn read_jobs(path: &Path) -> Result<Vec<Job>, Error> {
+fn read_jobs(path: &Path) -> Result<Vec<RebuildJob>, Error> {
     let WorkList::V1 { jobs } = serde_json::from_slice(&read_option_file(path)?).map_err(|error| {
         Error::invalid_request(format!("`{}` is not a list of builds", format_path(path)))
             .caused_by(error)

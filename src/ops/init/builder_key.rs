@@ -20,7 +20,7 @@ pub(crate) struct CiBuilderKey {
 impl CiBuilderKey {
     /// The file for the key of a project. `None` without a home folder.
     pub(crate) fn default_path(home: &ForgeRepository) -> Option<PathBuf> {
-        Some(files::state("keys")?.join(home.host()).join(home.path()).join("builder.key"))
+        Some(files::state_folder("keys")?.join(home.host()).join(home.path()).join("builder.key"))
     }
 
     /// The key of an earlier run, or else a new key. Nothing is written.
@@ -28,7 +28,7 @@ impl CiBuilderKey {
         let (pair, pem) = if files::is_absent(&file) {
             KeyPair::generate()?
         } else {
-            let bytes = files::read(&file).map_err(|error| {
+            let bytes = files::read_file(&file).map_err(|error| {
                 Error::invalid_request(format!("cannot read `{}`", file.display())).caused_by(error)
             })?;
             let pair = KeyPair::load(&KeySource::File(file.clone()), "QUORATE_KEY_PASSPHRASE")?;
@@ -43,15 +43,15 @@ impl CiBuilderKey {
             return Ok(());
         }
         let created = self.file.parent().map_or(Ok(()), std::fs::create_dir_all);
-        created.and_then(|()| files::write_new(&self.file, self.private.expose().as_bytes(), true)).map_err(
-            |error| {
+        created
+            .and_then(|()| files::write_new_file(&self.file, self.private.expose().as_bytes(), true))
+            .map_err(|error| {
                 Error::invalid_request(format!(
                     "cannot write the key of the CI jobs to `{}`",
                     self.file.display()
                 ))
                 .caused_by(error)
                 .hint("create a key with `quorate key generate FILE`, and add `--public-key FILE.pub`")
-            },
-        )
+            })
     }
 }

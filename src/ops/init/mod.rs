@@ -24,7 +24,7 @@ use crate::project::{
     ProjectSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, find_image_package,
 };
 use crate::registry::{Access, Registry};
-use crate::sigstore::signing_config::Services;
+use crate::sigstore::signing_config::SigningServices;
 
 /// A git checkout that the files are written for.
 #[derive(Debug, Clone)]
@@ -42,16 +42,16 @@ pub struct ProjectCheckout {
 /// # Errors
 /// If there is none, or git fails.
 pub async fn find_checkout() -> Result<ProjectCheckout, Error> {
-    let top = git::top()
+    let top = git::find_checkout_root()
         .await
         .map_err(|why| Error::undecided("git could not look for a checkout").caused_by(why))?;
     let top = top.ok_or_else(|| {
         Error::invalid_request("this folder is not in a git checkout")
             .hint("run `quorate init` in your project, or run `git init` first")
     })?;
-    let flake = files::read(&top.join("flake.nix")).unwrap_or_default();
+    let flake = files::read_file(&top.join("flake.nix")).unwrap_or_default();
     let package = find_image_package(&String::from_utf8_lossy(&flake));
-    let tags = git::tags().await;
+    let tags = git::list_git_tags().await;
     Ok(ProjectCheckout {
         top,
         package,
@@ -65,7 +65,7 @@ pub async fn find_checkout() -> Result<ProjectCheckout, Error> {
 /// If there is no such remote, or its web address is unknown.
 pub async fn detect_project_home() -> Result<ForgeRepository, Error> {
     const HINT: &str = "name the repository: `--source-uri https://github.com/acme/app`";
-    let origin = git::origin().await;
+    let origin = git::find_origin_url().await;
     let origin = origin.map_err(|why| {
         Error::invalid_request("the remote `origin` has no plain URL").caused_by(why).hint(HINT)
     })?;
@@ -101,7 +101,7 @@ pub fn plan_project_files(project: &ProjectSettings) -> Result<[GeneratedFile; 2
 /// # Errors
 /// If one of them exists.
 pub fn require_files_absent(top: &Path, paths: &[&str]) -> Result<(), Error> {
-    paths.iter().try_for_each(|path| new_files::free(top, Path::new(path)))
+    paths.iter().try_for_each(|path| new_files::check_can_create(top, Path::new(path)))
 }
 
 /// The image that the tag `latest` names, and its platforms if it is an index.
@@ -151,7 +151,7 @@ impl PrivateSigstore {
     ) -> Result<Option<Self>, Error> {
         let read_file = |name: &str| -> Result<Option<String>, Error> {
             let Some(path) = read_variable(name) else { return Ok(None) };
-            let bytes = files::read(Path::new(&path)).map_err(|why| {
+            let bytes = files::read_file(Path::new(&path)).map_err(|why| {
                 Error::invalid_request(format!("cannot read `{path}`, the file in {name}")).caused_by(why)
             })?;
             Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
@@ -164,7 +164,7 @@ impl PrivateSigstore {
         }
         let Some(root) = root else { return Ok(None) };
         let has_authority = match &services {
-            Some(services) => Services::from_json(services, clock::now())?.fulcio.is_some(),
+            Some(services) => SigningServices::from_json(services, clock::now())?.fulcio.is_some(),
             // The jobs sign with the public services.
             None => true,
         };
@@ -198,7 +198,7 @@ fn format_signing_config([fulcio, rekor, tsa]: &[Option<String>; 3], rekor_versi
 /// Leaves out files that the checkout has already.
 pub(crate) fn drop_existing_files(top: &Path, files: Vec<GeneratedFile>) -> Vec<GeneratedFile> {
     let is_unchanged = |file: &GeneratedFile| {
-        files::read(&top.join(file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes())
+        files::read_file(&top.join(file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes())
     };
     files.into_iter().filter(|file| !is_unchanged(file)).collect()
 }

@@ -56,7 +56,7 @@ pub(crate) fn find_image_packages(top: &Path) -> Vec<FlakeImage> {
 /// The reason why the file cannot be searched.
 pub(crate) fn read_checkout_file(top: &Path, path: &str) -> Result<String, String> {
     let file = Some(top.join(path)).filter(|file| file.is_file()).ok_or("it is not a regular file")?;
-    let bytes = files::read(&file).map_err(|error| error.to_string())?;
+    let bytes = files::read_file(&file).map_err(|error| error.to_string())?;
     if bytes.len() > MAX_FILE_BYTES {
         return Err(format!("it is larger than {} KiB", MAX_FILE_BYTES >> 10));
     }

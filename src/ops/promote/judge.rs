@@ -43,7 +43,7 @@ impl PromotionRun<'_> {
         );
         let (mut copied, mut attachments) = (None, Vec::new());
         if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
-            journal.note("copying", json!({ "from": source.to_string() }))?;
+            journal.append_step("copying", json!({ "from": source.to_string() }))?;
             let context = self.context.with_deadline(self.request.copy_timeout);
             copied = Some(copy::copy_release(&context, source, destination, &judged.gathered).await?);
             if !self.request.no_attachments {
@@ -58,7 +58,7 @@ impl PromotionRun<'_> {
                 .decide_for_request(context.judge_without_origins(destination, copy, &self.expected).await?);
         }
         check_quorum_not_lowered(self.context.policy, destination, &self.expected, &judged.verdict)?;
-        journal.note("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
+        journal.append_step("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
         let JudgedImage { gathered, verdict, .. } = judged;
         let are_tags_named = !self.request.tags.is_empty();
         let report = PromoteReport {

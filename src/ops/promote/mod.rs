@@ -33,8 +33,8 @@ use super::context::JudgingContext;
 use super::requirements::build_requirements;
 use crate::attestation::NamedTrusts;
 use crate::error::Error;
-use crate::files::journal::{About, Earlier, Journal};
-use crate::image::images::absent;
+use crate::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
+use crate::image::images::missing_image_error;
 use crate::oci::Tag;
 use crate::policy::promotion::CommitHints;
 use crate::policy::{Approval, Candidate, Policy, ReleaseExpectations, TagKind, VerdictPurpose};
@@ -103,7 +103,7 @@ pub(crate) async fn promote_release(
     let image = promotion.wait_for_image(&mut wait).await?;
     let mut journal = promotion.open_journal(&image)?;
     let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
-    if let Err(error) = journal.note("end", json!({ "outcome": report.outcome().as_str() })) {
+    if let Err(error) = journal.append_step("end", json!({ "outcome": report.outcome().as_str() })) {
         report.unfinished.get_or_insert(error);
     }
     Ok(report)
@@ -162,7 +162,7 @@ impl PromotionRun<'_> {
         loop {
             let error = match self.step_context().registry.fetch_manifest(reference).await {
                 Ok(Some(image)) => return Ok(image),
-                Ok(None) => absent(reference).into_awaitable(),
+                Ok(None) => missing_image_error(reference).into_awaitable(),
                 Err(error) => error.into(),
             };
             if !wait.pause_after_error(&error).await {
@@ -176,7 +176,8 @@ impl PromotionRun<'_> {
             return Ok(Journal::default());
         };
         let (repository, policy) = (self.request.destination(), self.context.policy.digest());
-        let (journal, earlier) = Journal::open(path, About { repository, digest: image.digest, policy })?;
+        let (journal, earlier) =
+            Journal::open(path, JournalSubject { repository, digest: image.digest, policy })?;
         if !earlier.is_empty() {
             (self.progress)(&describe_interrupted_run(&earlier));
         }
@@ -190,7 +191,7 @@ impl PromotionRun<'_> {
 }
 
 /// Describes the images that the tags named before an interrupted run.
-fn describe_interrupted_run(earlier: &Earlier) -> String {
+fn describe_interrupted_run(earlier: &TagsBeforeInterruption) -> String {
     let tags = earlier.iter().map(|(tag, before)| {
         let before = before.map_or("nothing".to_owned(), |before| before.to_string());
         format!("`{tag}` named {before}")

@@ -101,7 +101,7 @@ impl PromotionRun<'_> {
         journal: &mut Journal,
     ) -> Result<PlannedPromotion, PromotionEarlyEnd> {
         let plan = TagWritePlan::new(&release.image, tags, &self.request.tag_options());
-        let noted = journal.note("planned", json!({ "tags": plan.journal_entries() }));
+        let noted = journal.append_step("planned", json!({ "tags": plan.journal_entries() }));
         PromotionState { release, plan }.continue_after(noted).map(PlannedPromotion)
     }
 
@@ -148,11 +148,11 @@ impl PromotionRun<'_> {
         let (image, interrupt) = (state.release.image.clone(), self.request.interrupt);
         let tags_on_withdrawn_release = self.find_tags_of_withdrawn_images(&state.plan).await;
         let mut report = PromoteReport { tags_on_withdrawn_release, ..state.into_report(None) };
-        if report.outcome().is_success() && !interrupt.came() {
+        if report.outcome().is_success() && !interrupt.is_interrupted() {
             remove_platform_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
                 .await;
         }
-        if interrupt.came() && report.unfinished.is_none() {
+        if interrupt.is_interrupted() && report.unfinished.is_none() {
             report.unfinished = Some(tag_write_interrupted_error());
         }
         report
@@ -167,7 +167,7 @@ impl PromotionRun<'_> {
             sign_and_attach_record(&context, approval, candidate, recording, dry_run, self.progress).await?;
         let entry = signed.to_json();
         release.report.record = Some(signed);
-        journal.note("recorded", entry)
+        journal.append_step("recorded", entry)
     }
 
     /// Adds an entry for each commit that gives the image a tag.
@@ -202,8 +202,8 @@ impl PromotionRun<'_> {
         journal: &mut Journal,
     ) -> Result<(), Error> {
         let confirmed = self.tag_writer().read_back(&mut plan.writes, result).await;
-        let noted =
-            journal.note("written", json!({ "tags": plan.journal_entries(), "right": confirmed.is_ok() }));
+        let noted = journal
+            .append_step("written", json!({ "tags": plan.journal_entries(), "right": confirmed.is_ok() }));
         confirmed.and(noted)
     }
 
@@ -214,7 +214,8 @@ impl PromotionRun<'_> {
         plan: &mut TagWritePlan,
         journal: &mut Journal,
     ) -> Result<(), Error> {
-        let Some(listed) = plan.listed_tags.as_ref().filter(|_| !self.request.interrupt.came()) else {
+        let Some(listed) = plan.listed_tags.as_ref().filter(|_| !self.request.interrupt.is_interrupted())
+        else {
             return Ok(());
         };
         if self.request.allow_rollback || !plan.writes.iter().any(TagWrite::can_lose_to_higher_version) {
@@ -275,7 +276,8 @@ impl PromotionRun<'_> {
     /// The other tags of the withdrawn images that the tags of this promotion have left.
     async fn find_tags_of_withdrawn_images(&self, plan: &TagWritePlan) -> Vec<Tag> {
         let withdrawn: BTreeSet<Digest> = plan.writes.iter().filter_map(TagWrite::withdrawn_image).collect();
-        let is_needed = !withdrawn.is_empty() && !self.request.dry_run && !self.request.interrupt.came();
+        let is_needed =
+            !withdrawn.is_empty() && !self.request.dry_run && !self.request.interrupt.is_interrupted();
         let Some(listed) = plan.listed_tags.as_ref().filter(|_| is_needed) else { return Vec::new() };
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
         find_tags_on_withdrawn_images(

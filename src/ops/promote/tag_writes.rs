@@ -92,7 +92,11 @@ impl TagWriter<'_> {
             return TagWriteOutcome::Done;
         }
         self.interrupt.hold();
-        match self.interrupt.within(FINISH_WRITES_TIMEOUT, self.write_in_order(writes, journal)).await {
+        match self
+            .interrupt
+            .run_with_grace_period(FINISH_WRITES_TIMEOUT, self.write_in_order(writes, journal))
+            .await
+        {
             Some(Ok(())) => TagWriteOutcome::Done,
             Some(Err(error)) => TagWriteOutcome::Failed(error),
             None => TagWriteOutcome::CutOff,
@@ -118,12 +122,13 @@ impl TagWriter<'_> {
             .for_each(TagWrite::mark_skipped);
         let mut read_result = None;
         // After an interrupt, tags are restored even if all writes succeeded.
-        if matches!(result, TagWriteOutcome::Done) && !interrupt.came() {
-            read_result =
-                interrupt.within(Duration::ZERO, self.read_written(writes, ReadBackAfter::Success)).await;
+        if matches!(result, TagWriteOutcome::Done) && !interrupt.is_interrupted() {
+            read_result = interrupt
+                .run_with_grace_period(Duration::ZERO, self.read_written(writes, ReadBackAfter::Success))
+                .await;
         }
         match read_result {
-            Some(Ok(())) if !interrupt.came() => return Ok(()),
+            Some(Ok(())) if !interrupt.is_interrupted() => return Ok(()),
             Some(_) => {}
             // The error is known. This read only updates the reports.
             None => drop(self.read_written(writes, ReadBackAfter::Failure).await),
@@ -135,7 +140,7 @@ impl TagWriter<'_> {
             TagWriteOutcome::Done | TagWriteOutcome::CutOff => read_result.and_then(Result::err),
         };
         Err(match failure {
-            Some(error) if error.kind() != ErrorKind::Interrupted && interrupt.came() => {
+            Some(error) if error.kind() != ErrorKind::Interrupted && interrupt.is_interrupted() => {
                 tag_write_interrupted_error().caused_by(error)
             }
             Some(error) => error,
@@ -210,7 +215,7 @@ impl TagWriter<'_> {
     ) -> Result<(), Error> {
         self.stop_if_interrupted()?;
         writes.retain(|write| write.is_due());
-        journal.writing(writes.iter().map(|write| (write.tag(), write.report.before)))?;
+        journal.record_tags_before_write(writes.iter().map(|write| (write.tag(), write.report.before)))?;
         let results =
             join_all(writes.iter_mut().map(|write| write.write(&self.registry, self.interrupt))).await;
         results.into_iter().collect()
@@ -224,12 +229,16 @@ impl TagWriter<'_> {
     }
 
     fn registry_for_read_back(&self) -> Registry {
-        let limit = if self.interrupt.came() { READ_BACK_TIMEOUT_IF_INTERRUPTED } else { READ_BACK_TIMEOUT };
+        let limit = if self.interrupt.is_interrupted() {
+            READ_BACK_TIMEOUT_IF_INTERRUPTED
+        } else {
+            READ_BACK_TIMEOUT
+        };
         self.registry.with_deadline(limit)
     }
 
     fn stop_if_interrupted(&self) -> Result<(), Error> {
-        if self.interrupt.came() { Err(tag_write_interrupted_error()) } else { Ok(()) }
+        if self.interrupt.is_interrupted() { Err(tag_write_interrupted_error()) } else { Ok(()) }
     }
 }
 
@@ -404,7 +413,7 @@ impl TagWrite {
     }
 
     async fn write(&mut self, registry: &Registry, interrupt: &Interrupt) -> Result<(), Error> {
-        if interrupt.came() {
+        if interrupt.is_interrupted() {
             return Err(tag_write_interrupted_error());
         }
         self.state = TagWriteState::Tried;

@@ -20,7 +20,7 @@ pub(super) async fn remove_platform_tags(
 ) {
     let removals =
         request.untag.iter().map(|tag| remove_platform_tag(registry, tag, release, request.dry_run));
-    let removals = request.interrupt.within(Duration::ZERO, join_all(removals)).await;
+    let removals = request.interrupt.run_with_grace_period(Duration::ZERO, join_all(removals)).await;
     for (tag, removal) in request.untag.iter().zip(removals.unwrap_or_default()) {
         match removal {
             Ok(removal) => report.untagged.push(UntagReport { tag: tag.tag().clone(), removal }),

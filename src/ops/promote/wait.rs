@@ -53,7 +53,7 @@ impl<'a> PromotionWait<'a> {
 
     async fn pause(&mut self, reason: String, min_pause: Duration) -> bool {
         let time_left = self.limit.saturating_sub(self.start.elapsed());
-        if time_left.is_zero() || self.interrupt.came() {
+        if time_left.is_zero() || self.interrupt.is_interrupted() {
             return false;
         }
         if reason != self.last_reason {
@@ -66,6 +66,6 @@ impl<'a> PromotionWait<'a> {
         let pause =
             ConstantBuilder::new().with_delay(base_pause).with_jitter().build().next().unwrap_or(base_pause);
         let sleep = tokio::time::sleep(pause.max(min_pause).min(time_left));
-        self.interrupt.within(Duration::ZERO, sleep).await.is_some()
+        self.interrupt.run_with_grace_period(Duration::ZERO, sleep).await.is_some()
     }
 }

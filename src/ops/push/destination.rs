@@ -8,7 +8,7 @@ use tokio::sync::OnceCell;
 
 use crate::error::Error;
 use crate::image::images;
-use crate::image::outgoing::Outgoing;
+use crate::image::outgoing_image::OutgoingImage;
 use crate::oci::{ImageStore, Manifest, Repository, Tag};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{RawManifest, Registry, RegistryError};
@@ -16,7 +16,7 @@ use crate::registry::{RawManifest, Registry, RegistryError};
 /// The form in which the image is pushed.
 pub(super) enum ImageToPush {
     /// The blobs come from the build.
-    Built(Outgoing),
+    Built(OutgoingImage),
     /// The blobs come from a repository that has the image.
     Stored(Repository, Manifest),
     /// Nothing is pushed: a layer has another digest, or cannot be read.
@@ -112,7 +112,7 @@ impl<'a> PushDestination<'a> {
             ImageToPush::Stored(from, manifest) => {
                 let (from, to) =
                     (ImageStore::Repository(from.clone()), ImageStore::Repository(self.repository.clone()));
-                images::bring(registry, &[(from, manifest)], &to).await
+                images::copy_images(registry, &[(from, manifest)], &to).await
             }
             ImageToPush::Unreadable(_, error) => Err(error.duplicate()),
         }

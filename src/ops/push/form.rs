@@ -10,8 +10,8 @@ use super::request::PushRequest;
 use crate::error::Error;
 use crate::image::compressor::Compressor;
 use crate::image::layer_cache::LayerCache;
-use crate::image::layers::{self, Depth, LayerCheck};
-use crate::image::outgoing::{Compression, Outgoing};
+use crate::image::layers::{self, LayerCheck, LayerCheckDepth};
+use crate::image::outgoing_image::{CompressionPlan, OutgoingImage};
 use crate::oci::{ImageStore, Manifest, Tag, media_type};
 use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
 use crate::registry::Registry;
@@ -23,14 +23,14 @@ const MIN_COMMIT_DIGITS: usize = 7;
 pub(super) async fn choose_compressed_form(
     registry: &Registry,
     request: &PushRequest,
-    mut outgoing: Outgoing,
+    mut outgoing: OutgoingImage,
     destinations: &[PushDestination<'_>],
 ) -> Result<ImageToPush, Error> {
     let cache = if request.reuse && !request.dry_run { LayerCache::open() } else { LayerCache::default() };
     let search =
         ExistingImageSearch { registry, destinations, cache: &cache, accepts_any_form: request.usual };
     let mut compression =
-        Compression::new(if request.zstd { Compressor::Zstd } else { Compressor::Gzip }, &cache);
+        CompressionPlan::new(if request.zstd { Compressor::Zstd } else { Compressor::Gzip }, &cache);
     let first = destinations.first().map(|destination| (registry, destination.repository));
     let reuse_blobs = async {
         if let Some((registry, repository)) = first {
@@ -55,7 +55,9 @@ pub(super) async fn choose_compressed_form(
     if !request.usual {
         return Ok(ImageToPush::Built(
             match destinations.iter().find(|to| to.tags.is_empty() && !request.zstd) {
-                Some(destination) => outgoing.as_first_compressed(registry, destination.repository).await?,
+                Some(destination) => {
+                    outgoing.match_first_release_blobs(registry, destination.repository).await?
+                }
                 None => outgoing,
             },
         ));
@@ -130,7 +132,7 @@ impl<'a> ExistingImageSearch<'a> {
     async fn choose_tagged(
         &self,
         mut images: Vec<ExistingTaggedImage<'a>>,
-        outgoing: &Outgoing,
+        outgoing: &OutgoingImage,
     ) -> Option<ExistingTaggedImage<'a>> {
         images.retain(|image| self.may_be_same_image(&image.manifest, &outgoing.manifest));
         for image in self.sort_by_precedence(images).await {
@@ -139,12 +141,12 @@ impl<'a> ExistingImageSearch<'a> {
             }
             let (store, config) =
                 (ImageStore::Repository(image.destination.repository.clone()), &outgoing.config);
-            match layers::bind_with_cache(
+            match layers::check_layers_with_cache(
                 self.registry,
                 &store,
                 &image.manifest,
                 config,
-                Depth::Bind,
+                LayerCheckDepth::Bind,
                 self.cache,
             )
             .await

@@ -1,7 +1,7 @@
 //! The inputs of `push`.
 
-use crate::image::built::Built;
-use crate::image::outgoing::How;
+use crate::image::build_output::BuildOutput;
+use crate::image::outgoing_image::PrepareOptions;
 use crate::oci::{NixSystem, Repository, Tag};
 use crate::policy::Policy;
 
@@ -9,7 +9,7 @@ use crate::policy::Policy;
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 pub struct PushRequest {
     /// The result of the build.
-    pub source: Built,
+    pub source: BuildOutput,
     /// Each repository once, with the tags that the image gets there.
     pub targets: Vec<(Repository, Vec<Tag>)>,
     /// The platform suffix to add to each tag.
@@ -17,7 +17,7 @@ pub struct PushRequest {
     /// The system of the build, if the user named it.
     pub system: Option<NixSystem>,
     /// How the result of the build is read.
-    pub how: How,
+    pub how: PrepareOptions,
     /// Whether the user chose no compression. Then layers get gzip, unless the build has its own manifest, or a tag
     /// already names the image in another form.
     pub usual: bool,

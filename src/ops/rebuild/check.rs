@@ -8,17 +8,17 @@ use futures_util::future::join_all;
 
 use crate::diagnosis::{CauseGroup, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers};
 use crate::error::Error;
-use crate::image::built::Built;
+use crate::image::build_output::BuildOutput;
 use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::{Digest, NixSystem, Reference};
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::rebuild::committed_files::{list_tracked_files, read_committed_file};
-use crate::rebuild::machine::{Attempt, BuildOrder, Machine, Recipe};
-use crate::rebuild::mirror::{GitRef, Mirror};
+use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
+use crate::rebuild::mirror::{GitMirror, GitRef};
 use crate::rebuild::output::{BuildFolder, BuildResult};
-use crate::rebuild::sandbox::Conditions;
+use crate::rebuild::sandbox::BuildConditions;
 use crate::registry::{Access, Registry};
 use crate::report::rebuild_check::{CheckReport, FileWarning};
 
@@ -34,9 +34,9 @@ const MAX_READ_FILES: usize = 20;
 
 /// One run of `rebuild --check`.
 pub(crate) struct CheckoutCheck<'a> {
-    pub(crate) machine: &'a Machine,
+    pub(crate) machine: &'a BuildMachine,
     /// The repository of the checkout, and its commit.
-    pub(crate) mirror: &'a Mirror,
+    pub(crate) mirror: &'a GitMirror,
     pub(crate) head: &'a GitRef,
     pub(crate) system: NixSystem,
     /// The folder for both builds. It keeps images that differ.
@@ -53,12 +53,13 @@ impl CheckoutCheck<'_> {
         let folders = [1, 2].map(|number| BuildFolder::new(self.builds, "last", number));
         self.machine.remove_folder(&self.builds.join("last")).await?;
         let interval = tokio::time::sleep(BUILD_INTERVAL);
-        self.build(&folders[0], Attempt::First, Conditions::Usual).await?;
+        self.build(&folders[0], BuildAttempt::First, BuildConditions::Usual).await?;
         interval.await;
-        let second = self.build(&folders[1], Attempt::Second, Conditions::Varied).await?;
+        let second = self.build(&folders[1], BuildAttempt::Second, BuildConditions::Varied).await?;
         let registry = self.registry.with_deadline(self.timeout);
-        let open =
-            async |folder: &BuildFolder| open_built_image(&registry, &Built::Path(folder.image())).await;
+        let open = async |folder: &BuildFolder| {
+            open_built_image(&registry, &BuildOutput::Path(folder.image_path())).await
+        };
         let first = open(&folders[0]).await?;
         let (is_same, causes) = match second {
             BuildResult::Image(_) => {
@@ -88,7 +89,7 @@ impl CheckoutCheck<'_> {
         if is_same {
             self.machine.remove_folder(&self.builds.join("last")).await?;
         }
-        let images = folders.iter().map(BuildFolder::image).filter(|image| image.exists()).collect();
+        let images = folders.iter().map(BuildFolder::image_path).filter(|image| image.exists()).collect();
         let (commit, platform) = (self.head.commit.clone(), self.system.platform());
         Ok(CheckReport { commit, platform, is_same, causes, warnings, images })
     }
@@ -96,12 +97,12 @@ impl CheckoutCheck<'_> {
     async fn build(
         &self,
         folder: &BuildFolder,
-        attempt: Attempt,
-        conditions: Conditions,
+        attempt: BuildAttempt,
+        conditions: BuildConditions,
     ) -> Result<BuildResult, Error> {
-        self.machine.check_space(self.builds)?;
-        let number = if attempt == Attempt::First { 1 } else { 2 };
-        (self.progress)(&format!("build {number} of 2; its log is {}", folder.log().display()));
+        self.machine.check_space_to_start(self.builds)?;
+        let number = if attempt == BuildAttempt::First { 1 } else { 2 };
+        (self.progress)(&format!("build {number} of 2; its log is {}", folder.log_path().display()));
         let GitRef { name: git_ref, commit, committer_time, .. } = self.head;
         let (mirror, system, committer_time) = (self.mirror, self.system, *committer_time);
         let order =
@@ -109,7 +110,7 @@ impl CheckoutCheck<'_> {
         self.machine.build(&order, folder, self.progress).await.inspect_err(|_| {
             folder.last_log_lines().iter().for_each(|line| (self.progress)(&format!("| {line}")));
         })?;
-        folder.result(&self.registry.with_deadline(self.timeout), system).await
+        folder.read_result(&self.registry.with_deadline(self.timeout), system).await
     }
 
     /// The warnings about the Dockerfiles, and about the image of the first build.
@@ -118,7 +119,7 @@ impl CheckoutCheck<'_> {
         registry: &Registry,
         image: &ComparedImage,
     ) -> Result<Vec<FileWarning>, Error> {
-        let Recipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
+        let BuildRecipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
         let (mut warnings, files) = (Vec::new(), read_dependency_files().await?);
         for path in find_dockerfiles(command).await? {
             let dockerfile = read_committed_file(&path).await.unwrap_or_default();

@@ -7,13 +7,13 @@ use super::RebuildRun;
 use crate::diagnosis::CauseGroup;
 use crate::error::Error;
 use crate::files;
-use crate::image::built::Built;
+use crate::image::build_output::BuildOutput;
 use crate::image::images;
-use crate::image::layout::Layout;
+use crate::image::layout::ImageLayout;
 use crate::oci::{ImageStore, Manifest};
 use crate::ops::compare::{CompareSource, compare_images};
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::rebuild::job::Job;
+use crate::rebuild::job::RebuildJob;
 use crate::rebuild::state::BuildRecord;
 use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
@@ -36,7 +36,7 @@ impl RebuildRun<'_> {
     /// Compares a built image with the published image. Later runs read the result from the state folder.
     pub(super) async fn report_difference(
         &self,
-        job: &Job,
+        job: &RebuildJob,
         built: &Path,
         record: &mut BuildRecord,
         row: RebuildRow,
@@ -49,7 +49,7 @@ impl RebuildRun<'_> {
         if causes.is_none() && self.download_published_image(job, &published).await.is_ok() {
             let found = self.compare_images(built, &published).await;
             // Without the file, the next run compares again.
-            let _ = serde_json::to_vec(&found.causes).map(|bytes| files::write(&cache, &bytes));
+            let _ = serde_json::to_vec(&found.causes).map(|bytes| files::write_file(&cache, &bytes));
             record.differences.insert(job.manifest, found.location);
             causes = Some(found.causes);
         }
@@ -62,19 +62,19 @@ impl RebuildRun<'_> {
     }
 
     /// Copies the published image to an OCI layout. The registry may delete it before a person compares the images.
-    async fn download_published_image(&self, job: &Job, layout: &Path) -> Result<(), Error> {
+    async fn download_published_image(&self, job: &RebuildJob, layout: &Path) -> Result<(), Error> {
         let registry = &self.step_registry();
         let raw = fetch_required_manifest(registry, &job.repository.at_digest(job.manifest)).await?;
         let manifest = Manifest::parse(raw.bytes).map_err(|error| Error::undecided(error.to_string()))?;
         let from = ImageStore::Repository(job.repository.clone());
-        images::bring(registry, &[(from, &manifest)], &ImageStore::Layout(layout.to_owned())).await?;
-        Layout::open(layout)?.list(&manifest.descriptor(), None)
+        images::copy_images(registry, &[(from, &manifest)], &ImageStore::Layout(layout.to_owned())).await?;
+        ImageLayout::open(layout)?.add_to_index(&manifest.descriptor(), None)
     }
 
     async fn compare_images(&self, one: &Path, other: &Path) -> ImageDifference {
         let without_causes =
             |location: &str| ImageDifference { location: location.to_owned(), causes: Vec::new() };
-        let [one, other] = [one, other].map(|path| CompareSource::Built(Built::Path(path.to_owned())));
+        let [one, other] = [one, other].map(|path| CompareSource::Built(BuildOutput::Path(path.to_owned())));
         // The error is not shown: an image JSON can name any file of this machine as a layer.
         let Ok(compared) = compare_images(&self.step_registry(), &one, &other).await else {
             return without_causes("the configuration; the layers cannot be read here");

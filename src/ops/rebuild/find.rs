@@ -18,8 +18,8 @@ use crate::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
 };
 use crate::policy::rejected_votes::find_rejected_votes;
-use crate::rebuild::job::Job;
-use crate::rebuild::mirror::{GitRef, Mirror};
+use crate::rebuild::job::RebuildJob;
+use crate::rebuild::mirror::{GitMirror, GitRef};
 use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
@@ -29,7 +29,7 @@ impl RebuildRun<'_> {
     pub(super) async fn find_tasks(
         &self,
         project: &RebuildProject,
-        mirror: &Mirror,
+        mirror: &GitMirror,
         new_tags: &BTreeMap<String, Timestamp>,
     ) -> Result<Vec<RebuildTask>, Error> {
         let refs = match &project.candidate {
@@ -58,7 +58,7 @@ impl RebuildRun<'_> {
         Ok(stream::iter(searches).buffered(MAX_CONCURRENT_CANDIDATES).concat().await)
     }
 
-    fn allowed_refs<'m>(&self, project: &RebuildProject, mirror: &'m Mirror) -> Vec<&'m GitRef> {
+    fn allowed_refs<'m>(&self, project: &RebuildProject, mirror: &'m GitMirror) -> Vec<&'m GitRef> {
         let rules =
             self.context.as_ref().map(|context| context.policy.rules_for_repository(&project.repository));
         let is_allowed = |GitRef { name, .. }: &&GitRef| {
@@ -72,7 +72,7 @@ impl RebuildRun<'_> {
     fn recent_refs<'m>(
         &self,
         project: &RebuildProject,
-        mirror: &'m Mirror,
+        mirror: &'m GitMirror,
         new_tags: &BTreeMap<String, Timestamp>,
     ) -> Vec<&'m GitRef> {
         let mut refs = self.allowed_refs(project, mirror);
@@ -101,7 +101,7 @@ impl RebuildRun<'_> {
     async fn refs_of_candidate<'m>(
         &self,
         project: &RebuildProject,
-        mirror: &'m Mirror,
+        mirror: &'m GitMirror,
         candidate: &Reference,
     ) -> Result<Vec<&'m GitRef>, Error> {
         let image = fetch_required_manifest(&self.step_registry(), candidate).await?;
@@ -227,7 +227,7 @@ impl RebuildRun<'_> {
             ),
             RebuildAction::Build(order) => {
                 let must_equal = self.agreement(&project.repository) == AgreementLevel::Build;
-                return RebuildTask::Run(Job {
+                return RebuildTask::Run(RebuildJob {
                     repository: project.repository.clone(),
                     source_uri: project.source_uri.clone(),
                     git_ref: git_ref.name.clone(),

@@ -21,10 +21,10 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::{NixSystem, Reference, Repository};
 use crate::policy::{AgreementLevel, Glob};
-use crate::rebuild::job::Job;
-use crate::rebuild::machine::Machine;
-use crate::rebuild::mirror::Mirror;
-use crate::rebuild::output::remove;
+use crate::rebuild::job::RebuildJob;
+use crate::rebuild::machine::BuildMachine;
+use crate::rebuild::mirror::GitMirror;
+use crate::rebuild::output::force_remove_folder;
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
 use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, short_ref_name};
@@ -77,7 +77,7 @@ impl RebuildScope {
 enum RebuildTask {
     /// There is nothing to build or sign.
     Report(RebuildRow),
-    Run(Job),
+    Run(RebuildJob),
 }
 
 /// One run.
@@ -90,7 +90,7 @@ pub(crate) struct RebuildRun<'a> {
     pub(crate) scope: RebuildScope,
     pub(crate) voter: VoterSettings,
     /// `None` if another container or job builds.
-    pub(crate) machine: Option<Machine>,
+    pub(crate) machine: Option<BuildMachine>,
     /// `None` if another container or job signs.
     pub(crate) sign: Option<SignVoteCallback<'a>>,
     /// The folder with the builds, as a path without links.
@@ -98,7 +98,7 @@ pub(crate) struct RebuildRun<'a> {
     /// The folder for published images that differ from their builds.
     pub(crate) published_folder: PathBuf,
     /// The jobs that the signing half found. With them, no registry is read.
-    pub(crate) given_jobs: Option<Vec<Job>>,
+    pub(crate) given_jobs: Option<Vec<RebuildJob>>,
     pub(crate) dry_run: bool,
     /// Whether to forget all earlier results and failures.
     pub(crate) retry: bool,
@@ -127,7 +127,10 @@ impl RebuildRun<'_> {
     }
 
     /// Does all work, and also returns the jobs that still need a build. The failure of one job is a row of the report.
-    pub(crate) async fn run(&self, folder: &mut StateFolder) -> Result<(RebuildReport, Vec<Job>), Error> {
+    pub(crate) async fn run(
+        &self,
+        folder: &mut StateFolder,
+    ) -> Result<(RebuildReport, Vec<RebuildJob>), Error> {
         if let Some(machine) = &self.machine {
             machine.check(&self.builds_folder, self.progress).await?;
         }
@@ -163,14 +166,13 @@ impl RebuildRun<'_> {
     async fn find_project_tasks(
         &self,
         project: &RebuildProject,
-        mirrors: &mut BTreeMap<String, Mirror>,
+        mirrors: &mut BTreeMap<String, GitMirror>,
         folder: &mut StateFolder,
     ) -> Result<Vec<RebuildTask>, Error> {
         let mirror = match mirrors.entry(project.url.clone()) {
             Entry::Occupied(fetched) => fetched.into_mut(),
-            Entry::Vacant(new) => {
-                new.insert(Mirror::fetch(folder.path(), &project.url, project.source_uri.as_deref()).await?)
-            }
+            Entry::Vacant(new) => new
+                .insert(GitMirror::fetch(folder.path(), &project.url, project.source_uri.as_deref()).await?),
         };
         let now = clock::now();
         folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
@@ -192,7 +194,7 @@ impl RebuildRun<'_> {
         let is_old =
             |used| !self.dry_run && (self.retry || now.duration_since(used) > REMOVE_UNUSED_BUILD_AFTER);
         for (id, _) in state.builds.iter().filter(|(_, record)| is_old(record.used)) {
-            remove(&self.published_folder.join(id))?;
+            force_remove_folder(&self.published_folder.join(id))?;
             self.remove_builds(id).await?;
         }
         state.builds.retain(|_, record| !is_old(record.used));

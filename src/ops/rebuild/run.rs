@@ -4,11 +4,11 @@ use super::RebuildRun;
 use crate::attestation::BuildContent;
 use crate::clock;
 use crate::error::{Error, ErrorKind};
-use crate::rebuild::job::{Job, ResultScope};
-use crate::rebuild::machine::{Attempt, BuildOrder, Machine};
-use crate::rebuild::mirror::Mirror;
+use crate::rebuild::job::{RebuildJob, ResultScope};
+use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
+use crate::rebuild::mirror::GitMirror;
 use crate::rebuild::output::{BuildFolder, BuildResult};
-use crate::rebuild::sandbox::Conditions;
+use crate::rebuild::sandbox::BuildConditions;
 use crate::rebuild::state::{BuildRecord, StateFolder};
 use crate::report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
 
@@ -16,7 +16,12 @@ const NOT_REPEATABLE_NOTE: &str = "built only once, so no dissent is signed: Nix
     derivation, or has content-addressed derivations";
 
 impl RebuildRun<'_> {
-    pub(super) async fn run_job(&self, job: &Job, mirror: &Mirror, folder: &mut StateFolder) -> RebuildRow {
+    pub(super) async fn run_job(
+        &self,
+        job: &RebuildJob,
+        mirror: &GitMirror,
+        folder: &mut StateFolder,
+    ) -> RebuildRow {
         let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
         let record = folder.state.builds.entry(self.build_id(job)).or_default();
         record.used = clock::now();
@@ -25,11 +30,11 @@ impl RebuildRun<'_> {
                 let last = [2, 1]
                     .map(|number| self.build_folder(job, number))
                     .into_iter()
-                    .find(|last| last.log().exists());
+                    .find(|last| last.log_path().exists());
                 // The building half could have made its log a link to the key.
                 let failed = last.as_ref().filter(|last| self.machine.is_some() && !last.is_complete());
                 let lines = failed.map(BuildFolder::last_log_lines).unwrap_or_default();
-                row.with_error(&error).with_log(lines).with_files(last.map(|last| last.log()))
+                row.with_error(&error).with_log(lines).with_files(last.map(|last| last.log_path()))
             });
         folder.state.identical += u64::from(row.status == RebuildStatus::Voted);
         row
@@ -37,8 +42,8 @@ impl RebuildRun<'_> {
 
     async fn build_compare_and_vote(
         &self,
-        job: &Job,
-        mirror: &Mirror,
+        job: &RebuildJob,
+        mirror: &GitMirror,
         record: &mut BuildRecord,
         row: RebuildRow,
     ) -> Result<RebuildRow, Error> {
@@ -46,7 +51,7 @@ impl RebuildRun<'_> {
         if self.dry_run {
             return Ok(row.with_status(RebuildStatus::Unbuilt, "would be built"));
         }
-        let settings = self.machine.as_ref().map(Machine::fingerprint);
+        let settings = self.machine.as_ref().map(BuildMachine::fingerprint);
         if settings.is_some() && record.settings != settings {
             self.remove_builds(&self.build_id(job)).await?;
             let used = record.used;
@@ -62,7 +67,7 @@ impl RebuildRun<'_> {
         let agreement = self.agreement(&job.repository);
         let is_unstable =
             |second: BuildContent| agreement.compared_part(second) != agreement.compared_part(first);
-        if job.expects(first) && !record.result(2).is_some_and(is_unstable) {
+        if job.is_expected_result(first) && !record.result(2).is_some_and(is_unstable) {
             let row = self.sign_vote(job, statement, row).await?;
             if matches!(row.status, RebuildStatus::Voted | RebuildStatus::Already) {
                 self.remove_builds(&self.build_id(job)).await?;
@@ -77,14 +82,14 @@ impl RebuildRun<'_> {
         if self.sign.is_none() {
             return Ok(row.with_status(RebuildStatus::Built, "built twice, because the first result differs"));
         }
-        let images = [1, 2].map(|number| self.build_folder(job, number).image());
+        let images = [1, 2].map(|number| self.build_folder(job, number).image_path());
         match second {
             BuildResult::UnstableStep(derivation) => Ok(row
                 .with_status(
                     RebuildStatus::Unstable,
                     format!("two builds on this machine differ in {derivation}"),
                 )
-                .with_files([self.build_folder(job, 2).log()])),
+                .with_files([self.build_folder(job, 2).log_path()])),
             BuildResult::Image(second) if is_unstable(second) => Ok(self.report_unstable(images, row).await),
             BuildResult::NotRepeatable => {
                 let row = self.report_difference(job, &images[0], record, row).await;
@@ -100,30 +105,30 @@ impl RebuildRun<'_> {
 
     /// The name of a job's folder and stored results. Two halves always build each ref, because the signing half does not
     /// know the recipe.
-    pub(super) fn build_id(&self, job: &Job) -> String {
+    pub(super) fn build_id(&self, job: &RebuildJob) -> String {
         let machine = self.machine.as_ref().filter(|_| self.sign.is_some());
-        job.id(machine.map_or(ResultScope::OneRef, Machine::result_scope))
+        job.id(machine.map_or(ResultScope::OneRef, BuildMachine::result_scope))
     }
 
-    fn build_folder(&self, job: &Job, build_number: usize) -> BuildFolder {
+    fn build_folder(&self, job: &RebuildJob, build_number: usize) -> BuildFolder {
         BuildFolder::new(&self.builds_folder, &self.build_id(job), build_number)
     }
 
     /// The result of the first or second build. `None` if the building half has not made it yet.
     async fn ensure_build_result(
         &self,
-        job: &Job,
+        job: &RebuildJob,
         build_number: usize,
-        mirror: &Mirror,
+        mirror: &GitMirror,
         record: &mut BuildRecord,
     ) -> Result<Option<BuildResult>, Error> {
         let folder = self.build_folder(job, build_number);
         let Some(machine) = &self.machine else {
             if folder.is_complete() {
-                return folder.result(&self.step_registry(), job.system).await.map(Some);
+                return folder.read_result(&self.step_registry(), job.system).await.map(Some);
             }
             let failed = Error::undecided("the build failed").hint("see the output of `--build-only`");
-            return if folder.log().exists() { Err(failed) } else { Ok(None) };
+            return if folder.log_path().exists() { Err(failed) } else { Ok(None) };
         };
         if let Some(result) = record.result(build_number) {
             return Ok(Some(BuildResult::Image(result)));
@@ -135,7 +140,7 @@ impl RebuildRun<'_> {
         }
         let must_build = !folder.is_complete();
         if must_build {
-            machine.check_space(&self.builds_folder)?;
+            machine.check_space_to_start(&self.builds_folder)?;
             (self.progress)(&format!(
                 "building {} for {}",
                 short_ref_name(&job.git_ref),
@@ -143,9 +148,9 @@ impl RebuildRun<'_> {
             ));
         }
         let attempt = match build_number {
-            1 if self.retry => Attempt::Retry,
-            1 => Attempt::First,
-            _ => Attempt::Second,
+            1 if self.retry => BuildAttempt::Retry,
+            1 => BuildAttempt::First,
+            _ => BuildAttempt::Second,
         };
         let order = BuildOrder {
             mirror,
@@ -155,13 +160,13 @@ impl RebuildRun<'_> {
             system: job.system,
             target: job.target.as_deref(),
             attempt,
-            conditions: Conditions::Usual,
+            conditions: BuildConditions::Usual,
         };
         let built = async {
             if must_build {
                 machine.build(&order, &folder, self.progress).await?;
             }
-            let result = folder.result(&self.step_registry(), job.system).await?;
+            let result = folder.read_result(&self.step_registry(), job.system).await?;
             folder.mark_complete().map(|()| result)
         };
         let result = built.await.inspect_err(|error| {

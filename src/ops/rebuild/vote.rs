@@ -11,8 +11,8 @@ use crate::oci::{Digest, Repository, Slot};
 use crate::ops::attest::{AttestRequest, needs_contract_signature};
 use crate::policy::vote::predict_vote_rejection;
 use crate::reason::BuildMismatchCode;
-use crate::rebuild::job::Job;
-use crate::rebuild::mirror::Mirror;
+use crate::rebuild::job::RebuildJob;
+use crate::rebuild::mirror::GitMirror;
 use crate::registry::is_denied;
 use crate::report::attest::AttestOutcome;
 use crate::report::rebuild::{RebuildRow, RebuildStatus};
@@ -42,8 +42,8 @@ impl RebuildRun<'_> {
     /// If the policy would not count the vote. Then nothing is built.
     pub(super) async fn prepare_statement(
         &self,
-        job: &Job,
-        mirror: &Mirror,
+        job: &RebuildJob,
+        mirror: &GitMirror,
     ) -> Result<BuildPredicate, Error> {
         let build = BuildPredicate {
             commit: job.commit.clone(),
@@ -56,7 +56,7 @@ impl RebuildRun<'_> {
             target: job.target.clone(),
             remarks: BuildRemarks {
                 built_at: Some(clock::now()),
-                flake_lock_hash: mirror.flake_lock(&job.commit).await.map(|digest| digest.to_string()),
+                flake_lock_hash: mirror.flake_lock_digest(&job.commit).await.map(|digest| digest.to_string()),
                 ..self.voter.remarks.clone()
             },
         };
@@ -78,7 +78,7 @@ impl RebuildRun<'_> {
     /// Votes for an identical image.
     pub(super) async fn sign_vote(
         &self,
-        job: &Job,
+        job: &RebuildJob,
         build: BuildPredicate,
         row: RebuildRow,
     ) -> Result<RebuildRow, Error> {
@@ -96,7 +96,7 @@ impl RebuildRun<'_> {
     /// Signs a result that differs, which blocks the release.
     pub(super) async fn sign_dissent(
         &self,
-        job: &Job,
+        job: &RebuildJob,
         build: BuildPredicate,
         row: RebuildRow,
     ) -> Result<RebuildRow, Error> {
@@ -116,7 +116,7 @@ impl RebuildRun<'_> {
     /// `None` if this run does not sign.
     async fn attest_if_signing(
         &self,
-        job: &Job,
+        job: &RebuildJob,
         build: BuildPredicate,
     ) -> Result<Option<AttestOutcome>, Error> {
         let Some(sign) = self.sign.filter(|_| !self.dry_run) else { return Ok(None) };

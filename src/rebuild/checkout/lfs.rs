@@ -3,12 +3,15 @@
 use std::fs;
 use std::path::Path;
 
-use super::{CheckoutCompletion, WorkingTree, fetch_error};
+use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
 use crate::error::Error;
-use crate::rebuild::git::{find_setting, local_git_in, read_settings, run_fetch, user_git};
-use crate::rebuild::programs::{records, text};
+use crate::rebuild::git::{
+    find_git_setting, git_command_with_user_settings, isolated_git_command_in, read_committed_git_config,
+    run_fetch,
+};
+use crate::rebuild::programs::{read_nul_separated_output, run_for_text};
 use crate::rebuild::requirements::require_program;
-use crate::rebuild::unwritable;
+use crate::rebuild::unwritable_path_error;
 
 /// Settings that would leave files out.
 const ALL_FILES: [&str; 4] = ["-c", "lfs.fetchinclude=", "-c", "lfs.fetchexclude="];
@@ -17,20 +20,22 @@ const SERVER_KEYS: [&str; 2] = ["lfs.url", "remote.origin.lfsurl"];
 
 impl CheckoutCompletion<'_> {
     pub(super) async fn add_lfs_files(&self, tree: &WorkingTree) -> Result<(), Error> {
-        let git = || local_git_in(&tree.folder);
-        let tracked = records(git().args(["ls-files", "-z", "--", ":(attr:filter=lfs)"]), |_| true).await?;
+        let git = || isolated_git_command_in(&tree.folder);
+        let tracked =
+            read_nul_separated_output(git().args(["ls-files", "-z", "--", ":(attr:filter=lfs)"]), |_| true)
+                .await?;
         let Some(first) = tracked.first() else { return Ok(()) };
-        let what = format!("the LFS file `{}{first}`", tree.prefix);
+        let description = format!("the LFS file `{}{first}`", tree.prefix);
         require_program("git-lfs", "git-lfs").map_err(|missing| {
-            Error::invalid_request(format!("cannot fetch {what}"))
+            Error::invalid_request(format!("cannot fetch {description}"))
                 .hint(missing.hint_text().unwrap_or_default())
                 .caused_by(missing)
         })?;
-        self.fetch_lfs_objects(tree, &what).await?;
-        text(git().args(["lfs", "install", "--local"])).await?;
-        text(git().args(ALL_FILES).args(["lfs", "checkout"])).await?;
+        self.fetch_lfs_objects(tree, &description).await?;
+        run_for_text(git().args(["lfs", "install", "--local"])).await?;
+        run_for_text(git().args(ALL_FILES).args(["lfs", "checkout"])).await?;
         // A line is `OID * PATH` for a file, and `OID - PATH` for a pointer.
-        let files = text(git().args(ALL_FILES).args(["lfs", "ls-files"])).await?;
+        let files = run_for_text(git().args(ALL_FILES).args(["lfs", "ls-files"])).await?;
         match files.lines().find_map(|line| line.split_once(' ')?.1.strip_prefix("- ")) {
             Some(path) => Err(Error::undecided(format!("the LFS file `{}{path}` is missing", tree.prefix))
                 .hint("the project must upload it with `git lfs push --all`")),
@@ -38,16 +43,18 @@ impl CheckoutCompletion<'_> {
         }
     }
 
-    async fn fetch_lfs_objects(&self, tree: &WorkingTree, what: &str) -> Result<(), Error> {
-        let repository = text(local_git_in(&tree.folder).args(["rev-parse", "--absolute-git-dir"])).await?;
+    async fn fetch_lfs_objects(&self, tree: &WorkingTree, description: &str) -> Result<(), Error> {
+        let repository =
+            run_for_text(isolated_git_command_in(&tree.folder).args(["rev-parse", "--absolute-git-dir"]))
+                .await?;
         let repository = Path::new(repository.trim_end_matches('\n'));
         // The bare repository can read the commit, but has no `HEAD` in which git-lfs would find `.lfsconfig`.
         let staging = self.reset_staging().await?;
         let alternates = staging.join("objects/info/alternates");
         fs::write(&alternates, format!("{}/objects\n", repository.display()))
-            .map_err(unwritable(&alternates))?;
+            .map_err(unwritable_path_error(&alternates))?;
         let fetch = |origin: &str, server: Option<String>| {
-            let mut git = user_git(staging);
+            let mut git = git_command_with_user_settings(staging);
             git.current_dir(staging).args(ALL_FILES).args(["-c", &format!("remote.origin.url={origin}")]);
             git.args([
                 "-c",
@@ -64,14 +71,14 @@ impl CheckoutCompletion<'_> {
         {
             return Ok(());
         }
-        let settings = read_settings(&tree.folder, ".lfsconfig").await?;
-        let named = SERVER_KEYS.iter().find_map(|key| find_setting(&settings, key));
-        let address = self.resolve_allowed(tree, named.unwrap_or("./"), what)?;
+        let settings = read_committed_git_config(&tree.folder, ".lfsconfig").await?;
+        let named = SERVER_KEYS.iter().find_map(|key| find_git_setting(&settings, key));
+        let address = self.resolve_allowed(tree, named.unwrap_or("./"), description)?;
         let fetched =
             run_fetch(&mut fetch(&address.to_url_with_login(), named.map(|_| address.to_url_with_login())))
                 .await;
         fetched.map_err(|error| {
-            fetch_error("the LFS files", &address, &error)
+            redacted_fetch_error("the LFS files", &address, &error)
                 .hint("check that `git lfs pull` works for this user in a clone of the project")
         })
     }

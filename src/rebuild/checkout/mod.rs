@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use quorate_core::git_address::{GitAddress, GitAddressError, GitHost};
 
 use super::git::create_bare_repository;
-use super::output::remove;
-use super::programs::{command, text};
+use super::output::force_remove_folder;
+use super::programs::{command_with_umask, run_for_text};
 use crate::error::Error;
 
 /// The working tree of the project or of a submodule.
@@ -33,7 +33,7 @@ pub(super) struct CheckoutCompletion<'a> {
     pub(super) hosts: Vec<GitHost>,
     /// The folder for one bare repository at a time.
     pub(super) staging: PathBuf,
-    pub(super) tell: &'a dyn Fn(&str),
+    pub(super) progress: &'a dyn Fn(&str),
 }
 
 impl CheckoutCompletion<'_> {
@@ -45,50 +45,55 @@ impl CheckoutCompletion<'_> {
             trees.extend(self.add_submodules(&tree).await?);
         }
         // A default ACL or a set-group-ID folder overrides the umask.
-        text(command("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(root)).await?;
-        remove(&self.staging)
+        run_for_text(command_with_umask("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(root)).await?;
+        force_remove_folder(&self.staging)
     }
 
-    /// The address that a file of `tree` names for `what`, if this builder may fetch from it.
-    fn resolve_allowed(&self, tree: &WorkingTree, reference: &str, what: &str) -> Result<GitAddress, Error> {
+    /// The address that a file of `tree` names for `description`, if this builder may fetch from it.
+    fn resolve_allowed(
+        &self,
+        tree: &WorkingTree,
+        reference: &str,
+        description: &str,
+    ) -> Result<GitAddress, Error> {
         let resolved = match &tree.origin {
             Ok(origin) => origin.resolve(reference),
             Err(error) => reference.parse().map_err(|_| *error),
         };
         let address = resolved.map_err(|error| {
-            Error::invalid_request(format!("cannot use the address of {what}")).caused_by(error).hint(
+            Error::invalid_request(format!("cannot use the address of {description}")).caused_by(error).hint(
                 "write a URL or `user@host:path`; a relative address needs a source in one of these forms",
             )
         })?;
         let is_local_tree = tree.origin.as_ref().is_ok_and(|origin| origin.host().is_none());
         match address.host() {
             Some(host) if self.hosts.iter().any(|allowed| allowed.covers(host)) => Ok(address),
-            Some(host) => {
-                Err(Error::invalid_request(format!("{what} would be fetched from another host: `{address}`"))
-                    .hint(format!("if this builder may contact that host, add `--git-host {host}`")))
-            }
+            Some(host) => Err(Error::invalid_request(format!(
+                "{description} would be fetched from another host: `{address}`"
+            ))
+            .hint(format!("if this builder may contact that host, add `--git-host {host}`"))),
             None if is_local_tree => Ok(address),
-            None => {
-                Err(Error::invalid_request(format!("{what} would be read from this machine: `{address}`"))
-                    .hint("the project must name an address on a git host"))
-            }
+            None => Err(Error::invalid_request(format!(
+                "{description} would be read from this machine: `{address}`"
+            ))
+            .hint("the project must name an address on a git host")),
         }
     }
 
     /// Replaces the bare repository with an empty one.
     async fn reset_staging(&self) -> Result<&Path, Error> {
-        remove(&self.staging)?;
+        force_remove_folder(&self.staging)?;
         create_bare_repository(&self.staging).await?;
         Ok(&self.staging)
     }
 }
 
 /// The error for a failed fetch. The messages of git can contain the login of the address.
-fn fetch_error(what: &str, address: &GitAddress, error: &Error) -> Error {
+fn redacted_fetch_error(description: &str, address: &GitAddress, error: &Error) -> Error {
     let exposed = address.to_url_with_login();
     let login = exposed.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
     let cause = login
         .into_iter()
         .fold(error.to_string_with_causes(), |cause, login| cause.replace(&format!("{login}@"), ""));
-    Error::undecided(format!("cannot fetch {what} from `{address}`")).caused_by(cause)
+    Error::undecided(format!("cannot fetch {description} from `{address}`")).caused_by(cause)
 }

@@ -5,12 +5,13 @@ use std::path::Path;
 
 use quorate_core::git_address::GitAddress;
 
-use super::{CheckoutCompletion, WorkingTree, fetch_error};
+use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
 use crate::error::Error;
 use crate::rebuild::git::{
-    FETCHED_REFS, find_setting, local_git, local_git_in, read_settings, run_fetch, user_git,
+    FETCHED_REFS, find_git_setting, git_command_with_user_settings, isolated_git_command,
+    isolated_git_command_in, read_committed_git_config, run_fetch,
 };
-use crate::rebuild::programs::{records, text};
+use crate::rebuild::programs::{read_nul_separated_output, run_for_text};
 
 /// How `git ls-files --stage` begins the line of a submodule.
 const SUBMODULE_MODE: &str = "160000 ";
@@ -28,24 +29,29 @@ impl CheckoutCompletion<'_> {
     /// Returns the working trees of the submodules.
     pub(super) async fn add_submodules(&self, tree: &WorkingTree) -> Result<Vec<WorkingTree>, Error> {
         let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
-        let entries =
-            records(local_git_in(&tree.folder).args(["ls-files", "--stage", "-z"]), is_submodule).await?;
+        let entries = read_nul_separated_output(
+            isolated_git_command_in(&tree.folder).args(["ls-files", "--stage", "-z"]),
+            is_submodule,
+        )
+        .await?;
         if entries.is_empty() {
             return Ok(Vec::new());
         }
-        let settings = read_settings(&tree.folder, ".gitmodules").await?;
+        let settings = read_committed_git_config(&tree.folder, ".gitmodules").await?;
         let mut added = Vec::new();
         for (fields, path) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
-            let what = format!("the submodule `{}{path}`", tree.prefix);
+            let description = format!("the submodule `{}{path}`", tree.prefix);
             let commit = fields.split(' ').nth(1).unwrap_or_default();
             let submodule = Submodule::find(&settings, path, commit).ok_or_else(|| {
-                Error::invalid_request(format!("{what} has no URL in `.gitmodules`"))
+                Error::invalid_request(format!("{description} has no URL in `.gitmodules`"))
                     .hint("the project must add the URL, or remove the entry with `git rm --cached`")
             })?;
-            if find_setting(&settings, &format!("{}.update", submodule.section)) == Some("none") {
-                (self.tell)(&format!("note: {what} stays empty, because `.gitmodules` sets `update = none`"));
+            if find_git_setting(&settings, &format!("{}.update", submodule.section)) == Some("none") {
+                (self.progress)(&format!(
+                    "note: {description} stays empty, because `.gitmodules` sets `update = none`"
+                ));
             } else {
-                added.push(self.add_submodule(tree, &submodule, &what).await?);
+                added.push(self.add_submodule(tree, &submodule, &description).await?);
             }
         }
         Ok(added)
@@ -55,7 +61,7 @@ impl CheckoutCompletion<'_> {
         &self,
         parent: &WorkingTree,
         submodule: &Submodule<'_>,
-        what: &str,
+        description: &str,
     ) -> Result<WorkingTree, Error> {
         let Submodule { path, url, commit, .. } = *submodule;
         let staging = self.reset_staging().await?;
@@ -66,12 +72,18 @@ impl CheckoutCompletion<'_> {
             None => false,
         };
         if !is_copied {
-            fetch_from_address(staging, &self.resolve_allowed(parent, url, what)?, commit, what).await?;
+            fetch_from_address(
+                staging,
+                &self.resolve_allowed(parent, url, description)?,
+                commit,
+                description,
+            )
+            .await?;
         }
         submodule
             .check_out(&parent.folder, staging)
             .await
-            .map_err(|error| Error::undecided(format!("cannot check out {what}")).caused_by(error))?;
+            .map_err(|error| Error::undecided(format!("cannot check out {description}")).caused_by(error))?;
         Ok(WorkingTree {
             folder: parent.folder.join(path),
             prefix: format!("{}{path}/", parent.prefix),
@@ -87,7 +99,7 @@ impl<'a> Submodule<'a> {
         let mut with_path =
             settings.iter().rev().filter(|(key, value)| key.starts_with("submodule.") && value == path);
         let section = with_path.find_map(|(key, _)| key.strip_suffix(".path"))?;
-        Some(Self { section, path, url: find_setting(settings, &format!("{section}.url"))?, commit })
+        Some(Self { section, path, url: find_git_setting(settings, &format!("{section}.url"))?, commit })
     }
 
     /// Clones the submodule from `staging`. Without `--init`, git uses no URL of `.gitmodules`.
@@ -95,18 +107,28 @@ impl<'a> Submodule<'a> {
         let key = format!("{}.url", self.section);
         // Git ignores the depth for a plain path.
         let url = format!("file://{}", staging.to_string_lossy().replace('%', "%25"));
-        text(local_git_in(parent).args(["config", "--", &key, &url])).await?;
-        let mut update = local_git_in(parent);
+        run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, &url])).await?;
+        let mut update = isolated_git_command_in(parent);
         update
             .env("GIT_ALLOW_PROTOCOL", "file")
             .env("GIT_LITERAL_PATHSPECS", "1")
             .env("GIT_TEMPLATE_DIR", "");
-        text(update.args(["submodule", "--quiet", "update", "--checkout", "--depth=1", "--", self.path]))
-            .await?;
-        text(local_git_in(parent).args(["config", "--", &key, self.url])).await?;
+        run_for_text(update.args([
+            "submodule",
+            "--quiet",
+            "update",
+            "--checkout",
+            "--depth=1",
+            "--",
+            self.path,
+        ]))
+        .await?;
+        run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, self.url])).await?;
         // Git skips a submodule that it cannot match with its settings.
         let repository = parent.join(self.path).join(".git");
-        let head = text(local_git().arg("--git-dir").arg(repository).args(["rev-parse", "HEAD"])).await?;
+        let head =
+            run_for_text(isolated_git_command().arg("--git-dir").arg(repository).args(["rev-parse", "HEAD"]))
+                .await?;
         if head.trim() == self.commit { Ok(()) } else { Err(Error::undecided("it has another commit")) }
     }
 }
@@ -115,11 +137,11 @@ async fn fetch_from_address(
     staging: &Path,
     address: &GitAddress,
     commit: &str,
-    what: &str,
+    description: &str,
 ) -> Result<(), Error> {
     let is_remote = address.host().is_some();
     fetch_commit(staging, address.to_url_with_login().as_ref(), commit, is_remote).await.map_err(|error| {
-        fetch_error(what, address, &error).hint(if is_remote {
+        redacted_fetch_error(description, address, &error).hint(if is_remote {
             "check that `git clone` of this address works for this user, and that the commit is pushed"
         } else {
             "git reads a submodule on this machine only after `git config --global protocol.file.allow always`"
@@ -130,7 +152,7 @@ async fn fetch_from_address(
 /// Makes `commit` the `HEAD` of a bare repository. Unless `is_checked`, git applies its own rules for the URLs of submodules.
 async fn fetch_commit(staging: &Path, url: &OsStr, commit: &str, is_checked: bool) -> Result<(), Error> {
     let fetch = |options: &[&str], refs: &[&str]| {
-        let mut git = user_git(staging);
+        let mut git = git_command_with_user_settings(staging);
         git.env("GIT_PROTOCOL_FROM_USER", if is_checked { "1" } else { "0" });
         git.args(["fetch", "--quiet", "--no-tags"]).args(options).arg("--").arg(url).args(refs);
         git
@@ -140,5 +162,5 @@ async fn fetch_commit(staging: &Path, url: &OsStr, commit: &str, is_checked: boo
         run_fetch(&mut fetch(&[], &FETCHED_REFS)).await?;
     }
     let set_head = ["update-ref", "--no-deref", "HEAD", commit];
-    text(local_git().arg("--git-dir").arg(staging).args(set_head)).await.map(drop)
+    run_for_text(isolated_git_command().arg("--git-dir").arg(staging).args(set_head)).await.map(drop)
 }

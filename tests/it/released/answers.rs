@@ -218,7 +218,7 @@ pub(crate) fn each(release: &Path, mut hear: impl FnMut(&str, Value)) {
 fn view_page(page: &[u8]) -> Value {
     let data =
         page.split(|byte| *byte == b'<').find_map(|element| element.strip_prefix(&PAGE_TAG.as_bytes()[1..]));
-    let view = quorate::page::view(data.unwrap(), jiff::Timestamp::now());
+    let view = quorate::page::render_view_json(data.unwrap(), jiff::Timestamp::now());
     let view: Value = serde_json::from_str(&view).unwrap();
     json!({ "title": view["title"], "result": view["result"] })
 }

@@ -5,9 +5,9 @@ use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use super::archive::{self, Failure};
-use super::layers::{self, Depth};
-use super::layout::{Layout, skopeo_dir_hint};
+use super::archive::{self, ImageReadError};
+use super::layers::{self, LayerCheckDepth};
+use super::layout::{ImageLayout, skopeo_dir_hint};
 use crate::error::Error;
 use crate::files;
 use crate::nix::archive::ArchiveSelection;
@@ -21,13 +21,13 @@ use crate::registry::Registry;
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
 /// The first block of a tar archive is enough to recognise the type of a file.
-const HEAD: u64 = 512;
-pub(super) const FORMS: &str = "the image JSON of nix2container, an OCI layout, or an archive of docker or of a layout \
+const FORMAT_PROBE_BYTES: u64 = 512;
+pub(super) const SUPPORTED_FORMATS: &str = "the image JSON of nix2container, an OCI layout, or an archive of docker or of a layout \
                                 (plain, gzip or zstd)";
 
 /// The location of a build result.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Built {
+pub enum BuildOutput {
     /// A path. The type is recognised from the content.
     Path(PathBuf),
     /// An image in an OCI layout.
@@ -36,7 +36,7 @@ pub enum Built {
     Archive(ArchiveReference),
 }
 
-impl FromStr for Built {
+impl FromStr for BuildOutput {
     type Err = String;
 
     /// Parses `oci:PATH`, `oci:PATH:NAME` and `oci:PATH@DIGEST`. `docker-archive:` and `oci-archive:` have
@@ -56,7 +56,7 @@ impl FromStr for Built {
     }
 }
 
-impl std::fmt::Display for Built {
+impl std::fmt::Display for BuildOutput {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Path(path) => path.display().fmt(f),
@@ -67,7 +67,7 @@ impl std::fmt::Display for Built {
 }
 
 /// The type of a build result, recognised from its first bytes.
-pub(super) enum Form {
+pub(super) enum BuildOutputFormat {
     ImageJson,
     Archive(CompressionFormat),
     Layout,
@@ -76,7 +76,7 @@ pub(super) enum Form {
     Other,
 }
 
-impl Built {
+impl BuildOutput {
     /// The path of the build result.
     pub fn path(&self) -> &Path {
         match self {
@@ -87,7 +87,7 @@ impl Built {
     }
 
     /// Selects the image in a build result with several.
-    pub(super) fn wanted(&self, system: Option<NixSystem>) -> ArchiveSelection {
+    pub(super) fn image_selector(&self, system: Option<NixSystem>) -> ArchiveSelection {
         let (kind, entry) = match self {
             Self::Path(_) => (None, ImageSelector::Only),
             Self::Layout(reference) => (Some(ArchiveFormat::Layout), reference.entry.clone()),
@@ -98,10 +98,12 @@ impl Built {
 
     /// The type of the build result. A folder is always treated as a layout if the user gave a prefix such as
     /// `oci:`.
-    pub(super) fn form(&self) -> io::Result<Form> {
-        match (self, form(self.path())?) {
-            (Self::Layout(_) | Self::Archive(_), Form::Other) if self.path().is_dir() => Ok(Form::Layout),
-            (_, form) => Ok(form),
+    pub(super) fn detect_format(&self) -> io::Result<BuildOutputFormat> {
+        match (self, detect_path_format(self.path())?) {
+            (Self::Layout(_) | Self::Archive(_), BuildOutputFormat::Other) if self.path().is_dir() => {
+                Ok(BuildOutputFormat::Layout)
+            }
+            (_, detected) => Ok(detected),
         }
     }
 
@@ -115,7 +117,7 @@ impl Built {
         registry: &Registry,
         system: NixSystem,
     ) -> Result<Option<Digest>, Error> {
-        let Some(config) = self.config(registry, Some(system)).await? else { return Ok(None) };
+        let Some(config) = self.read_config(registry, Some(system)).await? else { return Ok(None) };
         if !config.matches_platform(&system.platform()) {
             return Err(Error::invalid_request(format!(
                 "the image in `{self}` is for {}, and `--system {system}` is {}",
@@ -131,38 +133,39 @@ impl Built {
     /// # Errors
     /// When the image is malformed, its layers do not match the configuration, or it is not clear which image
     /// is meant.
-    pub async fn config(
+    pub async fn read_config(
         &self,
         registry: &Registry,
         system: Option<NixSystem>,
     ) -> Result<Option<ImageConfig>, Error> {
-        let malformed = |error: Failure| {
+        let malformed = |error: ImageReadError| {
             Error::invalid_request(format!("the image in `{self}` cannot be used"))
                 .caused_by(error)
-                .hint(format!("it must be {FORMS}"))
+                .hint(format!("it must be {SUPPORTED_FORMATS}"))
         };
-        let wanted = self.wanted(system);
-        Ok(Some(match self.form().map_err(|error| malformed(error.into()))? {
-            Form::ImageJson => files::read(self.path())
+        let selector = self.image_selector(system);
+        Ok(Some(match self.detect_format().map_err(|error| malformed(error.into()))? {
+            BuildOutputFormat::ImageJson => files::read_file(self.path())
                 .map_err(Into::into)
                 .and_then(|bytes| image::derive_image_config(&bytes).map_err(Into::into))
                 .map_err(malformed)?,
-            Form::Archive(packing) => {
-                let archived = open(self.path()).and_then(|file| archive::read(file, packing, &wanted, None));
+            BuildOutputFormat::Archive(packing) => {
+                let archived = open_buffered(self.path())
+                    .and_then(|file| archive::read_image_archive(file, packing, &selector, None));
                 archived.map_err(malformed)?.config
             }
-            Form::Layout => in_layout(registry, self.path(), &wanted).await?.1,
-            Form::Script | Form::Other => return Ok(None),
+            BuildOutputFormat::Layout => read_image_in_layout(registry, self.path(), &selector).await?.1,
+            BuildOutputFormat::Script | BuildOutputFormat::Other => return Ok(None),
         }))
     }
 
     /// Whether the build result is a script, such as the result of `streamLayeredImage`.
     pub(crate) fn is_program(&self) -> bool {
-        matches!(self.form(), Ok(Form::Script))
+        matches!(self.detect_format(), Ok(BuildOutputFormat::Script))
     }
 
-    /// The error for a path in which [`Built::config_digest`] found no image.
-    pub fn unknown(&self) -> Error {
+    /// The error for a path in which [`BuildOutput::config_digest`] found no image.
+    pub fn unknown_format_error(&self) -> Error {
         let error = Error::invalid_request(format!("`{self}` contains no image with a known format"));
         if let Some(hint) = skopeo_dir_hint(self.path()) {
             return error.hint(hint);
@@ -173,69 +176,75 @@ impl Built {
             );
         }
         error.hint(format!(
-            "`--built-image` accepts {FORMS}; `--config-digest` accepts a digest that you computed yourself"
+            "`--built-image` accepts {SUPPORTED_FORMATS}; `--config-digest` accepts a digest that you computed yourself"
         ))
     }
 }
 
-fn form(path: &Path) -> io::Result<Form> {
+fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
     let metadata = std::fs::metadata(path)?;
     if metadata.is_dir() {
-        return Ok(if path.join("oci-layout").exists() { Form::Layout } else { Form::Other });
+        return Ok(if path.join("oci-layout").exists() {
+            BuildOutputFormat::Layout
+        } else {
+            BuildOutputFormat::Other
+        });
     }
     if !metadata.is_file() {
-        return Ok(Form::Other);
+        return Ok(BuildOutputFormat::Other);
     }
     let mut head = Vec::new();
-    File::open(path)?.take(HEAD).read_to_end(&mut head)?;
+    File::open(path)?.take(FORMAT_PROBE_BYTES).read_to_end(&mut head)?;
     Ok(match (CompressionFormat::detect(&head), head.as_slice()) {
-        (CompressionFormat::Uncompressed, [b'#', b'!', ..]) => Form::Script,
-        (CompressionFormat::Uncompressed, [b'{', ..]) => Form::ImageJson,
-        (CompressionFormat::Uncompressed, head) if head.get(257..262) != Some(b"ustar") => Form::Other,
-        (packing, _) => Form::Archive(packing),
+        (CompressionFormat::Uncompressed, [b'#', b'!', ..]) => BuildOutputFormat::Script,
+        (CompressionFormat::Uncompressed, [b'{', ..]) => BuildOutputFormat::ImageJson,
+        (CompressionFormat::Uncompressed, head) if head.get(257..262) != Some(b"ustar") => {
+            BuildOutputFormat::Other
+        }
+        (packing, _) => BuildOutputFormat::Archive(packing),
     })
 }
 
-pub(super) fn open(path: &Path) -> Result<BufReader<File>, Failure> {
+pub(super) fn open_buffered(path: &Path) -> Result<BufReader<File>, ImageReadError> {
     Ok(BufReader::with_capacity(READ_SIZE, File::open(path)?))
 }
 
 /// The wanted image in a layout, and its configuration. The layers match the configuration.
-pub(super) async fn in_layout(
+pub(super) async fn read_image_in_layout(
     registry: &Registry,
     folder: &Path,
-    wanted: &ArchiveSelection,
+    selector: &ArchiveSelection,
 ) -> Result<(Manifest, ImageConfig), Error> {
-    let layout = Layout::open(folder)?;
+    let layout = ImageLayout::open(folder)?;
     let malformed = |error: &dyn std::fmt::Display| {
-        Error::invalid_request(format!("the image `{layout}{}` cannot be used: {error}", wanted.entry))
+        Error::invalid_request(format!("the image `{layout}{}` cannot be used: {error}", selector.entry))
     };
-    let listed = layout.listed(&wanted.entry)?;
+    let listed = layout.matching_entries(&selector.entry)?;
     if listed.is_empty() {
-        return Err(malformed(&"the layout does not have it").hint(layout.names()?));
+        return Err(malformed(&"the layout does not have it").hint(layout.naming_hint()?));
     }
-    let read = |named: &Descriptor| match layout.manifest(named.digest) {
+    let read_manifest = |named: &Descriptor| match layout.read_manifest(named.digest) {
         Ok(found) => Ok(found.map(|raw| raw.bytes)),
         Err(error) => Err(error.to_string_with_causes()),
     };
-    let manifest = choice::select_image(&listed, wanted.system, &read).map_err(|error| {
-        let several = matches!(error, ImageSelectionError::Several(_));
+    let manifest = choice::select_image(&listed, selector.system, &read_manifest).map_err(|error| {
+        let is_ambiguous = matches!(error, ImageSelectionError::Several(_));
         let error = malformed(&error);
-        if several {
+        if is_ambiguous {
             return error.hint(format!(
                 "{}; `quorate assemble` copies all images of an index",
-                layout.names().unwrap_or_default()
+                layout.naming_hint().unwrap_or_default()
             ));
         }
         error
     })?;
-    let named = &manifest.config;
-    let bytes = layout.content(named.digest, ImageConfig::MAX_BYTES)?;
-    let bytes = bytes.ok_or_else(|| malformed(&ImageSelectionError::Absent(named.digest)))?;
+    let config_descriptor = &manifest.config;
+    let bytes = layout.read_blob(config_descriptor.digest, ImageConfig::MAX_BYTES)?;
+    let bytes = bytes.ok_or_else(|| malformed(&ImageSelectionError::Absent(config_descriptor.digest)))?;
     let config = ImageConfig::parse(&bytes).map_err(|error| malformed(&error))?;
     let store = ImageStore::Layout(folder.to_owned());
-    match layers::bind(registry, &store, &manifest, &config, Depth::Bind).await? {
+    match layers::check_layers(registry, &store, &manifest, &config, LayerCheckDepth::Bind).await? {
         Ok(_) => Ok((manifest, config)),
-        Err(unbound) => Err(malformed(&format!("{} ({})", unbound.detail, unbound.reason))),
+        Err(mismatch) => Err(malformed(&format!("{} ({})", mismatch.detail, mismatch.reason))),
     }
 }

@@ -8,24 +8,27 @@ use crate::oci::Digest;
 
 /// The file of one bundle. `None` if there is no folder for state: then the bundle is not stored.
 #[derive(Debug, Default)]
-pub(crate) struct Pending(Option<PathBuf>);
+pub(crate) struct PendingBundle(Option<PathBuf>);
 
-impl Pending {
+impl PendingBundle {
     /// The file for the statement with this digest.
     pub(crate) fn new(statement: &Digest) -> Self {
-        Self(files::state("unattached").map(|folder| folder.join(format!("{}.json", statement.to_hex()))))
+        Self(
+            files::state_folder("unattached")
+                .map(|folder| folder.join(format!("{}.json", statement.to_hex()))),
+        )
     }
 
     /// The bundle that an earlier run stored. It is not verified.
     pub(crate) fn read(&self) -> Option<Vec<u8>> {
-        files::read(self.0.as_deref()?).ok()
+        files::read_file(self.0.as_deref()?).ok()
     }
 
     /// Stores a bundle. If that fails, the next run signs again.
     pub(crate) fn write(&self, bundle: &[u8]) {
         let Some(file) = &self.0 else { return };
         let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
-        if let Err(error) = folder.and_then(|()| files::write(file, bundle)) {
+        if let Err(error) = folder.and_then(|()| files::write_file(file, bundle)) {
             tracing::debug!(file = %file.display(), %error, "a signed bundle is not stored");
         }
     }

@@ -14,9 +14,9 @@ use tokio::process::Child;
 use tokio::sync::Semaphore;
 
 use super::archive;
-use super::archive::Failure;
-use super::blob_source::{BlobSource, unreadable};
-use super::built::{self, Built, Form};
+use super::archive::ImageReadError;
+use super::blob_source::{BlobSource, unreadable_blob_error};
+use super::build_output::{self, BuildOutput, BuildOutputFormat};
 use super::compressor::Compressor;
 use super::images::MAX_CONCURRENT_TRANSFERS;
 use super::layer_cache::LayerCache;
@@ -28,7 +28,7 @@ use crate::nix::archive::{ArchiveSelection, ArchivedImage};
 use crate::nix::image::{self, NixLayerSource};
 use crate::oci::decompress::CompressionFormat;
 use crate::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem, Repository, media_type};
-use crate::process::{keep_variables, new_command, start_program};
+use crate::process::{keep_only_variables, new_command, start_program};
 use crate::registry::Registry;
 
 /// The most layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
@@ -39,14 +39,14 @@ const MAX_CONCURRENT_BLOBS: usize = 16;
 const PASSED_VARIABLES: [&str; 2] = ["HOME", "TMPDIR"];
 
 /// An image that is ready to be pushed.
-pub struct Outgoing {
+pub struct OutgoingImage {
     /// The manifest to push.
     pub manifest: Manifest,
     /// The configuration of the image.
     pub config: ImageConfig,
     blobs: Vec<(Descriptor, BlobSource)>,
     /// The uncompressed blobs, if layers were compressed here.
-    plain: Vec<(Descriptor, BlobSource)>,
+    uncompressed_blobs: Vec<(Descriptor, BlobSource)>,
     /// Whether the manifest was created here. A manifest of the build is pushed unchanged.
     pub made: bool,
     /// The scratch file with the content of an archive. Blobs are read from it.
@@ -54,14 +54,14 @@ pub struct Outgoing {
 }
 
 /// How the layers of an image are compressed.
-pub(crate) struct Compression<'a> {
+pub(crate) struct CompressionPlan<'a> {
     compressor: Compressor,
     cache: &'a LayerCache,
     /// The blobs that need not be written again, by the digest of their layer.
     reused: BTreeMap<Digest, Descriptor>,
 }
 
-impl<'a> Compression<'a> {
+impl<'a> CompressionPlan<'a> {
     /// Compresses every layer, and records its blob in `cache`.
     pub(crate) fn new(compressor: Compressor, cache: &'a LayerCache) -> Self {
         Self { compressor, cache, reused: BTreeMap::new() }
@@ -70,7 +70,7 @@ impl<'a> Compression<'a> {
     /// Skips the layers of `image` that this machine has compressed before, if `repository` has their blobs.
     pub(crate) async fn reuse_blobs(
         &mut self,
-        image: &Outgoing,
+        image: &OutgoingImage,
         registry: &Registry,
         repository: &Repository,
     ) {
@@ -89,7 +89,7 @@ impl<'a> Compression<'a> {
 
 /// How an image is prepared.
 #[derive(Debug, Clone)]
-pub struct How {
+pub struct PrepareOptions {
     /// The folder that contains `/nix/store`.
     pub store_root: PathBuf,
     /// Whether layers are compressed with gzip.
@@ -100,100 +100,120 @@ pub struct How {
     pub system: Option<NixSystem>,
 }
 
-impl Outgoing {
+impl OutgoingImage {
     /// Reads an image from a build result.
     ///
     /// # Errors
     /// When the build has no valid image, or a layer does not have the digest in the image.
-    pub async fn of(registry: &Registry, source: &Built, how: &How) -> Result<Self, Error> {
+    pub async fn from_build_output(
+        registry: &Registry,
+        source: &BuildOutput,
+        options: &PrepareOptions,
+    ) -> Result<Self, Error> {
         let path = source.path().to_owned();
-        let form = source.form().map_err(|error| unusable(source, error.into()))?;
-        let wanted = source.wanted(how.system);
-        if matches!(form, Form::Layout) {
-            if how.gzip {
-                return Err(not_compressible(source));
+        let output_format =
+            source.detect_format().map_err(|error| unusable_image_error(source, error.into()))?;
+        let selector = source.image_selector(options.system);
+        if matches!(output_format, BuildOutputFormat::Layout) {
+            if options.gzip {
+                return Err(not_compressible_error(source));
             }
-            return Self::of_layout(registry, &path, &wanted).await;
+            return Self::from_layout(registry, &path, &selector).await;
         }
         // The program is killed if this future is dropped.
-        let (mut program, printed) = match form {
-            Form::Script if how.run => {
-                let (program, printed) =
-                    start_image_stream(&path).map_err(|error| unusable(source, error.into()))?;
-                (Some(program), Some(printed))
+        let (mut program, program_output) = match output_format {
+            BuildOutputFormat::Script if options.run => {
+                let (program, program_output) =
+                    start_image_stream(&path).map_err(|error| unusable_image_error(source, error.into()))?;
+                (Some(program), Some(program_output))
             }
-            Form::Script => {
+            BuildOutputFormat::Script => {
                 return Err(Error::invalid_request(format!("`{}` is a program", path.display())).hint(
                     "if it prints an image, as the result of `streamLayeredImage` does, run it with `--run`",
                 ));
             }
             _ => (None, None),
         };
-        let (settings, from) = (how.clone(), source.clone());
+        let (settings, from) = (options.clone(), source.clone());
         let read = tokio::task::spawn_blocking(move || {
-            let outgoing = match (form, printed) {
+            let outgoing = match (output_format, program_output) {
                 (_, Some(printed)) => {
-                    from_unpacked_archive(printed, CompressionFormat::Uncompressed, &wanted)
+                    from_unpacked_archive(printed, CompressionFormat::Uncompressed, &selector)
                 }
-                (Form::ImageJson, None) => from_nix2container(&path, &settings.store_root),
-                (Form::Archive(CompressionFormat::Uncompressed), None) => {
-                    archive::look_through(&path, &wanted).and_then(|found| from_archive(found, &path, None))
+                (BuildOutputFormat::ImageJson, None) => from_nix2container(&path, &settings.store_root),
+                (BuildOutputFormat::Archive(CompressionFormat::Uncompressed), None) => {
+                    archive::scan_uncompressed_archive(&path, &selector)
+                        .and_then(|found| from_archive(found, &path, None))
                 }
-                (Form::Archive(packing), None) => {
-                    built::open(&path).and_then(|file| from_unpacked_archive(file, packing, &wanted))
-                }
-                (Form::Script | Form::Layout | Form::Other, None) => {
+                (BuildOutputFormat::Archive(packing), None) => build_output::open_buffered(&path)
+                    .and_then(|file| from_unpacked_archive(file, packing, &selector)),
+                (BuildOutputFormat::Script | BuildOutputFormat::Layout | BuildOutputFormat::Other, None) => {
                     Err("it is not a known image format".into())
                 }
             };
-            let outgoing = outgoing.map_err(|error| unusable(&from, error))?;
-            if settings.gzip && !outgoing.made { Err(not_compressible(&from)) } else { Ok(outgoing) }
+            let outgoing = outgoing.map_err(|error| unusable_image_error(&from, error))?;
+            if settings.gzip && !outgoing.made { Err(not_compressible_error(&from)) } else { Ok(outgoing) }
         });
         let outgoing = read.await.map_err(|_| Error::undecided("interrupted"))??;
         if let Some(program) = &mut program {
-            let status = program.wait().await.map_err(|error| unusable(source, error.into()))?;
+            let status = program.wait().await.map_err(|error| unusable_image_error(source, error.into()))?;
             if !status.success() {
-                return Err(unusable(source, format!("the program failed: {status}").into()));
+                return Err(unusable_image_error(source, format!("the program failed: {status}").into()));
             }
         }
-        if how.gzip { outgoing.compressed(None).await } else { Ok(outgoing) }
+        if options.gzip { outgoing.compress_with_gzip(None).await } else { Ok(outgoing) }
     }
 
-    async fn of_layout(registry: &Registry, folder: &Path, wanted: &ArchiveSelection) -> Result<Self, Error> {
-        let (manifest, config) = built::in_layout(registry, folder, wanted).await?;
+    async fn from_layout(
+        registry: &Registry,
+        folder: &Path,
+        selector: &ArchiveSelection,
+    ) -> Result<Self, Error> {
+        let (manifest, config) = build_output::read_image_in_layout(registry, folder, selector).await?;
         let folder = folder.join("blobs/sha256");
         let blobs = manifest.layers.iter().chain([&manifest.config]);
-        let blobs = blobs.map(|blob| (blob.clone(), BlobSource::Part(folder.join(blob.digest.to_hex()), 0)));
-        Ok(Self { blobs: blobs.collect(), plain: Vec::new(), manifest, config, made: false, _scratch: None })
+        let blobs =
+            blobs.map(|blob| (blob.clone(), BlobSource::FileRange(folder.join(blob.digest.to_hex()), 0)));
+        Ok(Self {
+            blobs: blobs.collect(),
+            uncompressed_blobs: Vec::new(),
+            manifest,
+            config,
+            made: false,
+            _scratch: None,
+        })
     }
 
     /// Compresses the layers with gzip, unless they are compressed already. An image with a manifest of the
     /// build is not changed.
     ///
-    /// With `towards`, each compressed layer is uploaded while the next ones are compressed. Errors are
-    /// ignored there, because [`Outgoing::send_blobs`] sends the missing blobs and reports errors.
+    /// With `early_upload`, each compressed layer is uploaded while the next ones are compressed. Errors are
+    /// ignored there, because [`OutgoingImage::send_blobs`] sends the missing blobs and reports errors.
     ///
     /// # Errors
     /// When a layer cannot be read, or does not have the digest in the image.
-    pub async fn compressed(self, towards: Option<(&Registry, &Repository)>) -> Result<Self, Error> {
-        self.compress(&Compression::new(Compressor::Gzip, &LayerCache::default()), towards).await
+    pub async fn compress_with_gzip(
+        self,
+        early_upload: Option<(&Registry, &Repository)>,
+    ) -> Result<Self, Error> {
+        self.compress(&CompressionPlan::new(Compressor::Gzip, &LayerCache::default()), early_upload).await
     }
 
-    /// Like [`Outgoing::compressed`], with any compression. Layers whose blobs it reuses are not read.
+    /// Like [`OutgoingImage::compress_with_gzip`], with any compression. Layers whose blobs it reuses are not read.
     pub(crate) async fn compress(
         mut self,
-        compression: &Compression<'_>,
-        towards: Option<(&Registry, &Repository)>,
+        compression: &CompressionPlan<'_>,
+        early_upload: Option<(&Registry, &Repository)>,
     ) -> Result<Self, Error> {
         if !self.made {
             return Ok(self);
         }
-        let &Compression { compressor, cache, ref reused } = compression;
-        let reached = &AtomicBool::new(true);
+        let &CompressionPlan { compressor, cache, ref reused } = compression;
+        let is_reachable = &AtomicBool::new(true);
         let compressions = &Semaphore::new(MAX_CONCURRENT_COMPRESSIONS);
         let transfers = &Semaphore::new(MAX_CONCURRENT_TRANSFERS);
-        self.plain = std::mem::take(&mut self.blobs);
-        let blobs = self.plain.clone().into_iter().map(|(blob, content)| async move {
+        self.uncompressed_blobs = std::mem::take(&mut self.blobs);
+        let blobs = self.uncompressed_blobs.clone().into_iter().map(|(blob, content)| async move {
             if blob.media_type != media_type::LAYER {
                 return Ok((blob, content));
             }
@@ -202,15 +222,15 @@ impl Outgoing {
             }
             let turn = compressions.acquire().await;
             let layer = blob;
-            let (blob, content) = compressor.compress(layer.clone(), content).await?;
+            let (blob, content) = compressor.compress_to_scratch_file(layer.clone(), content).await?;
             drop(turn);
             cache.record_compressed(&layer, compressor, &blob);
-            if let Some((registry, to)) = towards
-                && reached.load(Ordering::Relaxed)
-                && send(registry, &blob, &content, to, &[], transfers).await.is_err()
+            if let Some((registry, to)) = early_upload
+                && is_reachable.load(Ordering::Relaxed)
+                && send_blob(registry, &blob, &content, to, &[], transfers).await.is_err()
             {
                 // Layers that are compressed after the first failure are not uploaded here.
-                reached.store(false, Ordering::Relaxed);
+                is_reachable.store(false, Ordering::Relaxed);
             }
             Ok::<_, Error>((blob, content))
         });
@@ -225,43 +245,45 @@ impl Outgoing {
     ///
     /// # Errors
     /// When a layer cannot be read, or the registry does not answer.
-    pub async fn as_first_compressed(
+    pub async fn match_first_release_blobs(
         self,
         registry: &Registry,
         repository: &Repository,
     ) -> Result<Self, Error> {
-        let has = async |manifest: &Manifest| {
+        let has_manifest = async |manifest: &Manifest| {
             registry
                 .fetch_manifest(&repository.at_digest(manifest.digest()))
                 .await
                 .map(|found| found.is_some())
         };
-        let mut blobs = self.plain.clone();
+        let mut blobs = self.uncompressed_blobs.clone();
         let mut layers: Vec<_> =
             blobs.iter_mut().filter(|(blob, _)| blob.media_type == media_type::LAYER).collect();
-        if layers.is_empty() || has(&self.manifest).await? {
+        if layers.is_empty() || has_manifest(&self.manifest).await? {
             return Ok(self);
         }
         // If the registry does not have the smallest layer in that form, the larger ones are not compressed
         // again.
         layers.sort_by_key(|(blob, _)| blob.size);
         for layer in layers {
-            *layer = Compressor::GzipOfFirstRelease.compress(layer.0.clone(), layer.1.clone()).await?;
+            *layer = Compressor::GzipOfFirstRelease
+                .compress_to_scratch_file(layer.0.clone(), layer.1.clone())
+                .await?;
             if !registry.has_blob(repository, layer.0.digest).await? {
                 return Ok(self);
             }
         }
-        let (config, layers) = split(&blobs)?;
-        let is_there = match Manifest::new_image(config, layers) {
-            Ok(manifest) => has(&manifest).await?,
+        let (config, layers) = split_config_and_layers(&blobs)?;
+        let is_in_registry = match Manifest::new_image(config, layers) {
+            Ok(manifest) => has_manifest(&manifest).await?,
             Err(_) => false,
         };
-        if is_there { self.with_blobs(blobs) } else { Ok(self) }
+        if is_in_registry { self.with_blobs(blobs) } else { Ok(self) }
     }
 
     /// Replaces the blobs, and creates the manifest for them.
     fn with_blobs(mut self, blobs: Vec<(Descriptor, BlobSource)>) -> Result<Self, Error> {
-        let (config, layers) = split(&blobs)?;
+        let (config, layers) = split_config_and_layers(&blobs)?;
         self.manifest = Manifest::new_image(config, layers).map_err(|error| {
             Error::undecided("cannot create a manifest for the compressed layers").caused_by(error)
         })?;
@@ -273,12 +295,12 @@ impl Outgoing {
     ///
     /// # Errors
     /// When the layer does not exist, or does not have the digest in the image.
-    pub fn write_layer(&self, at: usize, to: &mut impl Write) -> Result<(), Error> {
-        let (named, content) = self
+    pub fn write_layer(&self, layer_index: usize, output: &mut impl Write) -> Result<(), Error> {
+        let (descriptor, content) = self
             .blobs
-            .get(at)
-            .ok_or_else(|| Error::invalid_request(format!("the image has no layer {}", at + 1)))?;
-        content.checked(named, to)
+            .get(layer_index)
+            .ok_or_else(|| Error::invalid_request(format!("the image has no layer {}", layer_index + 1)))?;
+        content.write_verified(descriptor, output)
     }
 
     /// The configuration, unchanged.
@@ -292,7 +314,7 @@ impl Outgoing {
         Ok(bytes)
     }
 
-    /// Sends the blobs to a repository. Existing blobs are skipped. Blobs in one of the `held` repositories
+    /// Sends the blobs to a repository. Existing blobs are skipped. Blobs in one of the `mount_sources` repositories
     /// of the same registry are mounted.
     ///
     /// # Errors
@@ -301,13 +323,15 @@ impl Outgoing {
         &self,
         registry: &Registry,
         to: &Repository,
-        held: &[Repository],
+        mount_sources: &[Repository],
     ) -> Result<(), Error> {
         // Equal layers are one blob.
         let blobs: BTreeMap<Digest, _> = self.blobs.iter().map(|part| (part.0.digest, part)).collect();
         let transfers = &Semaphore::new(MAX_CONCURRENT_TRANSFERS);
         stream::iter(
-            blobs.into_values().map(|(blob, content)| send(registry, blob, content, to, held, transfers)),
+            blobs
+                .into_values()
+                .map(|(blob, content)| send_blob(registry, blob, content, to, mount_sources, transfers)),
         )
         .buffer_unordered(MAX_CONCURRENT_BLOBS)
         .try_collect()
@@ -316,15 +340,15 @@ impl Outgoing {
 }
 
 /// Sends a blob that the repository lacks, when one of the `transfers` is free.
-async fn send(
+async fn send_blob(
     registry: &Registry,
     blob: &Descriptor,
     content: &BlobSource,
     to: &Repository,
-    held: &[Repository],
+    mount_sources: &[Repository],
     transfers: &Semaphore,
 ) -> Result<(), Error> {
-    for from in held.iter().filter(|from| from.host() == to.host()) {
+    for from in mount_sources.iter().filter(|from| from.host() == to.host()) {
         if registry.mount_blob(to, from, blob.digest).await? {
             return Ok(());
         }
@@ -333,23 +357,23 @@ async fn send(
         return Ok(());
     }
     let _turn = transfers.acquire().await;
-    let (named, content) = (blob.clone(), content.clone());
+    let (descriptor, content) = (blob.clone(), content.clone());
     let file = tokio::task::spawn_blocking(move || {
-        let failed = |error| unreadable(named.digest, error);
+        let failed = |error| unreadable_blob_error(descriptor.digest, error);
         // A blob that is already in a file is sent from there.
         let (file, start) = match &content {
-            BlobSource::Checked(path) => (File::open(&**path).map_err(failed)?, 0),
+            BlobSource::ScratchFile(path) => (File::open(&**path).map_err(failed)?, 0),
             BlobSource::Archived(path, offset, _) => {
-                content.checked(&named, &mut io::sink())?;
+                content.write_verified(&descriptor, &mut io::sink())?;
                 (File::open(path).map_err(failed)?, *offset)
             }
             _ => {
                 let file = tempfile::tempfile().map_err(failed)?;
-                content.checked(&named, &mut &file)?;
+                content.write_verified(&descriptor, &mut &file)?;
                 (file, 0)
             }
         };
-        Ok::<_, Error>((file, start..start + named.size))
+        Ok::<_, Error>((file, start..start + descriptor.size))
     });
     let (file, part) = file.await.map_err(|_| Error::undecided("interrupted"))??;
     registry.upload_file(to, file, part, blob.digest).await?;
@@ -357,62 +381,63 @@ async fn send(
 }
 
 /// Reads the image JSON of nix2container.
-fn from_nix2container(path: &Path, root: &Path) -> Result<Outgoing, Failure> {
-    let read = image::parse_nix_image(&files::read(path)?)?;
+fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageReadError> {
+    let parsed = image::parse_nix_image(&files::read_file(path)?)?;
     let mut blobs = Vec::new();
-    for layer in read.layers {
+    for layer in parsed.layers {
         let (content, size) = match layer.content {
             NixLayerSource::Paths(paths) => {
                 let size = layer.size.ok_or_else(|| format!("the layer {} has no size", layer.digest))?;
-                (BlobSource::Paths(paths.into(), root.to_owned()), size)
+                (BlobSource::StorePaths(paths.into(), root.to_owned()), size)
             }
             NixLayerSource::File(file) => {
-                let file = store_layer::below(root, Path::new(&file));
+                let file = store_layer::path_under_root(root, Path::new(&file));
                 let metadata =
                     std::fs::metadata(&file).map_err(|error| format!("{}: {error}", file.display()))?;
                 if !metadata.is_file() {
                     return Err(format!("{} is not a file", file.display()).into());
                 }
-                (BlobSource::Part(file, 0), layer.size.unwrap_or(metadata.len()))
+                (BlobSource::FileRange(file, 0), layer.size.unwrap_or(metadata.len()))
             }
         };
-        let named =
+        let descriptor =
             Descriptor { digest: layer.digest, size, ..Descriptor::from_content(&layer.media_type, b"") };
-        blobs.push((named, content));
+        blobs.push((descriptor, content));
     }
-    with_new_manifest(read.config, read.config_bytes, blobs, None)
+    with_new_manifest(parsed.config, parsed.config_bytes, blobs, None)
 }
 
 /// Unpacks an archive to a scratch file. This is for archives that are compressed or cannot be read twice.
 fn from_unpacked_archive(
     from: impl Read,
     packing: CompressionFormat,
-    wanted: &ArchiveSelection,
-) -> Result<Outgoing, Failure> {
+    selector: &ArchiveSelection,
+) -> Result<OutgoingImage, ImageReadError> {
     let scratch = NamedTempFile::new()?;
-    let found = archive::read(from, packing, wanted, Some(scratch.as_file()))?;
-    let place = scratch.path().to_owned();
-    from_archive(found, &place, Some(scratch.into_temp_path()))
+    let found = archive::read_image_archive(from, packing, selector, Some(scratch.as_file()))?;
+    let archive_path = scratch.path().to_owned();
+    from_archive(found, &archive_path, Some(scratch.into_temp_path()))
 }
 
-/// Prepares an image from an uncompressed archive at `place`.
+/// Prepares an image from an uncompressed archive at `archive_path`.
 fn from_archive(
     archived: ArchivedImage,
-    place: &Path,
+    archive_path: &Path,
     scratch: Option<TempPath>,
-) -> Result<Outgoing, Failure> {
+) -> Result<OutgoingImage, ImageReadError> {
     let blobs = archived.layers.into_iter().map(|layer| {
-        let named = Descriptor {
+        let descriptor = Descriptor {
             digest: layer.digest,
             size: layer.size,
             ..Descriptor::from_content(layer.media_type, b"")
         };
-        (named, BlobSource::Archived(place.to_owned(), layer.offset, layer.crc))
+        (descriptor, BlobSource::Archived(archive_path.to_owned(), layer.offset, layer.crc))
     });
-    let made = with_new_manifest(archived.config, archived.config_bytes, blobs.collect(), scratch)?;
+    let with_own_manifest =
+        with_new_manifest(archived.config, archived.config_bytes, blobs.collect(), scratch)?;
     Ok(match archived.manifest {
-        Some(manifest) => Outgoing { manifest, made: false, ..made },
-        None => made,
+        Some(manifest) => OutgoingImage { manifest, made: false, ..with_own_manifest },
+        None => with_own_manifest,
     })
 }
 
@@ -422,7 +447,7 @@ fn start_image_stream(path: &Path) -> io::Result<(Child, PipeReader)> {
     let (printed, output) = io::pipe()?;
     // A relative name without a slash would be searched in `PATH`.
     let mut program = new_command(std::path::absolute(path)?);
-    keep_variables(&mut program, |name| PASSED_VARIABLES.contains(&name));
+    keep_only_variables(&mut program, |name| PASSED_VARIABLES.contains(&name));
     Ok((start_program(program.stdout(output))?, printed))
 }
 
@@ -432,29 +457,41 @@ fn with_new_manifest(
     config_bytes: Vec<u8>,
     mut blobs: Vec<(Descriptor, BlobSource)>,
     scratch: Option<TempPath>,
-) -> Result<Outgoing, Failure> {
-    let named = Descriptor::from_content(media_type::CONFIG, &config_bytes);
+) -> Result<OutgoingImage, ImageReadError> {
+    let descriptor = Descriptor::from_content(media_type::CONFIG, &config_bytes);
     let layers = blobs.iter().map(|(layer, _)| layer.clone()).collect();
-    let manifest = Manifest::new_image(named.clone(), layers)?;
-    blobs.push((named, BlobSource::Bytes(config_bytes.into())));
-    Ok(Outgoing { manifest, config, blobs, plain: Vec::new(), made: true, _scratch: scratch })
+    let manifest = Manifest::new_image(descriptor.clone(), layers)?;
+    blobs.push((descriptor, BlobSource::Bytes(config_bytes.into())));
+    Ok(OutgoingImage {
+        manifest,
+        config,
+        blobs,
+        uncompressed_blobs: Vec::new(),
+        made: true,
+        _scratch: scratch,
+    })
 }
 
 /// Splits the blobs into the configuration, which is the last one, and the layers.
-fn split(blobs: &[(Descriptor, BlobSource)]) -> Result<(Descriptor, Vec<Descriptor>), Error> {
+fn split_config_and_layers(
+    blobs: &[(Descriptor, BlobSource)],
+) -> Result<(Descriptor, Vec<Descriptor>), Error> {
     let mut blobs: Vec<Descriptor> = blobs.iter().map(|(blob, _)| blob.clone()).collect();
     let config = blobs.pop().ok_or_else(|| Error::invalid_request("the image has no configuration"))?;
     Ok((config, blobs))
 }
 
-pub(crate) fn not_compressible(source: &Built) -> Error {
+pub(crate) fn not_compressible_error(source: &BuildOutput) -> Error {
     Error::invalid_request(format!("`{source}` has a manifest of its own, and cannot be compressed"))
         .hint("leave out `--compress`")
 }
 
-fn unusable(source: &Built, why: Failure) -> Error {
+fn unusable_image_error(source: &BuildOutput, why: ImageReadError) -> Error {
     let hint = skopeo_dir_hint(source.path()).unwrap_or_else(|| {
-        format!("it must be {}; for a program that prints an image, use `--run`", built::FORMS)
+        format!(
+            "it must be {}; for a program that prints an image, use `--run`",
+            build_output::SUPPORTED_FORMATS
+        )
     });
     Error::invalid_request(format!("the image in `{source}` cannot be used")).caused_by(why).hint(hint)
 }

@@ -1,0 +1,58 @@
+//! The released names of renamed items of `terminal`.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::error::Error;
+use crate::interrupt::Interrupt;
+use crate::terminal::Printer;
+
+impl Printer {
+    /// The released name of [`Self::enable_tracing`].
+    pub fn trace(&self) {
+        self.enable_tracing()
+    }
+
+    /// The released name of [`Self::uses_color`].
+    pub fn colors(&self) -> bool {
+        self.uses_color()
+    }
+
+    /// The released name of [`Self::print_result`].
+    pub fn data(&self, text: &str) -> std::io::Result<()> {
+        self.print_result(text)
+    }
+
+    /// The released name of [`Self::print_bytes`].
+    pub fn bytes(&self, bytes: &[u8]) -> std::io::Result<()> {
+        self.print_bytes(bytes)
+    }
+
+    /// The released name of [`Self::show_progress`].
+    pub async fn progress(self) {
+        self.show_progress().await
+    }
+
+    /// The released name of [`Self::print_message`].
+    pub fn talk(&self, text: &str) {
+        self.print_message(text)
+    }
+
+    /// The released name of [`Self::prompt`].
+    pub fn ask(&self, question: &str) -> std::io::Result<Option<String>> {
+        self.prompt(question)
+    }
+
+    /// The released name of [`Self::print_error`].
+    pub fn error(&self, error: &Error) {
+        self.print_error(error)
+    }
+}
+
+impl Interrupt {
+    /// The released name of [`Self::listen_with_time_limit`].
+    pub fn listen_until(self: &Arc<Self>, printer: Printer, limit: Option<Duration>) -> io::Result<()> {
+        self.listen_with_time_limit(printer, limit)
+    }
+}
