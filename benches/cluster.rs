@@ -22,11 +22,11 @@ use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::edge::server::Asked as ServerRequest;
 use quorate::ops::admit::{Guard as AdmissionGuard, Rules as AdmissionRules};
 use quorate::webhook::Webhook as AdmissionWebhook;
-use quorate_bed::{Fault, depth};
+use quorate_bed::{Fault, round_trip_depth};
 use quorate_support::TestEnv;
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::peers::{self, api_server};
-use quorate_support::webhook_client::{WebhookClient, pod, trusting};
+use quorate_support::webhook_client::{WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_replica::WebhookReplica;
 use serde_json::{Value, json};
 use voters::Voters;
@@ -47,19 +47,19 @@ fn main() {
     }
     quorate::init().unwrap();
     println!("| asked about | | |\n|---|---|---|");
-    let env = TestEnv::open();
-    let good = env.release("git-1", "1");
+    let env = TestEnv::start();
+    let good = env.assemble_candidate("git-1", "1");
     env.attest_all(&good, &BUILDERS);
     let image = format!("{}@{}", good.reference, good.digest);
-    known(&env, &image);
-    cold(&env, &image);
+    measure_cached_review(&env, &image);
+    measure_cold_review(&env, &image);
     drop(env);
-    a_day();
+    measure_many_images();
     println!();
-    let found = peers::Peers::find();
-    match api_server::PEERS.map(|peer| found.get(peer)) {
+    let found = peers::Peers::discover();
+    match api_server::API_SERVER_PEERS.map(|peer| found.path_of(peer)) {
         [Some(etcd), Some(server), Some(kubectl)] => {
-            through([etcd, server, kubectl]);
+            measure_through_api_server([etcd, server, kubectl]);
             println!();
             measure_start([etcd, server, kubectl]);
         }
@@ -67,23 +67,23 @@ fn main() {
     }
 }
 
-fn review(image: &str) -> String {
+fn review_body(image: &str) -> String {
     json!({
         "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
-        "request": { "uid": "7", "operation": "CREATE", "namespace": "shop", "object": pod(image), "oldObject": null },
+        "request": { "uid": "7", "operation": "CREATE", "namespace": "shop", "object": pod_with_image(image), "oldObject": null },
     })
     .to_string()
 }
 
 /// The median, and what one in a hundred takes longer than.
-fn shown(mut times: Vec<Duration>) -> String {
+fn format_percentiles(mut times: Vec<Duration>) -> String {
     times.sort();
     let at = |part: usize| times[times.len() * part / 100].as_secs_f64() * 1e3;
     format!("{:.3} ms; 99 of 100 within {:.3} ms", at(50), at(99))
 }
 
 /// In this very program, on one core: from the bytes of a review to those of its answer.
-fn known(env: &TestEnv, image: &str) {
+fn measure_cached_review(env: &TestEnv, image: &str) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let path = env.path("quorate.toml");
@@ -95,7 +95,7 @@ fn known(env: &TestEnv, image: &str) {
         let guard =
             AdmissionGuard::new(rules, Registry::new(RegistryClientOptions::default()).unwrap(), folder);
         let webhook = AdmissionWebhook::new(guard, Box::new(|line| drop(line.to_string())));
-        let body = Bytes::from(review(image));
+        let body = Bytes::from(review_body(image));
         let ask = async || {
             let (path, query) = ("/validate".to_owned(), "timeout=10s".to_owned());
             let asked =
@@ -113,25 +113,29 @@ fn known(env: &TestEnv, image: &str) {
         let each_second = f64::from(REVIEWS) / begun.elapsed().as_secs_f64();
         println!(
             "| a known image, without a network | {} | {each_second:.0} a second on one core |",
-            shown(times)
+            format_percentiles(times)
         );
     });
 }
 
-fn cold(env: &TestEnv, image: &str) {
+fn measure_cold_review(env: &TestEnv, image: &str) {
     let ask = |what: &str, pods: usize| {
         env.write("cluster.toml", "version = 1");
-        let hook = WebhookClient::with(env, &["--keep", &format!("cold-{pods}")]);
+        let hook = WebhookClient::start_with(env, &["--keep", &format!("cold-{pods}")]);
         tokio::runtime::Runtime::new().unwrap().block_on(async {
             // The connection, which an API server keeps.
-            hook.ask("/validate", "shop", &pod("nginx")).await;
-            env.bed.registry.clear_log();
+            hook.review("/validate", "shop", &pod_with_image("nginx")).await;
+            env.bed.registry.clear_requests();
             let begun = Instant::now();
-            let object = pod(image);
-            join_all((0..pods).map(|_| hook.ask("/validate", "shop", &object))).await;
-            let (took, log) = (begun.elapsed(), env.bed.registry.log());
+            let object = pod_with_image(image);
+            join_all((0..pods).map(|_| hook.review("/validate", "shop", &object))).await;
+            let (took, log) = (begun.elapsed(), env.bed.registry.requests());
             let milliseconds = took.as_millis();
-            println!("| {what} | {milliseconds} ms | {} requests, depth {} |", log.len(), depth(&log));
+            println!(
+                "| {what} | {milliseconds} ms | {} requests, depth {} |",
+                log.len(),
+                round_trip_depth(&log)
+            );
         });
     };
     ask("an image of 2 platforms × 2 votes for the first time", 1);
@@ -139,15 +143,15 @@ fn cold(env: &TestEnv, image: &str) {
 }
 
 /// Many images, each of which two builders signed, one after the other.
-fn a_day() {
-    let env = TestEnv::open();
+fn measure_many_images() {
+    let env = TestEnv::start();
     env.write("cluster.toml", "version = 1");
     let systems = ["x86_64-linux".parse().unwrap()];
     let repository = env.repository();
     let voters = Voters::new(&repository, BUILDERS.len());
     env.write("quorate.toml", voters.policy(&systems));
     let hook = WebhookClient::start(&env);
-    let memory = || hook.serving.memory();
+    let memory = || hook.process.memory_mib();
     let before = memory();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
@@ -158,7 +162,8 @@ fn a_day() {
         let registry = registry.unwrap();
         let image = async |number: u32| {
             let digest = voters.release(&registry, &systems, number, 1).await;
-            let said = hook.ask("/validate", "shop", &pod(&format!("{repository}@{digest}"))).await;
+            let said =
+                hook.review("/validate", "shop", &pod_with_image(&format!("{repository}@{digest}"))).await;
             assert_eq!((&said["allowed"], &said["warnings"]), (&true.into(), &Value::Null), "{said}");
         };
         stream::iter(0..IMAGES).map(image).buffer_unordered(8).collect::<Vec<()>>().await;
@@ -167,24 +172,24 @@ fn a_day() {
 }
 
 /// A Pod that is created as `kubectl` does it, with the whole way to the API server and back.
-fn through(peers: [&Path; 3]) {
+fn measure_through_api_server(peers: [&Path; 3]) {
     println!("| a Pod that the API server creates | |\n|---|---|");
-    let cluster = api_server::Cluster::start(peers);
-    let env = TestEnv::open();
-    let good = env.release("git-1", "1");
+    let cluster = api_server::ApiServer::start(peers);
+    let env = TestEnv::start();
+    let good = env.assemble_candidate("git-1", "1");
     env.attest_all(&good, &BUILDERS);
     let image = format!("{}@{}", good.reference, good.digest);
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let client = trusting(&cluster.folder.path().join("certificates/apiserver.crt")).build().unwrap();
-    let url = format!("https://{}/api/v1/namespaces/default/pods?dryRun=All", cluster.server);
+    let client = client_trusting(&cluster.folder.path().join("certificates/apiserver.crt")).build().unwrap();
+    let url = format!("https://{}/api/v1/namespaces/default/pods?dryRun=All", cluster.address);
     let time = || {
         runtime.block_on(async {
             let mut times = Vec::new();
             for number in 0..550 {
-                let mut object = pod(&image);
+                let mut object = pod_with_image(&image);
                 object["metadata"]["name"] = format!("p{number}").into();
                 let begun = Instant::now();
-                let asked = client.post(&url).bearer_auth(api_server::TOKEN);
+                let asked = client.post(&url).bearer_auth(api_server::ADMIN_TOKEN);
                 let asked = asked.header("Content-Type", "application/json").body(object.to_string());
                 let answer = asked.send().await.unwrap();
                 let (status, text) = (answer.status(), answer.text().await.unwrap());
@@ -195,16 +200,16 @@ fn through(peers: [&Path; 3]) {
             times.split_off(50)
         })
     };
-    println!("| without the webhook | {} |", shown(time()));
-    let _serving = cluster.install(&env);
-    println!("| asked twice, to write the digest and to judge | {} |", shown(time()));
+    println!("| without the webhook | {} |", format_percentiles(time()));
+    let _serving = cluster.install_webhook(&env);
+    println!("| asked twice, to write the digest and to judge | {} |", format_percentiles(time()));
 }
 
 /// Starts a replica without votes, after another replica has written many images to the Kubernetes API.
 fn measure_start(peers: [&Path; 3]) {
     println!("| a new replica | until it listens | memory |\n|---|---|---|");
-    let cluster = api_server::Cluster::start(peers);
-    let env = TestEnv::open();
+    let cluster = api_server::ApiServer::start(peers);
+    let env = TestEnv::start();
     VoteStore::install(&cluster, &env);
     let systems = ["x86_64-linux", "aarch64-linux"].map(|system| system.parse().unwrap());
     let voters = Voters::new(&env.repository(), BUILDERS.len());
@@ -213,7 +218,11 @@ fn measure_start(peers: [&Path; 3]) {
         let begun = Instant::now();
         let replica =
             WebhookReplica::start(&env, "hook", &mut VoteStore::replica_command(&env, name, "hook"));
-        println!("| {row} | {} ms | {} MiB |", begun.elapsed().as_millis(), replica.client.serving.memory());
+        println!(
+            "| {row} | {} ms | {} MiB |",
+            begun.elapsed().as_millis(),
+            replica.client.process.memory_mib()
+        );
         replica
     };
     let first = start("first", "with an empty store");
@@ -227,13 +236,16 @@ fn measure_start(peers: [&Path; 3]) {
         let admit = async |number: u32| {
             let image =
                 format!("{}@{}", env.repository(), voters.release(&registry, &systems, number, 1).await);
-            assert_eq!(first.client.ask("/validate", "shop", &pod(&image)).await["allowed"], true);
+            assert_eq!(
+                first.client.review("/validate", "shop", &pod_with_image(&image)).await["allowed"],
+                true
+            );
             image
         };
         stream::iter(0..KEPT_IMAGES).map(admit).buffer_unordered(8).collect().await
     });
     let count_entries =
-        || cluster.does(&["get", "cacheentries", "--namespace=quorate", "--no-headers"]).lines().count();
+        || cluster.kubectl(&["get", "cacheentries", "--namespace=quorate", "--no-headers"]).lines().count();
     let deadline = Instant::now() + Duration::from_secs(1_200);
     while count_entries() < images.len() {
         assert!(Instant::now() < deadline, "the store is incomplete");
@@ -243,7 +255,7 @@ fn measure_start(peers: [&Path; 3]) {
     let files = fs::read_dir(env.path("first")).unwrap().map(|file| file.unwrap().metadata().unwrap().len());
     let size = files.sum::<u64>() >> 20;
 
-    env.bed.registry.fault(Fault::status(503));
+    env.bed.registry.add_fault(Fault::status(503));
     let second =
         start("second", &format!("with {KEPT_IMAGES} images of 2 platforms × 2 votes, {size} MiB in all"));
     assert_eq!(second.metric("quorate_kept_images"), u64::from(KEPT_IMAGES));

@@ -43,21 +43,21 @@ fn main() {
     }
     quorate::init().unwrap();
     println!("| | | time | memory |\n|---|---|---|---|");
-    row("verify: votes on an image", [20, 200], |votes| judged(votes / 2, 1, 1, 2));
-    row("verify: platforms, 2 votes each", [1, 9], |platforms| judged(2, platforms, 1, 1));
-    row("verify: images in one command", [10, 100], |images| judged(2, 1, images, 1));
-    row("promote: tags that the repository has", [2_000, 20_000], tagged);
-    row("push: MB in one layer", [50, 500], pushed);
-    row("verify: images in the policy", [10, 100], with_rules);
-    let [small, large] = [80, 800].map(next_release);
+    print_row("verify: votes on an image", [20, 200], |votes| measure_verify(votes / 2, 1, 1, 2));
+    print_row("verify: platforms, 2 votes each", [1, 9], |platforms| measure_verify(2, platforms, 1, 1));
+    print_row("verify: images in one command", [10, 100], |images| measure_verify(2, 1, images, 1));
+    print_row("promote: tags that the repository has", [2_000, 20_000], measure_promote);
+    print_row("push: MB in one layer", [50, 500], measure_push);
+    print_row("verify: images in the policy", [10, 100], measure_large_policy);
+    let [small, large] = [80, 800].map(measure_next_release);
     for (at, command) in ["push", "attest", "copy"].into_iter().enumerate() {
         let what = format!("{command}: MB in 20 layers, one of them changed");
-        row(&what, [80, 800], |size| if size == 80 { small[at] } else { large[at] });
+        print_row(&what, [80, 800], |size| if size == 80 { small[at] } else { large[at] });
     }
 }
 
 /// What it costs by one size and by another.
-fn row(what: &str, [small, large]: [usize; 2], cost: impl Fn(usize) -> Cost) {
+fn print_row(what: &str, [small, large]: [usize; 2], cost: impl Fn(usize) -> Cost) {
     let (before, after) = (cost(small), cost(large));
     println!(
         "| {what} | {small} → {large} | {:.2} s → {:.2} s (×{:.1}) | {} MiB → {} MiB |",
@@ -70,17 +70,18 @@ fn row(what: &str, [small, large]: [usize; 2], cost: impl Fn(usize) -> Cost) {
 }
 
 /// Runs a command several times.
-fn measured(env: &TestEnv, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
+fn measure_runs(env: &TestEnv, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
     let mut runs: Vec<(Duration, u64)> = (0..RUNS)
         .map(|run| {
             let words = arguments(run);
-            let run = timed::run(&env.command(&words.iter().map(String::as_str).collect::<Vec<_>>()));
+            let run =
+                timed::measure_command(&env.command(&words.iter().map(String::as_str).collect::<Vec<_>>()));
             assert!(
                 run.output.status.success(),
                 "{words:?}: {}",
                 String::from_utf8_lossy(&run.output.stderr)
             );
-            (run.took, run.memory)
+            (run.elapsed, run.peak_memory_mib)
         })
         .collect();
     let most = runs.iter().map(|(_, memory)| *memory).max().unwrap();
@@ -88,7 +89,7 @@ fn measured(env: &TestEnv, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
     (runs[RUNS / 2].0.as_secs_f64(), most)
 }
 
-fn registry() -> Registry {
+fn registry_client() -> Registry {
     Registry::new(RegistryClientOptions {
         deadline: Duration::from_secs(3_600),
         ..RegistryClientOptions::default()
@@ -97,12 +98,12 @@ fn registry() -> Registry {
 }
 
 /// Releases that so many builders voted on so often, judged in one command.
-fn judged(builders: usize, platforms: usize, images: usize, votes: usize) -> Cost {
-    let env = TestEnv::open();
+fn measure_verify(builders: usize, platforms: usize, images: usize, votes: usize) -> Cost {
+    let env = TestEnv::start();
     let systems: Vec<NixSystem> = SYSTEMS[..platforms].iter().map(|name| name.parse().unwrap()).collect();
     let voters = Voters::new(&env.repository(), builders);
     env.write("quorate.toml", voters.policy(&systems));
-    let registry = registry();
+    let registry = registry_client();
     let mut words = vec!["verify".to_owned()];
     Runtime::new().unwrap().block_on(async {
         for number in 0..u32::try_from(images).unwrap() {
@@ -110,54 +111,54 @@ fn judged(builders: usize, platforms: usize, images: usize, votes: usize) -> Cos
             words.push(format!("{}@{digest}", env.repository()));
         }
     });
-    measured(&env, &|_| words.clone())
+    measure_runs(&env, &|_| words.clone())
 }
 
 /// A release that gets `latest` beside so many versions.
-fn tagged(tags: usize) -> Cost {
-    let env = TestEnv::open();
+fn measure_promote(tags: usize) -> Cost {
+    let env = TestEnv::start();
     let systems = ["x86_64-linux".parse().unwrap()];
     let voters = Voters::new(&env.repository(), 2);
     env.write("quorate.toml", voters.policy(&systems));
-    let digest = Runtime::new().unwrap().block_on(voters.release(&registry(), &systems, 1, 1));
+    let digest = Runtime::new().unwrap().block_on(voters.release(&registry_client(), &systems, 1, 1));
     let (host, path) = (env.host(), "acme/app");
-    let index = client::manifest(&host, path, &digest.to_string()).unwrap();
+    let index = client::get_manifest(&host, path, &digest.to_string()).unwrap();
     let kind = index.header("content-type").unwrap().to_owned();
     for tag in 0..tags {
         let status = client::put_manifest(&host, path, &format!("git-{tag}"), &kind, &index.body).unwrap();
         assert_eq!(status, 201);
     }
     let image = format!("{}@{digest}", env.repository());
-    measured(&env, &|run| {
+    measure_runs(&env, &|run| {
         ["promote", &image, "--tag", &format!("latest,1.0.{run}")].map(str::to_owned).into()
     })
 }
 
 /// An image with a layer of so many MB.
-fn pushed(size: usize) -> Cost {
-    let env = TestEnv::open();
+fn measure_push(size: usize) -> Cost {
+    let env = TestEnv::start();
     env.write("image.tar", layered_archive(&[numbers_layer(0, size as u64)]).0);
-    measured(&env, &|run| {
+    measure_runs(&env, &|run| {
         ["push", "image.tar", &format!("{}/run-{run}:a-amd64", env.host())].map(str::to_owned).into()
     })
 }
 
 /// One release under a policy with rules for so many images.
-fn with_rules(images: usize) -> Cost {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
-    let mut policy = env.policy(2);
+fn measure_large_policy(images: usize) -> Cost {
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    let mut policy = env.policy_text(2);
     for number in 1..images {
         let repository = format!("repository = \"{}-{number}\"", env.repository());
         writeln!(policy, "[[image]]\n{repository}\nplatforms = [\"linux/amd64\"]\nquorum = 2").unwrap();
     }
     env.write("quorate.toml", policy);
-    measured(&env, &|_| vec!["verify".to_owned(), release.reference.clone()])
+    measure_runs(&env, &|_| vec!["verify".to_owned(), release.reference.clone()])
 }
 
 /// `push`, `attest` and a copy to another registry, of releases of so many MB that differ in one of 20 layers.
-fn next_release(size: u64) -> [Cost; 3] {
-    let (env, other) = (TestEnv::open(), TestEnv::open());
+fn measure_next_release(size: u64) -> [Cost; 3] {
+    let (env, other) = (TestEnv::start(), TestEnv::start());
     let mut layers: Vec<_> = (0..20).map(|seed| numbers_layer(seed, size / 20)).collect();
     let mut configs = Vec::new();
     for release in 0..=RUNS {
@@ -166,8 +167,8 @@ fn next_release(size: u64) -> [Cost; 3] {
         env.write(&format!("{release}.tar"), archive);
         configs.push(config);
     }
-    env.write("quorate.toml", other.policy(2).replace(", \"linux/arm64\"", ""));
-    let image = |release: usize| env.at(&format!("git-{release}"));
+    env.write("quorate.toml", other.policy_text(2).replace(", \"linux/arm64\"", ""));
+    let image = |release: usize| env.reference(&format!("git-{release}"));
     let build =
         format!("--system amd64 --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest");
     let commands: [&dyn Fn(usize) -> String; 3] = [
@@ -185,6 +186,6 @@ fn next_release(size: u64) -> [Cost; 3] {
         // Each command runs as if on a machine of its own, which has only seen one earlier release.
         let _ = std::fs::remove_dir_all(env.path(".cache"));
         env.quorate(&command(RUNS).split(' ').collect::<Vec<_>>()).exits(0);
-        measured(&env, &|run| command(run).split(' ').map(str::to_owned).collect())
+        measure_runs(&env, &|run| command(run).split(' ').map(str::to_owned).collect())
     })
 }

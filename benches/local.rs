@@ -29,8 +29,8 @@ use sigstore_crypto::{CryptoProvider, HashContext, SigningScheme};
 use sigstore_types::HashAlgorithm;
 
 /// Bytes of the file whose narHash is computed, and bytes read of it at once.
-const FILE: usize = 256 << 20;
-const PIECE: usize = 256 << 10;
+const FILE_BYTES: usize = 256 << 20;
+const READ_BYTES: usize = 256 << 10;
 
 fn main() {
     // `cargo test --all-targets` runs benchmarks too, without this.
@@ -39,25 +39,25 @@ fn main() {
     }
     println!("| | all of it | the cryptography alone | all / alone |");
     println!("|---|---|---|---|");
-    bundle();
-    tree();
+    measure_bundle();
+    measure_nar_hash();
     println!();
     println!("| the decision alone | it takes | a vote |");
     println!("|---|---|---|");
     for votes in [100, 1_000, 10_000] {
-        decision(votes);
+        measure_decision(votes);
     }
 }
 
 /// Every signature that is checked, once it is asked for.
 #[derive(Debug)]
-struct Witness(Mutex<Option<Vec<Check>>>);
+struct SignatureRecorder(Mutex<Option<Vec<SignatureCheck>>>);
 
-type Check = (SigningScheme, Vec<u8>, Vec<u8>, Vec<u8>);
+type SignatureCheck = (SigningScheme, Vec<u8>, Vec<u8>, Vec<u8>);
 
-static WITNESS: Witness = Witness(Mutex::new(None));
+static RECORDER: SignatureRecorder = SignatureRecorder(Mutex::new(None));
 
-impl CryptoProvider for Witness {
+impl CryptoProvider for SignatureRecorder {
     fn hash(&self, algorithm: HashAlgorithm) -> sigstore_crypto::Result<Box<dyn HashContext>> {
         RING.hash(algorithm)
     }
@@ -90,8 +90,8 @@ impl CryptoProvider for Witness {
 }
 
 /// A vote: its bundle parsed and verified, beside each of its signatures checked once.
-fn bundle() {
-    assert!(sigstore_crypto::install_default_provider(&WITNESS).is_ok());
+fn measure_bundle() {
+    assert!(sigstore_crypto::install_default_provider(&RECORDER).is_ok());
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
     let read = |name: &str| std::fs::read(fuzz.join(name)).unwrap();
     let bytes = read("seeds/bundle/genuine.json");
@@ -100,9 +100,9 @@ fn bundle() {
     let trust = SigstoreTrust::from_json(&read("data/trusted_root.json")).unwrap();
     let whole = || verify_attestation(&Bundle::parse(&bytes).unwrap(), [(&key, &trust)]).unwrap();
 
-    *WITNESS.0.lock().unwrap() = Some(Vec::new());
+    *RECORDER.0.lock().unwrap() = Some(Vec::new());
     whole();
-    let checks = WITNESS.0.lock().unwrap().take().unwrap();
+    let checks = RECORDER.0.lock().unwrap().take().unwrap();
     let alone = || {
         for (scheme, key, data, signature) in &checks {
             RING.verify_raw(*scheme, key, data, signature).unwrap();
@@ -110,21 +110,26 @@ fn bundle() {
     };
     let parsed = Bundle::parse(&bytes).unwrap();
     let verified = || drop(black_box(verify_attestation(&parsed, [(&key, &trust)]).unwrap()));
-    row(&format!("one vote in memory, verified; its {} signatures", checks.len()), 200, verified, alone);
-    row("the same, parsed first", 200, || drop(black_box(whole())), alone);
+    print_row(
+        &format!("one vote in memory, verified; its {} signatures", checks.len()),
+        200,
+        verified,
+        alone,
+    );
+    print_row("the same, parsed first", 200, || drop(black_box(whole())), alone);
 }
 
 /// The narHash of a large file, beside its SHA-256 alone. The file is read before.
-fn tree() {
+fn measure_nar_hash() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("file");
     let mut file = File::create(&path).unwrap();
-    let piece: Vec<u8> = (0..=250_u8).cycle().take(PIECE).collect();
-    (0..FILE / PIECE).for_each(|_| file.write_all(&piece).unwrap());
+    let piece: Vec<u8> = (0..=250_u8).cycle().take(READ_BYTES).collect();
+    (0..FILE_BYTES / READ_BYTES).for_each(|_| file.write_all(&piece).unwrap());
     file.sync_all().unwrap();
     let alone = || {
         let (mut file, mut context) = (File::open(&path).unwrap(), Context::new(&SHA256));
-        let mut buffer = vec![0; PIECE];
+        let mut buffer = vec![0; READ_BYTES];
         loop {
             match file.read(&mut buffer).unwrap() {
                 0 => break,
@@ -133,8 +138,8 @@ fn tree() {
         }
         black_box(context.finish());
     };
-    row(
-        &format!("narHash of one file of {} MiB; its SHA-256", FILE >> 20),
+    print_row(
+        &format!("narHash of one file of {} MiB; its SHA-256", FILE_BYTES >> 20),
         1,
         || _ = black_box(compute_nar_hash(&path).unwrap()),
         alone,
@@ -143,7 +148,7 @@ fn tree() {
 
 /// The decision over this many votes, each really signed and proven: ten builders that agree on one
 /// release, run again and again. Medians of 11 runs.
-fn decision(votes: u32) {
+fn measure_decision(votes: u32) {
     const BUILDERS: u32 = 10;
     const REPOSITORY: &str = "ghcr.io/acme/app";
     let config = br#"{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":[]}}"#;
@@ -217,11 +222,15 @@ fn decision(votes: u32) {
     let mut times: Vec<_> = (0..11).map(|_| time()).collect();
     times.sort();
     let each = times[5].as_secs_f64() / f64::from(votes);
-    println!("| {votes} votes of {BUILDERS} builders | {} | {:.1} µs |", shown(times[5]), each * 1e6);
+    println!(
+        "| {votes} votes of {BUILDERS} builders | {} | {:.1} µs |",
+        format_duration(times[5]),
+        each * 1e6
+    );
 }
 
 /// Medians of 11 runs, one of each after the other.
-fn row(what: &str, times: u32, all: impl Fn(), alone: impl Fn()) {
+fn print_row(what: &str, times: u32, all: impl Fn(), alone: impl Fn()) {
     let time = |work: &dyn Fn()| {
         let start = Instant::now();
         (0..times).for_each(|_| work());
@@ -233,10 +242,10 @@ fn row(what: &str, times: u32, all: impl Fn(), alone: impl Fn()) {
     without.sort();
     let (with, without) = (with[5], without[5]);
     let ratio = with.as_secs_f64() / without.as_secs_f64();
-    println!("| {what} | {} | {} | {ratio:.2} |", shown(with), shown(without));
+    println!("| {what} | {} | {} | {ratio:.2} |", format_duration(with), format_duration(without));
 }
 
-fn shown(time: Duration) -> String {
+fn format_duration(time: Duration) -> String {
     match time.as_micros() {
         micros @ ..10_000 => format!("{micros} µs"),
         micros => format!("{} ms", micros / 1000),

@@ -15,13 +15,13 @@ use base64::engine::general_purpose::STANDARD;
 use quorate::attestation::PublicKey;
 use quorate::oci::Digest;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::timed::{self, Timed};
-use quorate_support::{GITHUB, SOURCE, TestEnv};
+use quorate_support::timed::{self, Measurement};
+use quorate_support::{GITHUB_ISSUER, SOURCE, TestEnv};
 use serde_json::Value;
 
 const ENTRIES: u64 = 1 << 20;
 /// How many of them are in the name of a builder.
-const STOLEN: u64 = 100;
+const BUILDER_ENTRIES: u64 = 100;
 /// That of somebody else's job, issued by the public Fulcio: most entries have one like it.
 const CERTIFICATE: &[u8] = include_bytes!("../fuzz/seeds/certificate/github-actions.der");
 
@@ -30,23 +30,23 @@ fn main() {
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
-    let env = TestEnv::open();
-    env.release("git-1", "1");
+    let env = TestEnv::start();
+    env.assemble_candidate("git-1", "1");
     let workflow = format!(
         "{}/.github/workflows/images.yml@{}",
         SOURCE.trim_start_matches("git+"),
-        quorate_support::MAIN
+        quorate_support::MAIN_REF
     );
     let keyless = format!(
-        "\n[[builder]]\nname = \"keyless\"\noperator = \"Hub\"\nissuer = \"{GITHUB}\"\nsan = \"{workflow}\"\n\
+        "\n[[builder]]\nname = \"keyless\"\noperator = \"Hub\"\nissuer = \"{GITHUB_ISSUER}\"\nsan = \"{workflow}\"\n\
          claims = \"workflow\"\n"
     );
-    env.write("quorate.toml", env.policy(2) + &keyless);
+    env.write("quorate.toml", env.policy_text(2) + &keyless);
     let key = PublicKey::from_pem(&fs::read_to_string(env.path("garnix.key.pub")).unwrap()).unwrap().to_der();
     let [stranger, thief] = [("x509Certificate", CERTIFICATE), ("publicKey", &key)]
         .map(|(what, der)| format!("\"{what}\":{{\"rawBytes\":\"{}\"}}", STANDARD.encode(der)));
     for index in 0..ENTRIES {
-        let by = if index % (ENTRIES / STOLEN + 1) == 0 { &thief } else { &stranger };
+        let by = if index % (ENTRIES / BUILDER_ENTRIES + 1) == 0 { &thief } else { &stranger };
         let digest = STANDARD.encode(Digest::of(&index.to_be_bytes()).as_bytes());
         env.bed.log.add(&format!(
             "{{\"apiVersion\":\"0.0.2\",\"kind\":\"hashedrekord\",\"spec\":{{\"hashedRekordV002\":{{\"data\":{{\
@@ -60,12 +60,12 @@ fn main() {
     let log = format!("{origin}={url}");
     let ours =
         ["monitor", "--state", "state.json", "--first", "--from", "0", "--settle", "1s", "--log-url", &log];
-    let ours = timed::run(&env.command(&[&ours[..], &["-o", "json"]].concat()));
+    let ours = timed::measure_command(&env.command(&[&ours[..], &["-o", "json"]].concat()));
     let found: Value = serde_json::from_slice(&ours.output.stdout).unwrap();
-    assert_eq!(found["totals"]["found"], STOLEN, "{found}");
-    row("quorate monitor", &ours, &ours);
+    assert_eq!(found["totals"]["found"], BUILDER_ENTRIES, "{found}");
+    print_row("quorate monitor", &ours, &ours);
 
-    let Some(reader) = Peers::find().get(Peer::LogEntries).map(Command::new) else {
+    let Some(reader) = Peers::discover().path_of(Peer::LogEntries).map(Command::new) else {
         println!("\nAbsent: log-entries.");
         return;
     };
@@ -74,13 +74,18 @@ fn main() {
     env.write("log.pub", format!("-----BEGIN PUBLIC KEY-----\n{log_key}\n-----END PUBLIC KEY-----\n"));
     let mut reader = reader;
     reader.current_dir(env.folder()).args([&url, origin, "log.pub", &Digest::of(&key).to_hex(), &workflow]);
-    let theirs = timed::run(&reader);
+    let theirs = timed::measure_command(&reader);
     let said = String::from_utf8(theirs.output.stdout.clone()).unwrap();
-    assert_eq!(said.lines().count() as u64, STOLEN, "{}", String::from_utf8_lossy(&theirs.output.stderr));
-    row("Sigstore's libraries, in Go", &theirs, &ours);
+    assert_eq!(
+        said.lines().count() as u64,
+        BUILDER_ENTRIES,
+        "{}",
+        String::from_utf8_lossy(&theirs.output.stderr)
+    );
+    print_row("Sigstore's libraries, in Go", &theirs, &ours);
 }
 
-fn row(who: &str, run: &Timed, ours: &Timed) {
-    let (took, ratio) = (run.took.as_secs_f64(), run.took.as_secs_f64() / ours.took.as_secs_f64());
-    println!("| {who} | {took:.1} s ({ratio:.1}) | {} MiB |", run.memory);
+fn print_row(who: &str, run: &Measurement, ours: &Measurement) {
+    let (took, ratio) = (run.elapsed.as_secs_f64(), run.elapsed.as_secs_f64() / ours.elapsed.as_secs_f64());
+    println!("| {who} | {took:.1} s ({ratio:.1}) | {} MiB |", run.peak_memory_mib);
 }

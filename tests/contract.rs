@@ -32,11 +32,11 @@ fn main() -> ExitCode {
         Trial::test(name, run).with_ignored_flag(!is_there)
     };
     let trials = vec![
-        trial("the_compiled_contract_is_that_of_the_source", compiled),
-        trial("a_release_runs_once_the_contract_has_counted_it", released),
-        trial("the_contract_counts_each_operator_once_and_nothing_else", counted),
-        trial("no_other_proof_holds", proven),
-        trial("endpoints_must_agree_and_a_block_must_stand", agreed),
+        trial("the_compiled_contract_is_that_of_the_source", check_compiled_contract),
+        trial("a_release_runs_once_the_contract_has_counted_it", require_counted_release),
+        trial("the_contract_counts_each_operator_once_and_nothing_else", count_random_votes),
+        trial("no_other_proof_holds", refuse_altered_proofs),
+        trial("endpoints_must_agree_and_a_block_must_stand", require_agreeing_endpoints),
         trial("an_endpoint_that_proves_only_the_latest_block_is_named", latest_only),
         trial("a_chain_that_cannot_verify_votes_takes_no_contract", without_p256),
     ];
@@ -61,7 +61,7 @@ impl Chain {
         chain
     }
 
-    fn ask(&self, method: &str, parameters: &Value) -> Result<Value, String> {
+    fn call_rpc(&self, method: &str, parameters: &Value) -> Result<Value, String> {
         let body = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": parameters }).to_string();
         let headers = [("Content-Type", "application/json")];
         let answer = client::send(&self.host, "POST", "/", &headers, body.as_bytes()).unwrap();
@@ -73,36 +73,36 @@ impl Chain {
     }
 
     /// Sends it from an account that the chain knows; the receipt.
-    fn send(&self, to: Option<&str>, data: &str) -> Result<Value, String> {
-        let accounts = self.ask("eth_accounts", &json!([])).unwrap();
+    fn send_transaction(&self, to: Option<&str>, data: &str) -> Result<Value, String> {
+        let accounts = self.call_rpc("eth_accounts", &json!([])).unwrap();
         let mut transaction = json!({ "from": accounts[0], "data": data });
         if let Some(to) = to {
             transaction["to"] = to.into();
         }
-        let hash = self.ask("eth_sendTransaction", &json!([transaction]))?;
+        let hash = self.call_rpc("eth_sendTransaction", &json!([transaction]))?;
         let mut receipt = Value::Null;
         while receipt.is_null() {
-            receipt = self.ask("eth_getTransactionReceipt", &json!([hash]))?;
+            receipt = self.call_rpc("eth_getTransactionReceipt", &json!([hash]))?;
         }
         if receipt["status"] == "0x1" { Ok(receipt) } else { Err(receipt.to_string()) }
     }
 
     /// Makes a contract; its address.
-    fn create(&self, data: &str) -> Result<String, String> {
-        Ok(self.send(None, data)?["contractAddress"].as_str().unwrap().to_owned())
+    fn deploy(&self, data: &str) -> Result<String, String> {
+        Ok(self.send_transaction(None, data)?["contractAddress"].as_str().unwrap().to_owned())
     }
 
     /// Makes one as `quorate anchor contract` prints it; its address.
-    fn make(&self, env: &TestEnv) -> Result<String, String> {
+    fn deploy_from_policy(&self, env: &TestEnv) -> Result<String, String> {
         let made = env.quorate(&["anchor", "contract", "--of", "2", "-o", "json"]).exits(0).json();
         let call = &made["calls"][0];
-        self.send(call["to"].as_str(), call["data"].as_str().unwrap())?;
+        self.send_transaction(call["to"].as_str(), call["data"].as_str().unwrap())?;
         Ok(made["address"].as_str().unwrap().to_owned())
     }
 
     /// Has so many blocks follow, so that what is before them stands.
-    fn settle(&self) {
-        self.ask("anvil_mine", &json!(["0x10"])).unwrap();
+    fn mine_until_safe(&self) {
+        self.call_rpc("anvil_mine", &json!(["0x10"])).unwrap();
     }
 }
 
@@ -118,68 +118,72 @@ fn architecture() -> &'static str {
 }
 
 /// Blocks stand after eight others.
-const EPOCHS: [&str; 2] = ["--slots-in-an-epoch", "8"];
+const SHORT_EPOCH_OPTIONS: [&str; 2] = ["--slots-in-an-epoch", "8"];
 
 /// A test environment whose releases a contract must have counted, as these endpoints tell.
 fn start_env(chain: &Chain, rpc: &[String], more: &str) -> (TestEnv, String) {
-    let env = TestEnv::open();
-    let address = chain.make(&env).unwrap();
-    chain.settle();
+    let env = TestEnv::start();
+    let address = chain.deploy_from_policy(&env).unwrap();
+    chain.mine_until_safe();
     let anchor = format!(
         "\n[[anchor]]\nkind = \"contract\"\naddress = \"{address}\"\nchain = 31337\nquorum = 2\n\
          rpc = {rpc:?}\nmax_age = \"1h\"\n{more}"
     );
-    env.write("quorate.toml", env.policy(2) + &anchor);
+    env.write("quorate.toml", env.policy_text(2) + &anchor);
     (env, address)
 }
 
-fn refused(env: &TestEnv, image: &str) -> Value {
+fn refusal_reason(env: &TestEnv, image: &str) -> Value {
     let found = env.quorate(&["verify", image, "-o", "json"]).exits(1).json();
     found["refusals"][0]["reason"].clone()
 }
 
 /// What is to be sent for a release.
-fn call(env: &TestEnv, release: &Release) -> String {
+fn call_data(env: &TestEnv, release: &Release) -> String {
     let printed = env.quorate(&["anchor", "transaction", &release.reference]).exits(0).stdout;
     printed.split_whitespace().nth(1).unwrap().to_owned()
 }
 
-fn released(tools: &Path) {
-    let chain = Chain::start(tools, &EPOCHS);
+fn require_counted_release(tools: &Path) {
+    let chain = Chain::start(tools, &SHORT_EPOCH_OPTIONS);
     let (env, address) = start_env(&chain, &[format!("http://{}", chain.host)], "");
-    let (release, other) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    let (release, other) = (env.assemble_candidate("git-1", "1"), env.assemble_candidate("git-2", "2"));
     env.attest_all(&release, &["github", "garnix"]);
     env.attest_all(&other, &["github", "garnix"]);
-    assert_eq!(refused(&env, &release.reference), "anchor-missing");
-    env.quorate(&["promote", &release.reference]).exits(2).says("has not counted");
-    let data = call(&env, &release);
-    chain.send(Some(&address), &data).unwrap();
+    assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
+    env.quorate(&["promote", &release.reference]).exits(2).fails_with("has not counted");
+    let data = call_data(&env, &release);
+    chain.send_transaction(Some(&address), &data).unwrap();
     // What the chain may take back counts for nobody; here it does.
-    assert_eq!(refused(&env, &release.reference), "anchor-missing");
-    chain.ask("anvil_reorg", &json!([2, []])).unwrap();
-    chain.settle();
-    assert_eq!(refused(&env, &release.reference), "anchor-missing");
-    chain.send(Some(&address), &data).unwrap();
-    chain.settle();
+    assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
+    chain.call_rpc("anvil_reorg", &json!([2, []])).unwrap();
+    chain.mine_until_safe();
+    assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
+    chain.send_transaction(Some(&address), &data).unwrap();
+    chain.mine_until_safe();
     env.quorate(&["verify", &release.reference]).exits(0);
     env.quorate(&["promote", &release.reference]).exits(0);
-    assert_eq!(refused(&env, &other.reference), "anchor-missing", "votes for one are none for another");
+    assert_eq!(
+        refusal_reason(&env, &other.reference),
+        "anchor-missing",
+        "votes for one are none for another"
+    );
     // The same again changes nothing, whoever sends it.
-    chain.send(Some(&address), &data).unwrap();
-    env.quorate(&["verify", &env.at("latest")]).exits(0);
+    chain.send_transaction(Some(&address), &data).unwrap();
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
 
     // Whoever waits for the contract judges again after it: somebody may disagree by then.
-    let late = env.release("git-3", "3");
+    let late = env.assemble_candidate("git-3", "3");
     env.attest_all(&late, &["github", "garnix"]);
     let mut waiting = env.command(&["promote", &late.reference, "--wait", "10m"]);
     let mut waiting = waiting.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     wait_for_message(&mut waiting, "waiting: ");
-    let data = call(&env, &late);
+    let data = call_data(&env, &late);
     let differs = "sha256-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
     env.attest(&late, "basement", AMD64.1, &["--nar-hash", differs]).exits(0);
-    chain.send(Some(&address), &data).unwrap();
-    chain.settle();
-    quorate_support::Run::finished(waiting).exits(1);
+    chain.send_transaction(Some(&address), &data).unwrap();
+    chain.mine_until_safe();
+    quorate_support::ProgramOutput::wait_for(waiting).exits(1);
 
     // Attested for a later commit as well, it is still what was counted.
     for builder in ["github", "garnix"] {
@@ -193,12 +197,12 @@ fn released(tools: &Path) {
 
 /// What endpoints answer is held to the state of the chain: no byte of a proof can be another, and none that the policy
 /// pins.
-fn proven(tools: &Path) {
+fn refuse_altered_proofs(tools: &Path) {
     let chain = Chain::start(tools, &[]);
     let (env, address) = start_env(&chain, &[format!("http://{}", chain.host)], "");
-    let release = env.release("git-1", "1");
+    let release = env.assemble_candidate("git-1", "1");
     env.attest_all(&release, &["github", "garnix"]);
-    let receipt = chain.send(Some(&address), &call(&env, &release)).unwrap();
+    let receipt = chain.send_transaction(Some(&address), &call_data(&env, &release)).unwrap();
     let root = receipt["logs"][0]["topics"][1].as_str().unwrap().trim_start_matches("0x").to_owned();
     let root = Digest::from_hex(&root).unwrap();
     let policy =
@@ -208,10 +212,10 @@ fn proven(tools: &Path) {
     let policy = policy.unwrap();
     let repository = env.repository().parse().unwrap();
     let pinned = policy.contracts_for(&repository)[0];
-    let block = chain.ask("eth_getBlockByNumber", &json!(["latest", false])).unwrap();
+    let block = chain.call_rpc("eth_getBlockByNumber", &json!(["latest", false])).unwrap();
     let proof = |root: &Digest| {
         let slot = contract::release_storage_slot(root).to_string();
-        chain.ask("eth_getProof", &json!([address, [slot], block["number"]])).unwrap()
+        chain.call_rpc("eth_getProof", &json!([address, [slot], block["number"]])).unwrap()
     };
     let at = contract::EthereumBlock::parse(&block).unwrap();
     let (there, other) = (proof(&root), Digest::of(b"another"));
@@ -237,7 +241,7 @@ fn proven(tools: &Path) {
     let last = far(&[1; 32]);
     let first = far(keccak256(&last).as_slice());
     let mut forged = there.clone();
-    forged["accountProof"] = json!([hex(&first), hex(&last)]);
+    forged["accountProof"] = json!([to_prefixed_hex(&first), to_prefixed_hex(&last)]);
     let lied = contract::EthereumBlock { state: keccak256(&first), ..at.clone() };
     assert!(contract::verify_state_proof(pinned, &lied, &[root], &forged).is_err());
     let text = there.to_string();
@@ -256,14 +260,14 @@ fn proven(tools: &Path) {
     assert!(tried > 200, "{tried}");
 }
 
-fn hex(bytes: &[u8]) -> String {
+fn to_prefixed_hex(bytes: &[u8]) -> String {
     format!("0x{}", HEXLOWER.encode(bytes))
 }
 
 /// Numbers that look random, the same in each run.
-struct Dice(u64);
+struct SeededRandom(u64);
 
-impl Dice {
+impl SeededRandom {
     fn below(&mut self, n: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(self.0 >> 33).unwrap() % n
@@ -272,7 +276,7 @@ impl Dice {
 
 /// Random votes of random operators, on parts that they are for and others, in random order: the contract takes what
 /// two operators signed for each part, and stores the root that is computed here.
-fn counted(tools: &Path) {
+fn count_random_votes(tools: &Path) {
     use quorate::anchor::vote;
     use quorate::attestation::PublicKey;
     use quorate::tlog::merkle;
@@ -295,7 +299,8 @@ fn counted(tools: &Path) {
         .collect();
     let known: Vec<(&str, &PublicKey)> =
         operators_of.iter().zip(&keys).take(4).map(|(operator, (_, key))| (*operator, key)).collect();
-    let address = chain.create(&hex(&contract::encode_creation_code(2, &known).unwrap())).unwrap();
+    let address =
+        chain.deploy(&to_prefixed_hex(&contract::encode_creation_code(2, &known).unwrap())).unwrap();
     let vote = |who: usize, part: &Digest| {
         let (pair, key) = &keys[who];
         let signature = pair.sign(&random, &vote::contract_vote_message(part)).unwrap();
@@ -303,7 +308,7 @@ fn counted(tools: &Path) {
             .unwrap()
     };
 
-    let (mut dice, mut seen) = (Dice(7), BTreeMap::new());
+    let (mut dice, mut seen) = (SeededRandom(7), BTreeMap::new());
     for round in 0..150_u64 {
         let head = format!("release {round}").into_bytes();
         let count = 1 + dice.below(5);
@@ -333,18 +338,19 @@ fn counted(tools: &Path) {
                 (*part, votes)
             })
             .collect();
-        let data = hex(&contract::encode_release_call(&head, &signed));
+        let data = to_prefixed_hex(&contract::encode_release_call(&head, &signed));
         let call = json!([{ "to": address, "data": data }, "latest"]);
-        let answer = chain.ask("eth_call", &call);
+        let answer = chain.call_rpc("eth_call", &call);
         assert_eq!(answer.is_ok(), good, "{round}: {answer:?}");
         if let Ok(root) = answer {
             let leaves: Vec<Digest> = [merkle::hash_leaf(&head)].into_iter().chain(parts.clone()).collect();
-            assert_eq!(root, hex(merkle::tree_hash(&leaves).as_bytes()), "{round}");
+            assert_eq!(root, to_prefixed_hex(merkle::tree_hash(&leaves).as_bytes()), "{round}");
         }
         *seen.entry((good, count)).or_insert(0) += 1;
         // Less than whole votes, and a part without any.
-        let cut = hex(&contract::encode_release_call(&head, &[(parts[0], vec![vote(0, &parts[0])])]));
-        assert!(chain.ask("eth_call", &json!([{ "to": address, "data": cut }, "latest"])).is_err());
+        let cut =
+            to_prefixed_hex(&contract::encode_release_call(&head, &[(parts[0], vec![vote(0, &parts[0])])]));
+        assert!(chain.call_rpc("eth_call", &json!([{ "to": address, "data": cut }, "latest"])).is_err());
     }
     assert!(
         seen.keys().filter(|(good, _)| *good).count() == 5 && seen.keys().any(|(good, _)| !good),
@@ -353,16 +359,21 @@ fn counted(tools: &Path) {
 
     // The costs in docs/contract.md.
     for (systems, operators, said) in [(2, 2, 106_000_u64), (4, 3, 205_000)] {
-        let address =
-            chain.create(&hex(&contract::encode_creation_code(operators, &known).unwrap())).unwrap();
+        let address = chain
+            .deploy(&to_prefixed_hex(&contract::encode_creation_code(operators, &known).unwrap()))
+            .unwrap();
         let mut who: Vec<usize> = (1..4).collect();
         who.sort_by_key(|who| contract::hash_operator_name(operators_of[*who]));
         let parts: Vec<(Digest, Vec<Vec<u8>>)> = (0..systems)
             .map(|at| merkle::hash_leaf(format!("cost {at}").as_bytes()))
             .map(|part| (part, who.iter().take(operators).map(|who| vote(*who, &part)).collect()))
             .collect();
-        let receipt =
-            chain.send(Some(&address), &hex(&contract::encode_release_call(&[7; 170], &parts))).unwrap();
+        let receipt = chain
+            .send_transaction(
+                Some(&address),
+                &to_prefixed_hex(&contract::encode_release_call(&[7; 170], &parts)),
+            )
+            .unwrap();
         let gas = u64::from_str_radix(&receipt["gasUsed"].as_str().unwrap()[2..], 16).unwrap();
         // Zeros in signatures cost less.
         assert!(gas.abs_diff(said) * 100 < said, "{systems} systems, {operators} operators: {gas}");
@@ -371,23 +382,24 @@ fn counted(tools: &Path) {
     // Quorums that could never be met, keys that are there twice, and an order that is none.
     for (quorum, keys) in [(0, &known[..]), (4, &known), (1, &[known[0], known[0]]), (1, &[])] {
         assert!(
-            chain.create(&hex(&contract::encode_creation_code(quorum, keys).unwrap())).is_err(),
+            chain.deploy(&to_prefixed_hex(&contract::encode_creation_code(quorum, keys).unwrap())).is_err(),
             "{quorum}"
         );
     }
 }
 
-fn agreed(tools: &Path) {
-    let (chain, other) = (Chain::start(tools, &EPOCHS), Chain::start(tools, &EPOCHS));
+fn require_agreeing_endpoints(tools: &Path) {
+    let (chain, other) =
+        (Chain::start(tools, &SHORT_EPOCH_OPTIONS), Chain::start(tools, &SHORT_EPOCH_OPTIONS));
     let [ours, theirs] = [&chain, &other].map(|chain| format!("http://{}", chain.host));
     // One endpoint by two names, and one that tells of another chain of the same number.
     let rpc = [ours.clone(), ours.replace("127.0.0.1", "localhost"), theirs.clone()];
     let (env, address) = start_env(&chain, &rpc, "");
-    let release = env.release("git-1", "1");
+    let release = env.assemble_candidate("git-1", "1");
     env.attest_all(&release, &["github", "garnix"]);
-    chain.send(Some(&address), &call(&env, &release)).unwrap();
-    chain.settle();
-    other.settle();
+    chain.send_transaction(Some(&address), &call_data(&env, &release)).unwrap();
+    chain.mine_until_safe();
+    other.mine_until_safe();
     env.quorate(&["verify", &release.reference]).exits(0);
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     for (from, to, says) in [
@@ -397,44 +409,45 @@ fn agreed(tools: &Path) {
         ("rpc = [", "rpc = [\"wss://chain.example/KEY\", ", "rpc: each address must begin with `https://`"),
     ] {
         env.write("quorate.toml", policy.replacen(from, to, 1));
-        env.quorate(&["verify", &release.reference]).exits(2).says(says);
+        env.quorate(&["verify", &release.reference]).exits(2).fails_with(says);
     }
     // The way to an endpoint may have a key in it, which nobody is to read.
     let plain = format!("[\"http://chain.example/KEY\", \"{theirs}/KEY\"]");
     env.write("quorate.toml", policy.replace(&format!("{rpc:?}"), &plain));
-    let failed = env.quorate(&["verify", &release.reference]).exits(3).says("`chain.example` is not https");
+    let failed =
+        env.quorate(&["verify", &release.reference]).exits(3).fails_with("`chain.example` is not https");
     assert!(!failed.stderr.contains("KEY"), "{}", failed.stderr);
     let with = |from: &str, to: &str| {
         assert!(policy.contains(from));
         env.write("quorate.toml", policy.replace(from, to));
         env.quorate(&["verify", &release.reference])
     };
-    with("max_age", "agree = 3\nmax_age").exits(3).says("endpoints agree on the chain");
+    with("max_age", "agree = 3\nmax_age").exits(3).fails_with("endpoints agree on the chain");
     // Endpoints that disagree, or serve another chain, are no outage.
-    with("max_age", "agree = 3\nunreachable = \"pass\"\nmax_age").exits(3).says("different blocks");
-    with("chain = 31337", "unreachable = \"pass\"\nchain = 1").exits(3).says("is not on the chain");
+    with("max_age", "agree = 3\nunreachable = \"pass\"\nmax_age").exits(3).fails_with("different blocks");
+    with("chain = 31337", "unreachable = \"pass\"\nchain = 1").exits(3).fails_with("is not on the chain");
     let down = quorate_bed::Registry::start(quorate_bed::RegistryOptions::default());
-    down.fault(quorate_bed::Fault::status(500));
+    down.add_fault(quorate_bed::Fault::status(500));
     let only_down = format!("[\"http://{}\"]", down.host());
-    with(&format!("{rpc:?}"), &only_down).exits(3).says("service-server-error");
+    with(&format!("{rpc:?}"), &only_down).exits(3).fails_with("service-server-error");
     with(&format!("{rpc:?}"), &format!("{only_down}\nunreachable = \"pass\"")).exits(0);
-    with("chain = 31337", "chain = 1").exits(3).says("endpoints agree");
+    with("chain = 31337", "chain = 1").exits(3).fails_with("endpoints agree");
     // Another contract, and none: that is no silence.
     let pass = "unreachable = \"pass\"\nmax_age";
     with("quorum = 2\nrpc", "quorum = 1\nrpc").exits(1);
-    assert_eq!(refused(&env, &release.reference), "anchor-invalid");
+    assert_eq!(refusal_reason(&env, &release.reference), "anchor-invalid");
     let elsewhere = policy.replace("max_age", pass).replace(&address, &format!("0x{}", "11".repeat(20)));
     env.write("quorate.toml", elsewhere);
-    assert_eq!(refused(&env, &release.reference), "anchor-missing");
+    assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
 
     // A chain that stands still, by the clock of its blocks.
     with("max_age = \"1h\"", "max_age = \"1s\"");
     poll_until("the last block is too old", || env.quorate(&["verify", &release.reference]).code == 3);
-    env.quorate(&["verify", &release.reference]).exits(3).says("the policy allows");
+    env.quorate(&["verify", &release.reference]).exits(3).fails_with("the policy allows");
 }
 
 /// An endpoint that proves only the latest block, as reth does by default (paradigmxyz/reth, #26615).
-fn shallow(chain: &Chain) -> String {
+fn start_latest_only_endpoint(chain: &Chain) -> String {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let (url, host) = (format!("http://{}", listener.local_addr().unwrap()), chain.host.clone());
     thread::spawn(move || {
@@ -466,14 +479,14 @@ fn shallow(chain: &Chain) -> String {
 }
 
 fn latest_only(tools: &Path) {
-    let chain = Chain::start(tools, &EPOCHS);
-    let (shallow, whole) = (shallow(&chain), format!("http://{}", chain.host));
+    let chain = Chain::start(tools, &SHORT_EPOCH_OPTIONS);
+    let (shallow, whole) = (start_latest_only_endpoint(&chain), format!("http://{}", chain.host));
     let (env, address) = start_env(&chain, std::slice::from_ref(&shallow), "");
-    let release = env.release("git-1", "1");
+    let release = env.assemble_candidate("git-1", "1");
     env.attest_all(&release, &["github", "garnix"]);
-    chain.send(Some(&address), &call(&env, &release)).unwrap();
-    chain.settle();
-    let run = env.quorate(&["verify", &release.reference]).exits(3).says("no endpoint proves");
+    chain.send_transaction(Some(&address), &call_data(&env, &release)).unwrap();
+    chain.mine_until_safe();
+    let run = env.quorate(&["verify", &release.reference]).exits(3).fails_with("no endpoint proves");
     assert!(run.stderr.contains("maximum proof window"), "{}", run.stderr);
     assert!(run.stderr.contains("`--rpc.eth-proof-window 1000`"), "{}", run.stderr);
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
@@ -483,10 +496,10 @@ fn latest_only(tools: &Path) {
 
 fn without_p256(tools: &Path) {
     let chain = Chain::start(tools, &["--hardfork", "prague"]);
-    assert!(chain.make(&TestEnv::open()).is_err());
+    assert!(chain.deploy_from_policy(&TestEnv::start()).is_err());
 }
 
-fn compiled(tools: &Path) {
+fn check_compiled_contract(tools: &Path) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let script = root.join("examples/contract/compile.cjs");
     let output = Command::new("node").arg(script).env("NODE_PATH", tools).output().unwrap();

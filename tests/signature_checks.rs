@@ -19,15 +19,15 @@ use sigstore_types::HashAlgorithm;
 
 /// ring, which counts the signatures that each thread has checked.
 #[derive(Debug)]
-struct Counter;
+struct CountingProvider;
 
-static COUNTER: Counter = Counter;
+static COUNTER: CountingProvider = CountingProvider;
 
 thread_local! {
     static CHECKED: Cell<usize> = const { Cell::new(0) };
 }
 
-impl CryptoProvider for Counter {
+impl CryptoProvider for CountingProvider {
     fn hash(&self, algorithm: HashAlgorithm) -> Result<Box<dyn HashContext>> {
         RING.hash(algorithm)
     }

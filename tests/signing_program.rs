@@ -11,20 +11,20 @@ use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::{Arguments, Trial};
 use p256::ecdsa::signature::hazmat::PrehashSigner as _;
 use p256::ecdsa::{Signature, SigningKey};
-use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, Release, Run, TestEnv};
+use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, ProgramOutput, Release, TestEnv};
 
 /// Where the private scalar lies in the PKCS#8 of a P-256 key.
 const SCALAR: std::ops::Range<usize> = 36..68;
 
 fn main() -> ExitCode {
     match std::env::args().nth(1).as_deref() {
-        Some(task @ ("public" | "sign")) => sign(task),
+        Some(task @ ("public" | "sign")) => act_as_signing_program(task),
         _ => libtest_mimic::run(&Arguments::from_args(), trials()).exit_code(),
     }
 }
 
 /// Does what it is asked with the key that `SIGNER_KEY` names, and what `SIGNER_FAULT` says instead.
-fn sign(task: &str) -> ExitCode {
+fn act_as_signing_program(task: &str) -> ExitCode {
     let key = std::env::var("SIGNER_KEY").unwrap();
     let fault = std::env::var("SIGNER_FAULT").unwrap_or_default();
     let printed = if task == "public" {
@@ -61,18 +61,18 @@ fn trials() -> Vec<Trial> {
         })
     };
     vec![
-        trial("a_program_votes_and_signs_the_record_of_the_gate", votes),
-        trial("nothing_is_logged_that_does_not_hold", faults),
+        trial("a_program_votes_and_signs_the_record_of_the_gate", vote_with_program),
+        trial("nothing_is_logged_that_does_not_hold", refuse_faulty_program),
         trial("the_program_is_one_and_runs_without_a_shell", no_shell),
-        trial("keys_of_other_tools_names_point_to_the_program", elsewhere),
+        trial("keys_of_other_tools_names_point_to_the_program", refuse_key_store_names),
     ]
 }
 
-fn program() -> String {
+fn key_option() -> String {
     format!("program:{}", std::env::current_exe().unwrap().display())
 }
 
-fn attest(env: &TestEnv, release: &Release, key: &str, environment: &[(&str, &str)]) -> Run {
+fn attest(env: &TestEnv, release: &Release, key: &str, environment: &[(&str, &str)]) -> ProgramOutput {
     let mut arguments: Vec<String> =
         ["attest", &release.reference, "--builder", "github", "--key", key].map(str::to_owned).to_vec();
     for ((_, system), image) in [AMD64, ARM64].iter().zip(&release.images) {
@@ -83,40 +83,40 @@ fn attest(env: &TestEnv, release: &Release, key: &str, environment: &[(&str, &st
     env.quorate_with(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), environment)
 }
 
-fn votes() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+fn vote_with_program() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["garnix"]);
     env.quorate(&["verify", &release.reference]).exits(1);
-    attest(&env, &release, &program(), &[("SIGNER_KEY", "github.key")]).exits(0);
+    attest(&env, &release, &key_option(), &[("SIGNER_KEY", "github.key")]).exits(0);
     env.quorate(&["verify", &release.reference]).exits(0);
-    let again = attest(&env, &release, &program(), &[("SIGNER_KEY", "github.key")]).exits(0);
+    let again = attest(&env, &release, &key_option(), &[("SIGNER_KEY", "github.key")]).exits(0);
     assert!(again.stdout.contains("already"), "{}", again.stdout);
 
-    let public = env.quorate_with(&["key", "public", &program()], &[("SIGNER_KEY", "github.key")]);
+    let public = env.quorate_with(&["key", "public", &key_option()], &[("SIGNER_KEY", "github.key")]);
     assert_eq!(public.exits(0).stdout, std::fs::read_to_string(env.path("github.key.pub")).unwrap());
 
     // The gate has a key of its own there, and a builder's is refused as from a file.
     env.quorate(&["key", "generate", "gate.key"]).exits(0);
     let promote = ["promote", &release.reference, "--tag", "v1", "--record", "-o", "json"];
     let with = |key: &str| {
-        let environment = [("SIGNER_KEY", key), ("QUORATE_PROMOTE_KEY", &program())];
+        let environment = [("SIGNER_KEY", key), ("QUORATE_PROMOTE_KEY", &key_option())];
         env.quorate_with(&promote, &environment)
     };
-    with("github.key").exits(2).says("the record would be signed as the builder `github`");
-    assert_eq!(env.named("v1"), None);
+    with("github.key").exits(2).fails_with("the record would be signed as the builder `github`");
+    assert_eq!(env.tag_digest("v1"), None);
     assert_eq!(with("gate.key").exits(0).json()["record"]["action"], "attached");
-    assert_eq!(env.named("v1").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.tag_digest("v1").as_deref(), Some(release.digest.as_str()));
 }
 
-fn faults() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+fn refuse_faulty_program() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     for name in ["ed25519.key", "ed25519.pub"] {
         let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/keys").join(name);
         env.write(&name.replace(".pub", ".key.pub"), std::fs::read(file).unwrap());
     }
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     for (key, fault, code, says) in [
         ("github.key", "another key", 3, "is not a signature of the digest by its key"),
         ("github.key", "another digest", 3, "is not a signature of the digest by its key"),
@@ -126,8 +126,8 @@ fn faults() {
         ("github.key", "too much", 3, "printed more than 16384 bytes"),
         ("ed25519.key", "", 2, "it is not an ECDSA P-256 key"),
     ] {
-        let run = attest(&env, &release, &program(), &[("SIGNER_KEY", key), ("SIGNER_FAULT", fault)]);
-        let run = run.exits(code).says(says);
+        let run = attest(&env, &release, &key_option(), &[("SIGNER_KEY", key), ("SIGNER_FAULT", fault)]);
+        let run = run.exits(code).fails_with(says);
         assert!(run.stderr.contains("`PROGRAM public` must print the public key"), "{fault}: {}", run.stderr);
     }
     assert_eq!((env.bed.log.size(), env.bed.tsa.request_count()), (0, 0));
@@ -135,8 +135,8 @@ fn faults() {
 }
 
 fn no_shell() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     for key in [
         "program:./absent",
         "program:",
@@ -144,7 +144,7 @@ fn no_shell() {
         "program:true; touch ran",
         "program:$(touch ran)",
     ] {
-        attest(&env, &release, key, &[]).exits(2).says("cannot be started");
+        attest(&env, &release, key, &[]).exits(2).fails_with("cannot be started");
     }
     assert!(!env.path("ran").exists());
     let token = ["attest", &release.reference, "--builder", "github", "--identity-token", "program:./x"];
@@ -152,11 +152,11 @@ fn no_shell() {
     arguments.extend(["--fulcio-url", "http://127.0.0.1:9", "--system", AMD64.1, "--nar-hash", NAR_HASH]);
     arguments.extend(["--config-digest", &release.images[0].config_digest]);
     arguments.extend(["--commit", COMMIT, "--sequence", "1"]);
-    env.quorate(&arguments).exits(2).says("cannot read the identity token `program:./x`");
+    env.quorate(&arguments).exits(2).fails_with("cannot read the identity token `program:./x`");
 }
 
-fn elsewhere() {
-    let env = TestEnv::open();
+fn refuse_key_store_names() {
+    let env = TestEnv::start();
     for (key, hint) in [
         ("awskms:///alias/app", "`--key program:PATH`"),
         ("gcpkms://projects/p", "`--key program:PATH`"),
@@ -164,7 +164,7 @@ fn elsewhere() {
         ("pkcs11:token=x", "`--key program:PATH`"),
         ("k8s://ns/app", "`--key env:NAME`"),
     ] {
-        let run = env.quorate(&["key", "public", key]).exits(2).says(key);
+        let run = env.quorate(&["key", "public", key]).exits(2).fails_with(key);
         assert!(run.stderr.contains(hint), "{}", run.stderr);
     }
 }

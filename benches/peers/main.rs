@@ -22,16 +22,16 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use quorate_support::peers::clients::{ASSEMBLERS, Client, Place};
+use quorate_support::peers::clients::{ASSEMBLERS, ImageLocation, RegistryTool};
 use quorate_support::peers::{Peer, Peers};
 
 use sample::Sample;
-use table::{Measured, Row, Table};
-use workload::{Figures, Setting, Workload};
+use table::{FiguresBySetting, Row, Table};
+use workload::{Figures, NetworkSetting, Workload};
 
 /// The settings of each measurement: on loopback, and as over a network.
-pub(crate) const SETTINGS: [Setting; 2] =
-    [Setting { latency: 0, tls: false, runs: 3 }, Setting { latency: 100, tls: true, runs: 3 }];
+pub(crate) const SETTINGS: [NetworkSetting; 2] =
+    [NetworkSetting { latency: 0, tls: false, runs: 3 }, NetworkSetting { latency: 100, tls: true, runs: 3 }];
 /// Who votes on the release.
 pub(crate) const BUILDERS: [&str; 2] = ["github", "garnix"];
 
@@ -50,34 +50,36 @@ fn main() {
     if !wanted {
         return;
     }
-    let open =
-        |setting: Setting| Workload::open(Setting { runs: if once { 1 } else { setting.runs }, ..setting });
-    let mut bench = Bench { peers: Peers::find(), workloads: SETTINGS.map(open), names, done: Vec::new() };
-    let mut text = format!("{}\n", bench.machine());
+    let open = |setting: NetworkSetting| {
+        Workload::start(NetworkSetting { runs: if once { 1 } else { setting.runs }, ..setting })
+    };
+    let mut bench =
+        Bench { peers: Peers::discover(), workloads: SETTINGS.map(open), names, done: Vec::new() };
+    let mut text = format!("{}\n", bench.describe_machine());
     println!("{text}");
     bench.assemble(2);
     bench.assemble(8);
     bench.push();
     bench.pull();
     bench.next_release();
-    bench.bring();
+    bench.copy();
     bench.verify();
     bench.promote();
     bench.list();
     if let Some(page) = page {
-        bench.write(&mut text, Path::new(&page));
+        bench.write_tables(&mut text, Path::new(&page));
     }
 }
 
 /// The load of the machine in the last minute.
-fn load() -> String {
+fn load_average() -> String {
     let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
     load.split_whitespace().next().unwrap_or("unknown").to_owned()
 }
 
 /// The figures of three pushes by `quorate`, the same by skopeo, and two votes.
-fn two_releases(workload: &Workload, program: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
-    let at = |tag: &str| format!("{}-next:{tag}", workload.project.image());
+fn measure_two_releases(workload: &Workload, program: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
+    let at = |tag: &str| format!("{}-next:{tag}", workload.project.repository());
     // The two builders have a layer cache each.
     let measure_as = |builder: &str, mut command: Command| {
         command.env("XDG_CACHE_HOME", workload.project.path(builder));
@@ -88,17 +90,21 @@ fn two_releases(workload: &Workload, program: &Path, [old, new]: &[Sample; 2]) -
     };
     let mut figures = vec![push(old, "old"), push(old, "old"), push(new, "new")];
     // In a registry of its own, because skopeo would mount the layers that `quorate` has pushed.
-    let other = workload.another();
-    let (skopeo, target) = (other.client(Peer::Skopeo, program), format!("{}:next", other.project.image()));
-    figures.extend([old, old, new].map(|sample| other.measure_once(skopeo.push(&sample.archive, &target))));
-    let attest =
-        |(sample, tag): (&Sample, &str)| measure_as("second", workload.vote(&at(tag), &sample.config_digest));
+    let other = workload.start_another();
+    let (skopeo, target) =
+        (other.client(Peer::Skopeo, program), format!("{}:next", other.project.repository()));
+    figures.extend(
+        [old, old, new].map(|sample| other.measure_once(skopeo.push_command(&sample.archive, &target))),
+    );
+    let attest = |(sample, tag): (&Sample, &str)| {
+        measure_as("second", workload.vote_command(&at(tag), &sample.config_digest))
+    };
     figures.extend([(old, "old"), (new, "new")].map(attest));
     figures
 }
 
 /// How a peer does a piece of work in a workload, in the run of a number.
-type Work<'a> = &'a dyn Fn(&Workload, Client, usize) -> Vec<Command>;
+type Work<'a> = &'a dyn Fn(&Workload, RegistryTool, usize) -> Vec<Command>;
 
 struct Bench {
     peers: Peers,
@@ -110,20 +116,20 @@ struct Bench {
 
 impl Bench {
     /// Where and with whom this runs.
-    fn machine(&self) -> String {
+    fn describe_machine(&self) -> String {
         let cores = std::thread::available_parallelism().map_or(0, usize::from);
         let now = jiff::Timestamp::now().to_string();
         let all: BTreeSet<_> = ASSEMBLERS.into_iter().chain([Peer::Skopeo, Peer::Cosign]).collect();
         let (mut there, mut absent) = (Vec::new(), Vec::new());
         for peer in all {
-            match self.peers.get(peer) {
-                Some(program) => there.push(format!("{} {}", peer.name(), version::of(program))),
+            match self.peers.path_of(peer) {
+                Some(program) => there.push(format!("{} {}", peer.name(), version::detect_version(program))),
                 None => absent.push(peer.name()),
             }
         }
         let absent = if absent.is_empty() { "none".to_owned() } else { absent.join(", ") };
-        let load = load();
-        let [near, far] = self.workloads.each_ref().map(Workload::runs);
+        let load = load_average();
+        let [near, far] = self.workloads.each_ref().map(Workload::run_count);
         format!(
             "{}, {cores} cores, {}-{}. Runs: {near} on loopback, {far} with latency. Load before the first \
              run: {load}. quorate {} beside {}. Absent: {absent}.",
@@ -135,20 +141,20 @@ impl Bench {
         )
     }
 
-    fn wanted(&self, name: &str) -> bool {
+    fn is_selected(&self, name: &str) -> bool {
         self.names.is_empty() || self.names.iter().any(|wanted| name.starts_with(wanted))
     }
 
     /// Measures in every workload.
-    fn each(&self, figures: impl Fn(&Workload) -> Figures) -> Measured {
+    fn measure_each_workload(&self, figures: impl Fn(&Workload) -> Figures) -> FiguresBySetting {
         self.workloads.each_ref().map(figures)
     }
 
     /// A row for each peer.
-    fn rows(&self, peers: &[Peer], work: Work) -> Vec<Row> {
+    fn peer_rows(&self, peers: &[Peer], work: Work) -> Vec<Row> {
         let measured = |peer: &Peer| {
-            let figures = self.peers.get(*peer).map(|program| {
-                self.each(|workload| {
+            let figures = self.peers.path_of(*peer).map(|program| {
+                self.measure_each_workload(|workload| {
                     workload.measure(&|run| work(workload, workload.client(*peer, program), run))
                 })
             });
@@ -158,37 +164,42 @@ impl Bench {
     }
 
     /// A row for a command of quorate.
-    fn ours(&self, name: &str, command: impl Fn(&Workload, usize) -> Command) -> Row {
-        (name.to_owned(), Some(self.each(|workload| workload.measure(&|run| vec![command(workload, run)]))))
+    fn quorate_row(&self, name: &str, command: impl Fn(&Workload, usize) -> Command) -> Row {
+        (
+            name.to_owned(),
+            Some(
+                self.measure_each_workload(|workload| workload.measure(&|run| vec![command(workload, run)])),
+            ),
+        )
     }
 
-    fn table(&mut self, title: &str, rows: Vec<Row>) {
+    fn print_table(&mut self, title: &str, rows: Vec<Row>) {
         let table = Table { title: title.to_owned(), rows };
-        println!("{}", table.markdown());
+        println!("{}", table.to_markdown());
         self.done.push(table);
     }
 
     fn assemble(&mut self, count: usize) {
-        if !self.wanted(&format!("assemble-{count}")) {
+        if !self.is_selected(&format!("assemble-{count}")) {
             return;
         }
-        let target = |workload: &Workload, run: usize| format!("{}:run-{run}", workload.project.image());
-        let mut rows = vec![self.ours("quorate", |workload, run| {
+        let target = |workload: &Workload, run: usize| format!("{}:run-{run}", workload.project.repository());
+        let mut rows = vec![self.quorate_row("quorate", |workload, run| {
             let mut command = workload.without_policy(&["assemble", &target(workload, run)]);
             command.args(workload.sources(count).map(|(_, source)| source));
             command
         })];
-        rows.extend(self.rows(&ASSEMBLERS, &|workload, client, run| {
+        rows.extend(self.peer_rows(&ASSEMBLERS, &|workload, client, run| {
             let sources: Vec<_> = workload.sources(count).collect();
             let sources: Vec<_> = sources.iter().map(|(platform, source)| (*platform, &**source)).collect();
-            client.assemble(&target(workload, run), &sources)
+            client.assemble_commands(&target(workload, run), &sources)
         }));
-        self.table(&format!("assemble, {count} platforms"), rows);
+        self.print_table(&format!("assemble, {count} platforms"), rows);
     }
 
     /// The first push of an image.
     fn push(&mut self) {
-        if !self.wanted("push") {
+        if !self.is_selected("push") {
             return;
         }
         let folder = tempfile::tempdir().unwrap();
@@ -196,9 +207,10 @@ impl Bench {
         let archive = sample.archive.to_str().unwrap();
         let plain = ["push", archive, "--compress", "none"];
         let ours = |arguments: &[&str]| {
-            self.each(|workload| {
-                workload
-                    .bring(&|to| vec![workload.without_policy(&[arguments, &[to, "--no-reuse"]].concat())])
+            self.measure_each_workload(|workload| {
+                workload.measure_copy(&|to| {
+                    vec![workload.without_policy(&[arguments, &[to, "--no-reuse"]].concat())]
+                })
             })
         };
         let mut rows: Vec<Row> = vec![
@@ -207,9 +219,11 @@ impl Bench {
             ("quorate --compress none".to_owned(), Some(ours(&plain))),
         ];
         for peer in [Peer::Crane, Peer::Skopeo] {
-            let figures = self.peers.get(peer).map(|program| {
-                self.each(|workload| {
-                    workload.bring(&|to| vec![workload.client(peer, program).push(&sample.archive, to)])
+            let figures = self.peers.path_of(peer).map(|program| {
+                self.measure_each_workload(|workload| {
+                    workload.measure_copy(&|to| {
+                        vec![workload.client(peer, program).push_command(&sample.archive, to)]
+                    })
                 })
             });
             rows.push((peer.name().to_owned(), figures));
@@ -219,7 +233,7 @@ impl Bench {
                 let _ = write!(name, ": {} MB sent", near.sent / 1_000_000);
             }
         }
-        self.table("push an image of 300 MB in 10 layers", rows);
+        self.print_table("push an image of 300 MB in 10 layers", rows);
     }
 
     /// A node and a second builder read the image, with each kind of compression.
@@ -229,53 +243,61 @@ impl Bench {
             ("quorate push --compress none", "plain"),
             ("skopeo copy, zstd", "zstd"),
         ];
-        let Some(skopeo) = self.peers.get(Peer::Skopeo).filter(|_| self.wanted("pull")) else { return };
+        let Some(skopeo) = self.peers.path_of(Peer::Skopeo).filter(|_| self.is_selected("pull")) else {
+            return;
+        };
         let folder = tempfile::tempdir().unwrap();
         let [sample, _] = Sample::write(folder.path());
         let plain = ["push", sample.archive.to_str().unwrap(), "--compress", "none"];
-        let there = |workload: &Workload, form: &str| format!("{}-{form}:1", workload.project.image());
+        let there = |workload: &Workload, form: &str| format!("{}-{form}:1", workload.project.repository());
         for workload in &self.workloads {
             // First, and in a repository of its own: skopeo would take a layer that is there already, however it
             // is compressed.
             let mut zstd =
-                workload.client(Peer::Skopeo, skopeo).push(&sample.archive, &there(workload, "zstd"));
-            workload.run(zstd.args(["--dest-compress-format", "zstd"]));
-            workload.run(&workload.without_policy(&[&plain[..2], &[&there(workload, "usual")]].concat()));
-            workload.run(&workload.without_policy(&[&plain[..], &[&there(workload, "plain")]].concat()));
+                workload.client(Peer::Skopeo, skopeo).push_command(&sample.archive, &there(workload, "zstd"));
+            workload.time_command(zstd.args(["--dest-compress-format", "zstd"]));
+            workload.time_command(
+                &workload.without_policy(&[&plain[..2], &[&there(workload, "usual")]].concat()),
+            );
+            workload
+                .time_command(&workload.without_policy(&[&plain[..], &[&there(workload, "plain")]].concat()));
         }
         let rows = |forms: &[(&str, &str)], work: &dyn Fn(&Workload, &str) -> Command| {
             let row = |(name, form): &(&str, &str)| {
-                let figures =
-                    self.each(|workload| workload.measure(&|_| vec![work(workload, &there(workload, form))]));
+                let figures = self.measure_each_workload(|workload| {
+                    workload.measure(&|_| vec![work(workload, &there(workload, form))])
+                });
                 ((*name).to_owned(), Some(figures))
             };
             forms.iter().map(row).collect::<Vec<Row>>()
         };
         let unpacked = rows(&FORMS, &|workload, image| {
             let folder = workload.project.path("unpacked");
-            workload.client(Peer::Skopeo, skopeo).unpack(image, &folder)
+            workload.client(Peer::Skopeo, skopeo).unpack_command(image, &folder)
         });
         // With zstd, skopeo writes another configuration, and so another image.
         let attested = rows(&FORMS[..2], &|workload, image| {
             // With the layer cache, nothing would be downloaded.
-            let mut vote = workload.vote(image, &sample.config_digest);
+            let mut vote = workload.vote_command(image, &sample.config_digest);
             vote.arg("--no-reuse");
             vote
         });
-        self.table("pull it and unpack its layers (skopeo), as it was pushed by", unpacked);
-        self.table("attest it as a second builder, as it was pushed by", attested);
+        self.print_table("pull it and unpack its layers (skopeo), as it was pushed by", unpacked);
+        self.print_table("attest it as a second builder, as it was pushed by", attested);
     }
 
     /// A first release, and the next one with one changed layer. Each client has its local cache.
     fn next_release(&mut self) {
         const PUSHES: [&str; 3] = ["first push", "unchanged", "one layer changed"];
-        let Some(skopeo) = self.peers.get(Peer::Skopeo).filter(|_| self.wanted("next")) else { return };
+        let Some(skopeo) = self.peers.path_of(Peer::Skopeo).filter(|_| self.is_selected("next")) else {
+            return;
+        };
         let folder = tempfile::tempdir().unwrap();
         let samples = Sample::write(folder.path());
         // Each run has a registry and caches that have not seen these layers.
         let runs = self.workloads.each_ref().map(|workload| {
-            (0..workload.runs())
-                .map(|_| two_releases(&workload.another(), skopeo, &samples))
+            (0..workload.run_count())
+                .map(|_| measure_two_releases(&workload.start_another(), skopeo, &samples))
                 .collect::<Vec<_>>()
         });
         let pushes = ["quorate", "skopeo"]
@@ -284,91 +306,98 @@ impl Bench {
         let votes = ["quorate, first release", "quorate, one layer changed"].map(str::to_owned);
         let row = |(step, name): (usize, String)| {
             let typical =
-                |runs: &Vec<Vec<Figures>>| Figures::typical(runs.iter().map(|run| run[step]).collect());
+                |runs: &Vec<Vec<Figures>>| Figures::summarize(runs.iter().map(|run| run[step]).collect());
             (name, Some(runs.each_ref().map(typical)))
         };
         let mut pushes: Vec<Row> = pushes.chain(votes).enumerate().map(row).collect();
         let votes = pushes.split_off(2 * PUSHES.len());
-        self.table("push the next release of that image", pushes);
-        self.table("attest the next release as a second builder", votes);
+        self.print_table("push the next release of that image", pushes);
+        self.print_table("attest the next release as a second builder", votes);
     }
 
-    fn bring(&mut self) {
-        if !self.wanted("copy") {
+    fn copy(&mut self) {
+        if !self.is_selected("copy") {
             return;
         }
         let ours = |workload: &Workload| {
-            workload.bring(&|to| vec![workload.without_policy(&["assemble", to, &workload.large])])
+            workload.measure_copy(&|to| vec![workload.without_policy(&["assemble", to, &workload.large])])
         };
-        let mut rows: Vec<Row> = vec![("quorate".to_owned(), Some(self.each(ours)))];
+        let mut rows: Vec<Row> = vec![("quorate".to_owned(), Some(self.measure_each_workload(ours)))];
         // Not buildah, which makes an index of its own.
         for peer in [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Skopeo] {
-            let figures = self.peers.get(peer).map(|program| {
+            let figures = self.peers.path_of(peer).map(|program| {
                 let from = |workload: &Workload, to: &str| {
-                    workload.client(peer, program).copy(Place::Registry(&workload.large), Place::Registry(to))
+                    workload
+                        .client(peer, program)
+                        .copy_commands(ImageLocation::Registry(&workload.large), ImageLocation::Registry(to))
                 };
-                self.each(|workload| workload.bring(&|to| from(workload, to)))
+                self.measure_each_workload(|workload| workload.measure_copy(&|to| from(workload, to)))
             });
             rows.push((peer.name().to_owned(), figures));
         }
         let title = "bring a release of 2 platforms, one with a layer of 64 MiB, from another registry";
-        self.table(title, rows);
+        self.print_table(title, rows);
     }
 
     fn verify(&mut self) {
-        if !self.wanted("verify") {
+        if !self.is_selected("verify") {
             return;
         }
         let mut rows = vec![
-            self.ours("quorate", |workload, _| workload.project.command(&["verify", &workload.release])),
-            self.ours("quorate, from the pack", |workload, _| {
+            self.quorate_row("quorate", |workload, _| {
+                workload.project.command(&["verify", &workload.release])
+            }),
+            self.quorate_row("quorate, from the pack", |workload, _| {
                 workload.project.command(&["verify", &workload.release, "--evidence", "pack"])
             }),
         ];
-        let cosign = self
-            .peers
-            .get(Peer::Cosign)
-            .map(|program| self.each(|workload| workload.measure(&|_| workload.cosign(program))));
+        let cosign = self.peers.path_of(Peer::Cosign).map(|program| {
+            self.measure_each_workload(|workload| {
+                workload.measure(&|_| workload.cosign_verify_commands(program))
+            })
+        });
         rows.push(("cosign, once a vote".to_owned(), cosign));
-        self.table("verify, 2 platforms × 2 votes, by digest", rows);
+        self.print_table("verify, 2 platforms × 2 votes, by digest", rows);
     }
 
     fn promote(&mut self) {
-        if !self.wanted("promote") {
+        if !self.is_selected("promote") {
             return;
         }
         let tags = |run: usize| ["0", "1", "2"].map(|end| format!("{run}.0.{end}"));
-        let mut rows = vec![self.ours("quorate", |workload, run| {
+        let mut rows = vec![self.quorate_row("quorate", |workload, run| {
             workload.project.command(&["promote", &workload.release, "--tag", &tags(run).join(",")])
         })];
         let peers = [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Buildx, Peer::Skopeo];
-        rows.extend(self.rows(&peers, &|workload, client, run| {
-            client.tag(&workload.release, &tags(run).each_ref().map(String::as_str))
+        rows.extend(self.peer_rows(&peers, &|workload, client, run| {
+            client.tag_commands(&workload.release, &tags(run).each_ref().map(String::as_str))
         }));
-        self.table("3 absent tags on a release, 2 platforms × 2 votes", rows);
+        self.print_table("3 absent tags on a release, 2 platforms × 2 votes", rows);
     }
 
     fn list(&mut self) {
-        if !self.wanted("list") {
+        if !self.is_selected("list") {
             return;
         }
         let mut rows = vec![
-            self.ours("quorate", |workload, _| workload.without_policy(&["inspect", &workload.images[0]])),
-            self.ours("quorate, each verified", |workload, _| {
+            self.quorate_row("quorate", |workload, _| {
+                workload.without_policy(&["inspect", &workload.images[0]])
+            }),
+            self.quorate_row("quorate, each verified", |workload, _| {
                 workload.project.command(&["inspect", &workload.images[0]])
             }),
         ];
-        rows.extend(self.rows(&[Peer::Regctl, Peer::Oras], &|workload, client, _| {
-            client.discover(&workload.images[0]).into_iter().collect()
+        rows.extend(self.peer_rows(&[Peer::Regctl, Peer::Oras], &|workload, client, _| {
+            client.list_referrers_command(&workload.images[0]).into_iter().collect()
         }));
-        self.table("list what is attached to one image: 2 votes", rows);
+        self.print_table("list what is attached to one image: 2 votes", rows);
     }
 
     /// Writes the tables into their section of a page.
-    fn write(&self, text: &mut String, page: &Path) {
+    fn write_tables(&self, text: &mut String, page: &Path) {
         const BEGIN: &str = "## As measured\n";
         for table in &self.done {
-            let _ = write!(text, "\n{}", table.markdown());
+            let _ = write!(text, "\n{}", table.to_markdown());
         }
         let whole = fs::read_to_string(page).unwrap();
         let (before, rest) = whole.split_once(BEGIN).unwrap();

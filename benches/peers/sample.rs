@@ -9,7 +9,7 @@ use quorate_bed::image;
 const SOURCES: [(&str, u64); 3] = [("/usr/lib", 4), ("/usr/share", 3), ("/usr/bin", 3)];
 const LAYER_BYTES: u64 = 30_000_000;
 /// Larger files are left out, so that the layers have similar sizes.
-const LARGEST: u64 = 8_000_000;
+const MAX_FILE_BYTES: u64 = 8_000_000;
 
 /// The image, as dockerTools leaves it.
 pub(crate) struct Sample {
@@ -23,14 +23,14 @@ impl Sample {
         let mut layers = Vec::new();
         for (root, number) in SOURCES {
             let mut files = Vec::new();
-            collect(Path::new(root), &mut (number * LAYER_BYTES), &mut files);
+            collect_files(Path::new(root), &mut (number * LAYER_BYTES), &mut files);
             files.sort_by_key(|(_, bytes)| bytes.len());
             let number = usize::try_from(number).unwrap();
             for layer in 0..number {
                 let files = files.iter().skip(layer).step_by(number);
                 let files: Vec<_> =
                     files.map(|(path, bytes)| (&path[1..], bytes.as_slice(), 0o555)).collect();
-                layers.push(image::archive(&files));
+                layers.push(image::build_archive(&files));
             }
         }
         ["old.tar", "new.tar"].map(|name| {
@@ -44,7 +44,7 @@ impl Sample {
 }
 
 /// The files below a folder, in the order of their names, as long as there is room for them.
-fn collect(folder: &Path, left: &mut u64, files: &mut Vec<(String, Vec<u8>)>) {
+fn collect_files(folder: &Path, left: &mut u64, files: &mut Vec<(String, Vec<u8>)>) {
     let Ok(entries) = fs::read_dir(folder) else { return };
     let mut entries: Vec<_> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
     entries.sort();
@@ -52,10 +52,10 @@ fn collect(folder: &Path, left: &mut u64, files: &mut Vec<(String, Vec<u8>)>) {
         let Ok(metadata) = fs::symlink_metadata(&path) else { continue };
         let name = path.to_str().filter(|name| name.len() < 100);
         if metadata.is_dir() {
-            collect(&path, left, files);
+            collect_files(&path, left, files);
         } else if let Some(name) = name
             && metadata.is_file()
-            && metadata.len() <= LARGEST.min(*left)
+            && metadata.len() <= MAX_FILE_BYTES.min(*left)
             && let Ok(bytes) = fs::read(&path)
         {
             *left -= metadata.len();

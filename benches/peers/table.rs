@@ -6,9 +6,9 @@ use crate::SETTINGS;
 use crate::workload::Figures;
 
 /// What it cost in each setting.
-pub(crate) type Measured = [Figures; SETTINGS.len()];
+pub(crate) type FiguresBySetting = [Figures; SETTINGS.len()];
 /// How one client did, or that it is absent.
-pub(crate) type Row = (String, Option<Measured>);
+pub(crate) type Row = (String, Option<FiguresBySetting>);
 
 /// One piece of work, and how each client did it; the first one is `quorate`.
 pub(crate) struct Table {
@@ -19,7 +19,7 @@ pub(crate) struct Table {
 /// A column: its heading, the number to compare, and how that is shown.
 struct Column {
     heading: String,
-    number: Box<dyn Fn(&Measured) -> u64>,
+    number: Box<dyn Fn(&FiguresBySetting) -> u64>,
     show: fn(u64) -> String,
     /// Whether the ratio to the first row is shown.
     ratio: bool,
@@ -71,7 +71,7 @@ fn ratio(theirs: u64, ours: u64) -> f64 {
 
 impl Table {
     /// The table, and who is ahead of `quorate` in what.
-    pub(crate) fn markdown(&self) -> String {
+    pub(crate) fn to_markdown(&self) -> String {
         let columns = columns();
         let headings: Vec<_> = columns.iter().map(|column| column.heading.as_str()).collect();
         let mut text = format!("| {} | {} |\n|---|", self.title, headings.join(" | "));

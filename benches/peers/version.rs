@@ -4,14 +4,14 @@ use std::path::Path;
 use std::process::Command;
 use std::{fs, str};
 
-use quorate_support::peers::project::said;
+use quorate_support::peers::project::combined_output;
 
 /// The version, in the words of the program or of the Go toolchain that built it.
-pub(crate) fn of(program: &Path) -> String {
+pub(crate) fn detect_version(program: &Path) -> String {
     let binary = fs::read(program).unwrap();
-    built(&binary).unwrap_or_else(|| {
+    find_go_module_version(&binary).unwrap_or_else(|| {
         let output = Command::new(program).arg("--version").output().unwrap();
-        let said = said(&output);
+        let said = combined_output(&output);
         let words = said.split([' ', ',', '\n']);
         let mut numbers = words.filter(|word| word.starts_with(|c: char| c.is_ascii_digit()));
         numbers.next().unwrap_or("unknown").to_owned()
@@ -19,7 +19,7 @@ pub(crate) fn of(program: &Path) -> String {
 }
 
 /// What `go version -m` shows of the main module.
-fn built(binary: &[u8]) -> Option<String> {
+fn find_go_module_version(binary: &[u8]) -> Option<String> {
     const LINE: &[u8] = b"\nmod\t";
     binary.windows(LINE.len()).enumerate().filter(|(_, window)| *window == LINE).find_map(|(at, _)| {
         let line = binary[at + LINE.len()..].split(|byte| *byte == b'\n').next()?;

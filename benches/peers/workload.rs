@@ -9,12 +9,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use quorate_bed::image::{Image, minimal_elf};
-use quorate_bed::{Auth, Registry, RegistryOptions, client, depth};
+use quorate_bed::{Auth, Registry, RegistryOptions, client, round_trip_depth};
 use quorate_support::peers::Peer;
-use quorate_support::peers::clients::Client;
-use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, REPOSITORY, said};
+use quorate_support::peers::clients::RegistryTool;
+use quorate_support::peers::project::{
+    ARCHITECTURES, BuiltImage, COMMIT, PeerProject, REPOSITORY, combined_output,
+};
 use quorate_support::peers::proxy;
-use quorate_support::peers::services::cosign_in;
+use quorate_support::peers::services::cosign_command;
 use serde_json::Value;
 
 use crate::BUILDERS;
@@ -33,15 +35,15 @@ const PLATFORMS: [(&str, &str); 8] = [
 /// How the names of registries end that are reached over TLS.
 const DOMAIN: &str = ".registry.example";
 /// Bytes of the large layer of a release that is copied.
-const LARGE: usize = 64 << 20;
+const LARGE_LAYER_BYTES: usize = 64 << 20;
 /// Of an empty file.
 const NAR_HASH: &str = "sha256:0mdqa9w1p6cmli6976v4wi0sw9r4p5prkj7lzfd1877wk11c9c73";
 /// The predicate type of votes.
-const BUILD: &str = "https://quorate.dev/predicates/build/v1";
+const BUILD_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
 
 /// How the registry is reached.
 #[derive(Clone, Copy)]
-pub(crate) struct Setting {
+pub(crate) struct NetworkSetting {
     /// How much later every answer comes, in milliseconds.
     pub(crate) latency: u64,
     /// TLS and HTTP/2, or else plain http.
@@ -52,10 +54,10 @@ pub(crate) struct Setting {
 
 /// A registry with an image of each platform, and a release of two of them that has its votes.
 pub(crate) struct Workload {
-    setting: Setting,
+    setting: NetworkSetting,
     options: RegistryOptions,
     registry: Registry,
-    pub(crate) project: Project,
+    pub(crate) project: PeerProject,
     /// The release, by digest.
     pub(crate) release: String,
     /// Its images, by digest.
@@ -66,7 +68,7 @@ pub(crate) struct Workload {
 
 impl Workload {
     /// With TLS, through a proxy that leads `r1234.registry.example` to port 1234 of this machine.
-    pub(crate) fn open(setting: Setting) -> Self {
+    pub(crate) fn start(setting: NetworkSetting) -> Self {
         let options = RegistryOptions {
             latency: Duration::from_millis(setting.latency),
             auth: Auth::Bearer {
@@ -78,13 +80,14 @@ impl Workload {
             ..RegistryOptions::default()
         };
         let registry = Registry::start(options.clone());
-        let (host, authority) = reached(&registry, setting);
-        let mut project = Project::new(&host);
+        let (host, authority) = address_and_certificate(&registry, setting);
+        let mut project = PeerProject::new(&host);
         fs::write(project.path("ca.pem"), authority).unwrap();
         if setting.tls {
             let port = |name: &str| name.strip_prefix('r')?.strip_suffix(DOMAIN)?.parse().ok();
-            let proxy =
-                proxy::by_name(move |name| Some(SocketAddr::from((Ipv4Addr::LOCALHOST, port(name)?))));
+            let proxy = proxy::start_tls_proxy_by_name(move |name| {
+                Some(SocketAddr::from((Ipv4Addr::LOCALHOST, port(name)?)))
+            });
             project.environment.push(("SSL_CERT_FILE", project.path("ca.pem").into()));
             project.environment.push(("HTTPS_PROXY", OsString::from(format!("http://{proxy}"))));
         }
@@ -99,18 +102,18 @@ impl Workload {
             let files: [(&str, &[u8], u32); 1] = [("bin/app", &minimal_elf("amd64"), 0o755)];
             workload.push(&Image::build("linux", architecture, variant, &files), end);
         }
-        workload.release();
-        workload.large();
+        workload.publish_release();
+        workload.publish_large_release();
         workload
     }
 
     /// A new workload with the same setting.
-    pub(crate) fn another(&self) -> Self {
-        Self::open(self.setting)
+    pub(crate) fn start_another(&self) -> Self {
+        Self::start(self.setting)
     }
 
     /// How many runs the figures are taken from.
-    pub(crate) fn runs(&self) -> usize {
+    pub(crate) fn run_count(&self) -> usize {
         self.setting.runs
     }
 
@@ -119,31 +122,37 @@ impl Workload {
         // "ci:secret" in base64.
         let logins: Vec<_> =
             hosts.iter().map(|host| format!(r#""{host}":{{"auth":"Y2k6c2VjcmV0"}}"#)).collect();
-        fs::write(self.project.login(), format!(r#"{{"auths":{{{}}}}}"#, logins.join(","))).unwrap();
+        fs::write(self.project.auth_file(), format!(r#"{{"auths":{{{}}}}}"#, logins.join(","))).unwrap();
     }
 
     /// Pushes an image under the tag of a platform.
     fn push(&self, image: &Image, end: &str) {
         let authorization = self.registry.authorization();
         image
-            .push_as(authorization.as_deref(), &self.registry.host(), REPOSITORY, &format!("git-1-{end}"))
+            .push_with_authorization(
+                authorization.as_deref(),
+                &self.registry.host(),
+                REPOSITORY,
+                &format!("git-1-{end}"),
+            )
             .unwrap();
     }
 
     /// Assembles and attests the release, and attaches its pack.
-    fn release(&mut self) {
+    fn publish_release(&mut self) {
         let builds = ARCHITECTURES.map(|(architecture, system)| {
-            (architecture, system, Build::new(&self.project.path(""), architecture, "hello"))
+            (architecture, system, BuiltImage::new(&self.project.path(""), architecture, "hello"))
         });
         for (architecture, _, build) in &builds {
             self.push(&build.image, architecture);
         }
         let sources: Vec<_> = self.sources(builds.len()).map(|(_, source)| source).collect();
-        let report = self.project.json(0, &["assemble", &self.project.image(), &sources[0], &sources[1]]);
+        let report =
+            self.project.run_json(0, &["assemble", &self.project.repository(), &sources[0], &sources[1]]);
         let digest = report["image"]["digest"].as_str().unwrap();
-        self.release = format!("{}@{digest}", self.project.image());
+        self.release = format!("{}@{digest}", self.project.repository());
         for (_, system, build) in &builds {
-            self.images.push(format!("{}@{}", self.project.image(), build.image.manifest_digest));
+            self.images.push(format!("{}@{}", self.project.repository(), build.image.manifest_digest));
             for builder in BUILDERS {
                 self.project.attest(0, &self.release, builder, system, build, &[]);
             }
@@ -152,19 +161,19 @@ impl Workload {
     }
 
     /// Assembles a release with a large layer.
-    fn large(&mut self) {
-        let content = vec![b'x'; LARGE];
+    fn publish_large_release(&mut self) {
+        let content = vec![b'x'; LARGE_LAYER_BYTES];
         let files: [(&str, &[u8], u32); 1] = [("data", &content, 0o644)];
         self.push(&Image::build("linux", "amd64", None, &files), "large");
-        self.large = format!("{}:large", self.project.image());
+        self.large = format!("{}:large", self.project.repository());
         let [large, small] =
-            ["git-1-large", "git-1-arm64"].map(|tag| format!("{}:{tag}", self.project.image()));
-        self.project.json(0, &["assemble", &self.large, &large, &small]);
+            ["git-1-large", "git-1-arm64"].map(|tag| format!("{}:{tag}", self.project.repository()));
+        self.project.run_json(0, &["assemble", &self.large, &large, &small]);
     }
 
     /// A peer that is logged in.
-    pub(crate) fn client(&self, peer: Peer, program: &Path) -> Client {
-        let client = Client::new(peer, program, &self.project.path(""));
+    pub(crate) fn client(&self, peer: Peer, program: &Path) -> RegistryTool {
+        let client = RegistryTool::new(peer, program, &self.project.path(""));
         if self.setting.tls { client.over_tls() } else { client }
     }
 
@@ -176,11 +185,17 @@ impl Workload {
     }
 
     /// `cosign verify-attestation` for each vote of the release.
-    pub(crate) fn cosign(&self, program: &Path) -> Vec<Command> {
+    pub(crate) fn cosign_verify_commands(&self, program: &Path) -> Vec<Command> {
         let each = self.images.iter().flat_map(|image| BUILDERS.map(|builder| (image, builder)));
         each.map(|(image, builder)| {
-            let mut command = cosign_in(program, &self.project.path(""));
-            command.args(["verify-attestation", "--type", BUILD, "--trusted-root", "trusted_root.json"]);
+            let mut command = cosign_command(program, &self.project.path(""));
+            command.args([
+                "verify-attestation",
+                "--type",
+                BUILD_PREDICATE,
+                "--trusted-root",
+                "trusted_root.json",
+            ]);
             command.args(["--key", &format!("{builder}.key.pub")]);
             command.args((!self.setting.tls).then_some("--allow-http-registry")).arg(image);
             command
@@ -189,7 +204,7 @@ impl Workload {
     }
 
     /// The vote of a second builder on an image, whose own build needs no reading.
-    pub(crate) fn vote(&self, image: &str, config_digest: &str) -> Command {
+    pub(crate) fn vote_command(&self, image: &str, config_digest: &str) -> Command {
         let mut command = self.without_policy(&["attest", image, "--builder", BUILDERS[1], "--again"]);
         command.args(["--key", &format!("{}.key", BUILDERS[1]), "--config-digest", config_digest]);
         command.args([
@@ -208,7 +223,7 @@ impl Workload {
 
     /// Platform and reference of the first images.
     pub(crate) fn sources(&self, count: usize) -> impl Iterator<Item = (&'static str, String)> {
-        let image = self.project.image();
+        let image = self.project.repository();
         PLATFORMS.iter().take(count).map(move |(platform, end)| (*platform, format!("{image}:git-1-{end}")))
     }
 
@@ -216,55 +231,55 @@ impl Workload {
     pub(crate) fn measure(&self, commands: &dyn Fn(usize) -> Vec<Command>) -> Figures {
         let one = |_| {
             static COUNT: AtomicUsize = AtomicUsize::new(0);
-            self.once(&[&self.registry], &commands(COUNT.fetch_add(1, Ordering::Relaxed)))
+            self.measure_run(&[&self.registry], &commands(COUNT.fetch_add(1, Ordering::Relaxed)))
         };
-        Figures::typical((0..self.setting.runs).map(one).collect())
+        Figures::summarize((0..self.setting.runs).map(one).collect())
     }
 
     pub(crate) fn measure_once(&self, command: Command) -> Figures {
-        self.once(&[&self.registry], &[command])
+        self.measure_run(&[&self.registry], &[command])
     }
 
     /// Runs the commands for a reference in a registry that is empty, as often.
-    pub(crate) fn bring(&self, commands: &dyn Fn(&str) -> Vec<Command>) -> Figures {
+    pub(crate) fn measure_copy(&self, commands: &dyn Fn(&str) -> Vec<Command>) -> Figures {
         let ours = fs::read_to_string(self.project.path("ca.pem")).unwrap();
         let one = |_| {
             let there = Registry::start(self.options.clone());
-            let (host, authority) = reached(&there, self.setting);
+            let (host, authority) = address_and_certificate(&there, self.setting);
             fs::write(self.project.path("ca.pem"), format!("{ours}{authority}")).unwrap();
-            let here = self.project.image();
+            let here = self.project.repository();
             self.login(&[here.split('/').next().unwrap(), &host]);
             let mut figures =
-                self.once(&[&self.registry, &there], &commands(&format!("{host}/{REPOSITORY}:large")));
-            figures.sent = layers(&there);
+                self.measure_run(&[&self.registry, &there], &commands(&format!("{host}/{REPOSITORY}:large")));
+            figures.sent = pushed_layer_bytes(&there);
             assert!(there.writes().iter().any(|r| r.path.ends_with("/manifests/large")));
             figures
         };
-        let figures = Figures::typical((0..self.setting.runs).map(one).collect());
+        let figures = Figures::summarize((0..self.setting.runs).map(one).collect());
         fs::write(self.project.path("ca.pem"), ours).unwrap();
         figures
     }
 
     /// Runs the commands of one run, and asks these registries what it cost.
-    fn once(&self, registries: &[&Registry], commands: &[Command]) -> Figures {
+    fn measure_run(&self, registries: &[&Registry], commands: &[Command]) -> Figures {
         for registry in registries {
-            registry.clear_log();
+            registry.clear_requests();
         }
         let connections = || registries.iter().map(|registry| registry.connections()).sum::<usize>();
         let before = connections();
         let mut figures = Figures::default();
         for command in commands {
-            figures.add(self.run(command));
+            figures.add(self.time_command(command));
         }
-        let log: Vec<_> = registries.iter().flat_map(|registry| registry.log()).collect();
+        let log: Vec<_> = registries.iter().flat_map(|registry| registry.requests()).collect();
         figures.requests = log.len();
-        figures.depth = depth(&log);
+        figures.depth = round_trip_depth(&log);
         figures.connections = connections() - before;
         figures
     }
 
     /// Runs a command; its wall and processor time in milliseconds, and its peak memory in KiB.
-    pub(crate) fn run(&self, command: &Command) -> (u64, u64, u64) {
+    pub(crate) fn time_command(&self, command: &Command) -> (u64, u64, u64) {
         // bash counts milliseconds, GNU time hundredths of a second, but only the latter knows memory.
         const SCRIPT: &str = r#"TIMEFORMAT='%R %U %S'; time /usr/bin/time -f %M -o "$0" "$@""#;
         let memory = self.project.path("memory");
@@ -281,7 +296,7 @@ impl Workload {
             measured.current_dir(folder);
         }
         let output = measured.stdin(Stdio::null()).env("LC_ALL", "C").output().unwrap();
-        assert!(output.status.success(), "{command:?}\n{}", said(&output));
+        assert!(output.status.success(), "{command:?}\n{}", combined_output(&output));
         let times = String::from_utf8_lossy(&output.stderr);
         let times = times.lines().last().unwrap().split(' ');
         let times: Vec<u64> = times.map(|seconds| seconds.replace('.', "").parse().unwrap()).collect();
@@ -291,7 +306,7 @@ impl Workload {
 }
 
 /// The bytes of the layers of the image that was pushed to a registry; of an index, none.
-fn layers(registry: &Registry) -> u64 {
+fn pushed_layer_bytes(registry: &Registry) -> u64 {
     let path = format!("/v2/{REPOSITORY}/manifests/large");
     let authorization = registry.authorization();
     let headers: Vec<_> = authorization.iter().map(|value| ("Authorization", value.as_str())).collect();
@@ -301,7 +316,7 @@ fn layers(registry: &Registry) -> u64 {
 }
 
 /// Where a registry is reached, and the certificate (PEM) to trust there.
-fn reached(registry: &Registry, setting: Setting) -> (String, String) {
+fn address_and_certificate(registry: &Registry, setting: NetworkSetting) -> (String, String) {
     if !setting.tls {
         return (registry.host(), String::new());
     }
@@ -325,7 +340,7 @@ pub(crate) struct Figures {
 
 impl Figures {
     /// The median of times, the most of everything else.
-    pub(crate) fn typical(mut all: Vec<Self>) -> Self {
+    pub(crate) fn summarize(mut all: Vec<Self>) -> Self {
         let mut median = |key: fn(&Self) -> u64| {
             all.sort_by_key(key);
             key(&all[all.len() / 2])

@@ -183,7 +183,7 @@ fn move_latest_by_hand(project: &Project) {
     project.push_images(&Release { commit: "0000000", content: "malware", ..SECOND });
     shell.run(0, &format!("assemble {image}:git-0000000"));
     let host = project.bed.registry.host();
-    let index = client::manifest(&host, project.path, "git-0000000").expect("read the index").body;
+    let index = client::get_manifest(&host, project.path, "git-0000000").expect("read the index").body;
     let status = client::put_manifest(
         &host,
         project.path,
@@ -295,7 +295,7 @@ impl<'a> Project<'a> {
 
     /// The digest that a tag names, read without `quorate`.
     fn resolve_tag(&self, tag: &str) -> Option<String> {
-        let answer = client::manifest(&self.bed.registry.host(), self.path, tag).expect("read a tag");
+        let answer = client::get_manifest(&self.bed.registry.host(), self.path, tag).expect("read a tag");
         (answer.status == 200).then(|| image::digest(&answer.body))
     }
 }

@@ -256,7 +256,7 @@ mod tests {
             let logs = ReleaseLogCache::default();
             let known = CachedLog { log: Some((Arc::default(), Instant::now())), ..CachedLog::default() };
             lock(&logs.0).insert(anchor.key().to_verifier_key(), Arc::new(Mutex::new(known)));
-            bed.fault(fault.clone());
+            bed.add_fault(fault.clone());
             // The first answer has no influence on the second.
             for _ in 0..2 {
                 let found = logs.get_or_fetch(registry.clone(), anchor, limits()).await;

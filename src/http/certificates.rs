@@ -277,7 +277,7 @@ fn check_validity_period(certificate: &Certificate, now: UnixTime) -> Result<Ser
 
 #[cfg(test)]
 mod tests {
-    use quorate_bed::Authority;
+    use quorate_bed::TlsAuthority;
 
     use super::*;
 
@@ -297,12 +297,12 @@ Af8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDBrWrkhvlaHbdMJlY45ryXpJ3u
     #[test]
     fn authorities_and_server_certificates_are_distinguished() {
         let (generated, self_signed) =
-            (Authority::generate("r.example"), Authority::self_signed("r.example"));
+            (TlsAuthority::generate("r.example"), TlsAuthority::self_signed("r.example"));
         for (pem, expected) in [
             (OPENSSL_CA_PEM, false),
-            (&generated.root(), false),
-            (&generated.certificate(), true),
-            (&self_signed.certificate(), true),
+            (&generated.root_pem(), false),
+            (&generated.certificate_pem(), true),
+            (&self_signed.certificate_pem(), true),
         ] {
             let certificate = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
             assert_eq!(is_server_certificate(&certificate), expected, "{pem}");

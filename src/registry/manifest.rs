@@ -397,7 +397,7 @@ fn is_unknown_blob(error: &RegistryError) -> bool {
 mod tests {
     use std::time::Duration;
 
-    use quorate_bed::{Answer, Fault, FaultAction, Registry as Bed, RegistryOptions};
+    use quorate_bed::{CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions};
 
     use super::*;
     use crate::registry::RegistryClientOptions;
@@ -446,7 +446,7 @@ mod tests {
         }
 
         fn request_methods(&self) -> Vec<String> {
-            self.bed.log().into_iter().map(|r| r.method).collect()
+            self.bed.requests().into_iter().map(|r| r.method).collect()
         }
     }
 
@@ -462,11 +462,11 @@ mod tests {
     async fn a_push_is_retried_while_a_blob_is_unknown() {
         let fixture = start_fixture();
         let body = r#"{"errors":[{"code":"MANIFEST_BLOB_UNKNOWN","message":"blob unknown to registry"}]}"#;
-        let unknown = || FaultAction::Status(Answer::status(404).body("application/json", body));
-        fixture.bed.fault(Fault::new(unknown()).method("PUT").times(1));
+        let unknown = || FaultAction::Status(CannedResponse::status(404).body("application/json", body));
+        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(1));
         fixture.put_latest(&fixture.one).await.unwrap();
         assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
-        fixture.bed.fault(Fault::new(unknown()).method("PUT").times(9));
+        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(9));
         assert!(matches!(fixture.put_latest(&fixture.two).await, Err(RegistryError::Refused { .. })));
     }
 
@@ -474,11 +474,11 @@ mod tests {
     async fn a_successful_write_is_not_repeated() {
         let fixture = start_fixture();
         for action in [
-            FaultAction::AfterWriteStatus(Answer::status(500)),
-            FaultAction::AfterWriteStatus(Answer::status(429)),
+            FaultAction::AfterWriteStatus(CannedResponse::status(500)),
+            FaultAction::AfterWriteStatus(CannedResponse::status(429)),
         ] {
-            fixture.bed.clear_log();
-            fixture.bed.fault(Fault::new(action).method("PUT").times(1));
+            fixture.bed.clear_requests();
+            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
             fixture.put_latest(&fixture.one).await.unwrap();
             assert_eq!(fixture.request_methods(), ["PUT", "GET"]);
             fixture.put_latest(&fixture.two).await.unwrap();
@@ -489,17 +489,17 @@ mod tests {
     async fn a_failed_write_is_repeated_after_reading_the_tag() {
         let fixture = start_fixture();
         fixture.put_latest(&fixture.one).await.unwrap();
-        for action in [FaultAction::Reset, FaultAction::Status(Answer::status(503))] {
+        for action in [FaultAction::Reset, FaultAction::Status(CannedResponse::status(503))] {
             fixture.put_latest(&fixture.one).await.unwrap();
-            fixture.bed.clear_log();
-            fixture.bed.fault(Fault::new(action).method("PUT").times(1));
+            fixture.bed.clear_requests();
+            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
             fixture.put_latest(&fixture.two).await.unwrap();
             assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
             assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
         }
-        fixture.bed.clear_log();
-        let refuse = Fault::new(FaultAction::Status(Answer::status(403)));
-        fixture.bed.fault(refuse.method("PUT"));
+        fixture.bed.clear_requests();
+        let refuse = Fault::new(FaultAction::Status(CannedResponse::status(403)));
+        fixture.bed.add_fault(refuse.method("PUT"));
         assert_eq!(fixture.put_latest(&fixture.one).await.unwrap_err().reason(), "registry-denied");
         assert_eq!(fixture.request_methods(), ["PUT"]);
         assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
@@ -509,10 +509,10 @@ mod tests {
     async fn a_write_is_not_repeated_if_the_tag_cannot_be_read() {
         let fixture = start_fixture();
         fixture.put_latest(&fixture.one).await.unwrap();
-        fixture.bed.clear_log();
+        fixture.bed.clear_requests();
         for method in ["PUT", "GET"] {
-            let fail = Fault::new(FaultAction::Status(Answer::status(500)));
-            fixture.bed.fault(fail.method(method));
+            let fail = Fault::new(FaultAction::Status(CannedResponse::status(500)));
+            fixture.bed.add_fault(fail.method(method));
         }
         assert_eq!(fixture.put_latest(&fixture.two).await.unwrap_err().reason(), "registry-server-error");
         let puts = fixture.request_methods().iter().filter(|m| *m == "PUT").count();

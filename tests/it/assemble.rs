@@ -3,19 +3,19 @@
 use std::fs;
 
 use quorate_bed::image::{self, Image, MANIFEST};
-use quorate_bed::{Answer, Fault, FaultAction, client};
-use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Run, TestEnv};
+use quorate_bed::{CannedResponse, Fault, FaultAction, client};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
-const DOCKER: &str = "application/vnd.docker.distribution.manifest.v2+json";
+const DOCKER_MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
 const REVISION: &str = "org.opencontainers.image.revision";
 
 /// Asserts the exit code, the message and a hint, and that nothing was written.
 #[track_caller]
-fn refused(env: &TestEnv, arguments: &[&str], code: i32, says: &str) {
-    env.bed.registry.clear_log();
-    let run = env.quorate(arguments).exits(code).says(says);
+fn assert_refused(env: &TestEnv, arguments: &[&str], code: i32, says: &str) {
+    env.bed.registry.clear_requests();
+    let run = env.quorate(arguments).exits(code).fails_with(says);
     assert!(run.stderr.contains("hint: "), "no hint: {}", run.stderr);
     assert!(env.bed.registry.writes().is_empty(), "something was written");
 }
@@ -23,7 +23,7 @@ fn refused(env: &TestEnv, arguments: &[&str], code: i32, says: &str) {
 /// Asserts that the images are refused for this reason, as text and as JSON, and that nothing was written.
 #[track_caller]
 fn assert_not_assembled(env: &TestEnv, arguments: &[&str], reason: &str) {
-    refused(env, arguments, 1, reason);
+    assert_refused(env, arguments, 1, reason);
     let json = env.quorate(&[arguments, &["-o", "json"]].concat()).exits(1).json();
     assert_eq!((&json["outcome"], &json["reason"]), (&json!("refused"), &json!(reason)));
     assert!(json["hint"].is_string());
@@ -31,35 +31,35 @@ fn assert_not_assembled(env: &TestEnv, arguments: &[&str], reason: &str) {
 
 /// A test environment with an image for each of two architectures.
 fn start_env() -> TestEnv {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
     env.push("git-1-arm64", "arm64", "hello");
     env
 }
 
 /// The digest of the index of the test environment's two images.
-fn expected(env: &TestEnv) -> String {
+fn expected_digest(env: &TestEnv) -> String {
     let run = assemble(env, &env.repository(), &["git-1-amd64", "git-1-arm64"], &["--dry-run"]);
     run.exits(0).json()["image"]["digest"].as_str().unwrap().to_owned()
 }
 
-fn assemble(env: &TestEnv, target: &str, sources: &[&str], more: &[&str]) -> Run {
-    let sources: Vec<String> = sources.iter().map(|tag| env.at(tag)).collect();
+fn assemble(env: &TestEnv, target: &str, sources: &[&str], more: &[&str]) -> ProgramOutput {
+    let sources: Vec<String> = sources.iter().map(|tag| env.reference(tag)).collect();
     let mut arguments = vec!["assemble", target, "-o", "json"];
     arguments.extend(sources.iter().map(String::as_str));
     arguments.extend(more);
     env.quorate(&arguments)
 }
 
-fn children(document: &Value) -> Vec<(String, String)> {
+fn list_children(document: &Value) -> Vec<(String, String)> {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let children = document["manifests"].as_array().unwrap();
     children.iter().map(|child| (text(&child["platform"]), text(&child["digest"]))).collect()
 }
 
 /// An image whose configuration and manifest are edited by `change`.
-fn changed(architecture: &str, change: impl Fn(&mut Value, &mut Value)) -> Image {
-    let image = quorate_support::build(architecture, "hello");
+fn edited_image(architecture: &str, change: impl Fn(&mut Value, &mut Value)) -> Image {
+    let image = quorate_support::build_image(architecture, "hello");
     let mut config: Value = serde_json::from_slice(&image.config).unwrap();
     let mut manifest: Value = serde_json::from_slice(&image.manifest).unwrap();
     change(&mut config, &mut manifest);
@@ -80,7 +80,7 @@ fn push(env: &TestEnv, image: &Image, tag: &str) {
     image.push(&env.host(), "acme/app", tag).unwrap();
 }
 
-fn put(env: &TestEnv, reference: &str, media_type: &str, document: &Value) -> String {
+fn put_document(env: &TestEnv, reference: &str, media_type: &str, document: &Value) -> String {
     let bytes = document.to_string().into_bytes();
     let status = client::put_manifest(&env.host(), "acme/app", reference, media_type, &bytes).unwrap();
     assert_eq!(status, 201, "{reference}");
@@ -88,40 +88,41 @@ fn put(env: &TestEnv, reference: &str, media_type: &str, document: &Value) -> St
 }
 
 /// Serves a document that a strict registry would not accept.
-fn serve(env: &TestEnv, tag: &str, content_type: &str, document: &Value) {
-    let answer = Answer::status(200).body(content_type, document.to_string());
+fn serve_unchecked(env: &TestEnv, tag: &str, content_type: &str, document: &Value) {
+    let answer = CannedResponse::status(200).body(content_type, document.to_string());
     let fault = Fault::new(FaultAction::Status(answer));
-    env.bed.registry.fault(fault.path(&format!("manifests/{tag}")));
+    env.bed.registry.add_fault(fault.path(&format!("manifests/{tag}")));
 }
 
-fn entry(digest: &str, size: usize, platform: &str) -> Value {
+fn index_entry(digest: &str, size: usize, platform: &str) -> Value {
     let (os, architecture) = platform.split_once('/').unwrap();
     json!({"mediaType": MANIFEST, "digest": digest, "size": size, "platform": {"os": os, "architecture": architecture}})
 }
 
-fn index(manifests: &[Value]) -> Value {
+fn index_json(manifests: &[Value]) -> Value {
     json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": manifests})
 }
 
 /// Pushes one platform as BuildKit does: an index with the image and its provenance.
 fn push_with_provenance(env: &TestEnv, tag: &str, architecture: &str) -> (Image, Image) {
     let image = env.push(&format!("{tag}-bare"), architecture, "hello");
-    let provenance = changed("amd64", |config, _| {
+    let provenance = edited_image("amd64", |config, _| {
         config["os"] = "unknown".into();
         config["architecture"] = "unknown".into();
     });
     push(env, &provenance, &provenance.manifest_digest);
-    let mut attestation = entry(&provenance.manifest_digest, provenance.manifest.len(), "unknown/unknown");
+    let mut attestation =
+        index_entry(&provenance.manifest_digest, provenance.manifest.len(), "unknown/unknown");
     attestation["annotations"] = json!({
         "vnd.docker.reference.type": "attestation-manifest",
         "vnd.docker.reference.digest": image.manifest_digest,
     });
     let platform = format!("linux/{architecture}");
-    put(
+    put_document(
         env,
         tag,
         INDEX,
-        &index(&[entry(&image.manifest_digest, image.manifest.len(), &platform), attestation]),
+        &index_json(&[index_entry(&image.manifest_digest, image.manifest.len(), &platform), attestation]),
     );
     (image, provenance)
 }
@@ -129,8 +130,9 @@ fn push_with_provenance(env: &TestEnv, tag: &str, architecture: &str) -> (Image,
 #[test]
 fn every_kind_of_source_gives_the_same_index() {
     let env = start_env();
-    let digest = expected(&env);
-    let images = [quorate_support::build("amd64", "hello"), quorate_support::build("arm64", "hello")];
+    let digest = expected_digest(&env);
+    let images =
+        [quorate_support::build_image("amd64", "hello"), quorate_support::build_image("arm64", "hello")];
     fs::create_dir(env.path("digests")).unwrap();
     fs::create_dir(env.path("handed-over")).unwrap();
     for (image, system) in images.iter().zip(["x86_64-linux", "aarch64-linux"]) {
@@ -146,7 +148,7 @@ fn every_kind_of_source_gives_the_same_index() {
         ),
     );
     env.write("handed-over/image-other.env", "RUN_ATTR=#other\nIMAGE_NAME=other\n");
-    let descriptor = entry(&images[1].manifest_digest, images[1].manifest.len(), "linux/arm64");
+    let descriptor = index_entry(&images[1].manifest_digest, images[1].manifest.len(), "linux/arm64");
     env.write("handed-over/arm64.json", descriptor.to_string());
     env.write(
         "buildx.json",
@@ -164,7 +166,7 @@ fn every_kind_of_source_gives_the_same_index() {
         "plan-digest.json",
         plan(json!({"system": "aarch64-linux", "digest": images[1].manifest_digest})),
     );
-    let (target, arm64) = (env.at("git-1"), env.at("git-1-arm64"));
+    let (target, arm64) = (env.reference("git-1"), env.reference("git-1-arm64"));
     for (number, sources) in [
         vec!["--from-tags", &target, "--arch", "amd64,arm64"],
         vec!["--from-tags", &target, "--arch", "aarch64-linux,x86_64-linux"],
@@ -184,7 +186,7 @@ fn every_kind_of_source_gives_the_same_index() {
             env.quorate(&[&["assemble", &target, "-o", "json"], &sources[..]].concat()).exits(0).json();
         assert_eq!(document["image"]["digest"], digest.as_str(), "source {number}");
     }
-    assert_eq!(env.named("git-1"), Some(digest.clone()));
+    assert_eq!(env.tag_digest("git-1"), Some(digest.clone()));
     // Options can come from the environment. Then no SOURCE is needed either.
     for environment in [
         &[("QUORATE_DIGESTS", "digests")][..],
@@ -199,72 +201,83 @@ fn every_kind_of_source_gives_the_same_index() {
 #[test]
 fn counts_are_bounded() {
     let env = start_env();
-    let (target, amd64) = (env.at("git-1"), env.at("git-1-amd64"));
+    let (target, amd64) = (env.reference("git-1"), env.reference("git-1-amd64"));
     let tags: Vec<String> = (0..101).map(|number| format!("pr-{number}")).collect();
-    refused(&env, &["assemble", &target, &amd64, "--tag", &tags.join(",")], 2, "at most 100");
+    assert_refused(&env, &["assemble", &target, &amd64, "--tag", &tags.join(",")], 2, "at most 100");
     let many = [&["assemble", target.as_str()], &[amd64.as_str(); 65][..]].concat();
-    refused(&env, &many, 2, "65 sources");
-    let image = quorate_support::build("amd64", "hello");
-    let entries = vec![entry(&image.manifest_digest, image.manifest.len(), "linux/amd64"); 65];
-    serve(&env, "crowd", INDEX, &index(&entries));
-    refused(&env, &["assemble", &target, &env.at("crowd")], 2, "an index of 65 images");
+    assert_refused(&env, &many, 2, "65 sources");
+    let image = quorate_support::build_image("amd64", "hello");
+    let entries = vec![index_entry(&image.manifest_digest, image.manifest.len(), "linux/amd64"); 65];
+    serve_unchecked(&env, "crowd", INDEX, &index_json(&entries));
+    assert_refused(&env, &["assemble", &target, &env.reference("crowd")], 2, "an index of 65 images");
     fs::create_dir(env.path("crowd")).unwrap();
     for number in 0..1001 {
         env.write(&format!("crowd/{number:064x}"), "");
     }
-    refused(&env, &["assemble", &target, "--digests", "crowd"], 2, "more than 1000 files");
+    assert_refused(&env, &["assemble", &target, "--digests", "crowd"], 2, "more than 1000 files");
 }
 
 #[test]
 fn an_index_among_the_sources_is_replaced_by_its_images() {
     let env = start_env();
-    let plain = expected(&env);
+    let plain = expected_digest(&env);
     let (amd64, provenance) = push_with_provenance(&env, "git-2-amd64", "amd64");
     push_with_provenance(&env, "git-2-arm64", "arm64");
-    let document = assemble(&env, &env.at("git-2"), &["git-2-amd64", "git-2-arm64"], &[]).exits(0).json();
+    let document =
+        assemble(&env, &env.reference("git-2"), &["git-2-amd64", "git-2-arm64"], &[]).exits(0).json();
     assert_eq!(document["image"]["digest"], plain.as_str(), "the attestations are left out");
-    assert_eq!(document["manifests"][0]["source"], env.at("git-2-amd64"));
+    assert_eq!(document["manifests"][0]["source"], env.reference("git-2-amd64"));
     assert_eq!(document["leftOut"].as_array().unwrap().len(), 2);
     assert_eq!(document["leftOut"][0], provenance.manifest_digest.as_str());
     // The index of a release can be a source, too.
-    let again = assemble(&env, &env.at("git-3"), &["git-2"], &[]).exits(0).json();
+    let again = assemble(&env, &env.reference("git-3"), &["git-2"], &[]).exits(0).json();
     assert_eq!(again["image"]["digest"], plain.as_str());
 
     // Some tools write the variant of arm64, others omit it.
-    let arm64 = quorate_support::build("arm64", "hello");
-    let mut v8 = entry(&arm64.manifest_digest, arm64.manifest.len(), "linux/arm64");
+    let arm64 = quorate_support::build_image("arm64", "hello");
+    let mut v8 = index_entry(&arm64.manifest_digest, arm64.manifest.len(), "linux/arm64");
     v8["platform"]["variant"] = "v8".into();
-    put(&env, "v8", INDEX, &index(&[v8, entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64")]));
-    let again = assemble(&env, &env.at("git-3"), &["v8"], &[]).exits(0).json();
+    put_document(
+        &env,
+        "v8",
+        INDEX,
+        &index_json(&[v8, index_entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64")]),
+    );
+    let again = assemble(&env, &env.reference("git-3"), &["v8"], &[]).exits(0).json();
     assert_eq!(again["image"]["digest"], plain.as_str());
 
     // `verify` explains the attestation in an index of BuildKit.
-    let built = env.quorate(&["verify", &env.at("git-2-amd64"), "-o", "json"]).exits(1).json();
+    let built = env.quorate(&["verify", &env.reference("git-2-amd64"), "-o", "json"]).exits(1).json();
     assert!(built["refusals"].to_string().contains("an attestation of BuildKit"), "{built}");
 
     // An annotation without the unknown platform does not hide an image.
-    let image = entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64");
+    let image = index_entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64");
     let mut marked = image.clone();
     marked["annotations"] = json!({"vnd.docker.reference.type": "attestation-manifest"});
-    put(&env, "marked", INDEX, &index(&[marked]));
+    put_document(&env, "marked", INDEX, &index_json(&[marked]));
     let document = assemble(&env, &env.repository(), &["marked", "git-1-arm64"], &[]).exits(0).json();
     assert_eq!(document["image"]["digest"], plain.as_str(), "the annotation is not copied");
-    let nameless = entry(&provenance.manifest_digest, provenance.manifest.len(), "unknown/unknown");
-    put(&env, "nameless", INDEX, &index(&[nameless]));
-    assert_not_assembled(&env, &["assemble", &env.at("x"), &env.at("nameless")], "platform-unknown");
+    let nameless = index_entry(&provenance.manifest_digest, provenance.manifest.len(), "unknown/unknown");
+    put_document(&env, "nameless", INDEX, &index_json(&[nameless]));
+    assert_not_assembled(
+        &env,
+        &["assemble", &env.reference("x"), &env.reference("nameless")],
+        "platform-unknown",
+    );
 }
 
 #[test]
 fn images_are_stored_by_digest_too() {
     let env = start_env();
-    let [amd64, arm64] = ["git-1-amd64", "git-1-arm64"].map(|tag| env.named(tag).unwrap());
+    let [amd64, arm64] = ["git-1-amd64", "git-1-arm64"].map(|tag| env.tag_digest(tag).unwrap());
     // A registry may refuse to take a manifest twice. Other failures are noted.
-    env.bed.registry.fault(Fault::status(400).method("PUT").path(&amd64));
-    env.bed.registry.fault(Fault::status(501).method("PUT").path(&arm64).times(1));
-    let run = || assemble(&env, &env.at("git-1"), &["git-1-amd64", "git-1-arm64"], &[]).exits(0).stderr;
+    env.bed.registry.add_fault(Fault::status(400).method("PUT").path(&amd64));
+    env.bed.registry.add_fault(Fault::status(501).method("PUT").path(&arm64).times(1));
+    let run =
+        || assemble(&env, &env.reference("git-1"), &["git-1-amd64", "git-1-arm64"], &[]).exits(0).stderr;
     let notes = run();
     assert!(notes.contains("could not be stored by digest") && !notes.contains(&amd64[..19]), "{notes}");
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     assert_eq!(run(), "");
     assert!(
         env.bed.registry.writes().iter().any(|put| put.path.ends_with(&arm64) && put.status == Some(201))
@@ -274,11 +287,11 @@ fn images_are_stored_by_digest_too() {
 #[test]
 fn an_index_with_unsuitable_entries_is_refused() {
     let env = start_env();
-    let amd64 = quorate_support::build("amd64", "hello");
+    let amd64 = quorate_support::build_image("amd64", "hello");
     let size = amd64.manifest.len();
-    let good = entry(&amd64.manifest_digest, size, "linux/amd64");
-    let inner = index(std::slice::from_ref(&good));
-    put(&env, "inner", INDEX, &inner);
+    let good = index_entry(&amd64.manifest_digest, size, "linux/amd64");
+    let inner = index_json(std::slice::from_ref(&good));
+    put_document(&env, "inner", INDEX, &inner);
     let with = |key: &str, value: Value| {
         let mut entry = good.clone();
         entry[key] = value;
@@ -306,29 +319,34 @@ fn an_index_with_unsuitable_entries_is_refused() {
         ("data", with("data", json!("YQ==")), "source-malformed"),
         ("absent", with("digest", json!(absent)), "source-malformed"),
     ] {
-        serve(&env, &format!("bad-{name}"), INDEX, &index(&[entry]));
-        let source = env.at(&format!("bad-{name}"));
+        serve_unchecked(&env, &format!("bad-{name}"), INDEX, &index_json(&[entry]));
+        let source = env.reference(&format!("bad-{name}"));
         assert_not_assembled(
             &env,
-            &["assemble", &env.at("x"), &source, "--platforms", "linux/amd64"],
+            &["assemble", &env.reference("x"), &source, "--platforms", "linux/amd64"],
             reason,
         );
     }
-    put(&env, "empty", INDEX, &index(&[]));
-    assert_not_assembled(&env, &["assemble", &env.at("x"), &env.at("empty")], "source-not-an-image");
-    let named = env.at("inner");
-    env.quorate(&["assemble", &env.at("x"), &named, "--platforms", "linux/amd64"]).exits(0);
+    put_document(&env, "empty", INDEX, &index_json(&[]));
+    assert_not_assembled(
+        &env,
+        &["assemble", &env.reference("x"), &env.reference("empty")],
+        "source-not-an-image",
+    );
+    let named = env.reference("inner");
+    env.quorate(&["assemble", &env.reference("x"), &named, "--platforms", "linux/amd64"]).exits(0);
 }
 
 #[test]
 fn descriptor_files_and_plans_are_compared_with_the_image() {
     let env = start_env();
-    let [amd64, arm64] = ["amd64", "arm64"].map(|architecture| quorate_support::build(architecture, "hello"));
-    let (target, source) = (env.at("x"), env.at("git-1-arm64"));
+    let [amd64, arm64] =
+        ["amd64", "arm64"].map(|architecture| quorate_support::build_image(architecture, "hello"));
+    let (target, source) = (env.reference("x"), env.reference("git-1-arm64"));
     let environment_of = |system: &str| {
         format!("IMAGE_NAME=app\nRUN_ATTR=#packages.{system}.app\nIMAGE_DIGEST={}\n", amd64.manifest_digest)
     };
-    let descriptor = entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64");
+    let descriptor = index_entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64");
     let other = |key: &str, value: Value| {
         let mut other = descriptor.clone();
         other[key] = value;
@@ -358,14 +376,17 @@ fn descriptor_files_and_plans_are_compared_with_the_image() {
         env.write(file, good);
         let document = env.quorate(&[&arguments[..], &["-o", "json"]].concat()).exits(0).json();
         let platforms = [("linux/amd64", &amd64), ("linux/arm64", &arm64)];
-        assert_eq!(children(&document), platforms.map(|(p, i)| (p.to_owned(), i.manifest_digest.clone())));
+        assert_eq!(
+            list_children(&document),
+            platforms.map(|(p, i)| (p.to_owned(), i.manifest_digest.clone()))
+        );
     }
 }
 
 #[test]
 fn malformed_files_are_refused_before_any_request() {
     let env = start_env();
-    let target = env.at("x");
+    let target = env.reference("x");
     let hex = "0123456789abcdef".repeat(4);
     let folder = |name: &str, files: &[(&str, &str)]| {
         fs::create_dir(env.path(name)).unwrap();
@@ -388,7 +409,7 @@ fn malformed_files_are_refused_before_any_request() {
     folder("empty", &[("image-app.ENV", "IMAGE_NAME=app\nIMAGE_DIGEST=\n")]);
     folder("twice", &[("a.json", &format!(r#"{{"digest":"sha256:{hex}","digest":"sha256:{hex}"}}"#))]);
     env.write("plan.json", r#"{"version":1,"repository":"r.example/app","images":[]}"#);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     for (option, path, says) in [
         ("--digests", "absent", "cannot read the folder"),
         ("--digests", "none", "push: true"),
@@ -407,33 +428,34 @@ fn malformed_files_are_refused_before_any_request() {
         ("--descriptor", "twice", "duplicate key"),
         ("--plan", "plan.json", "not for"),
     ] {
-        env.quorate(&["assemble", &target, option, path]).exits(2).says(says);
+        env.quorate(&["assemble", &target, option, path]).exits(2).fails_with(says);
     }
     let digest = format!("{}@sha256:{hex}", env.repository());
     env.quorate(&["assemble", &target, "--from-tags", &digest, "--arch", "amd64"])
         .exits(2)
-        .says("needs a tag");
+        .fails_with("needs a tag");
     for (arguments, says) in [
         (vec!["--from-tags", &target, "--arch", "linux/pdp11"], "tag suffix"),
         (vec!["--arch", "amd64;arm64"], "how the tags end"),
         (vec!["--arch", ""], "how the tags end"),
     ] {
-        env.quorate(&[&["assemble", &target], &arguments[..]].concat()).exits(2).says(says);
+        env.quorate(&[&["assemble", &target], &arguments[..]].concat()).exits(2).fails_with(says);
     }
-    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    assert!(env.bed.registry.requests().is_empty(), "no request is sent");
     assert!(!env.path("pwned").exists());
     // The digest of an image in another repository, or of no image.
     fs::remove_file(env.path("hidden/.DS_Store")).unwrap();
-    refused(&env, &["assemble", &target, "--digests", "hidden"], 2, "there is no image");
+    assert_refused(&env, &["assemble", &target, "--digests", "hidden"], 2, "there is no image");
 }
 
 #[test]
 fn the_platforms_must_match_the_policy_or_the_option() {
     let env = start_env();
     env.push("git-1-riscv64", "riscv64", "hello");
-    let (amd64, arm64, riscv64) = (env.at("git-1-amd64"), env.at("git-1-arm64"), env.at("git-1-riscv64"));
-    let target = env.at("git-1");
-    let policy = env.policy(2);
+    let (amd64, arm64, riscv64) =
+        (env.reference("git-1-amd64"), env.reference("git-1-arm64"), env.reference("git-1-riscv64"));
+    let target = env.reference("git-1");
+    let policy = env.policy_text(2);
     let rule = "platforms = [\"linux/amd64\", \"linux/arm64\"]\n";
     env.write("optional.toml", policy.replace(rule, &format!("{rule}optional = [\"linux/riscv64\"]\n")));
     let two = ["assemble", &target, &amd64, &arm64];
@@ -462,7 +484,7 @@ fn the_platforms_must_match_the_policy_or_the_option() {
 fn the_images_must_be_of_one_commit() {
     let env = start_env();
     let labelled = |architecture: &str, label: Option<&str>, annotation: Option<&str>| {
-        changed(architecture, |config, manifest| {
+        edited_image(architecture, |config, manifest| {
             if let Some(revision) = label {
                 config["config"]["Labels"] = json!({ REVISION: revision });
             }
@@ -482,8 +504,8 @@ fn the_images_must_be_of_one_commit() {
     ] {
         push(&env, &labelled(architecture, label, annotation), tag);
     }
-    let target = env.at("x");
-    let (good, silent) = (env.at("good-amd64"), env.at("git-1-arm64"));
+    let target = env.reference("x");
+    let (good, silent) = (env.reference("good-amd64"), env.reference("git-1-arm64"));
     for (second, plain, with_commit) in [
         ("good-arm64", None, None),
         ("both-arm64", None, None),
@@ -492,7 +514,7 @@ fn the_images_must_be_of_one_commit() {
         ("torn-arm64", Some("revisions-differ"), Some("revision-mismatch")),
         ("dirty-arm64", Some("revisions-differ"), Some("revision-mismatch")),
     ] {
-        let second = env.at(second);
+        let second = env.reference(second);
         let without = ["assemble", &target, &good, &second];
         let with = ["assemble", &target, &good, &second, "--commit", COMMIT];
         for (arguments, reason) in [(&without[..], plain), (&with[..], with_commit)] {
@@ -507,22 +529,27 @@ fn the_images_must_be_of_one_commit() {
         &["assemble", &target, &good, &silent, "--commit", OTHER_COMMIT],
         "revision-mismatch",
     );
-    refused(&env, &["assemble", &target, &good, &env.at("other-arm64")], 1, "from its base image");
-    refused_option(&env, &["assemble", &target, &good, &silent, "--commit", "main"], "not a commit");
+    assert_refused(
+        &env,
+        &["assemble", &target, &good, &env.reference("other-arm64")],
+        1,
+        "from its base image",
+    );
+    assert_option_refused(&env, &["assemble", &target, &good, &silent, "--commit", "main"], "not a commit");
 }
 
 #[track_caller]
-fn refused_option(env: &TestEnv, arguments: &[&str], says: &str) {
-    env.bed.registry.clear_log();
-    env.quorate(arguments).exits(2).says(says);
-    assert!(env.bed.registry.log().is_empty(), "a request was sent");
+fn assert_option_refused(env: &TestEnv, arguments: &[&str], says: &str) {
+    env.bed.registry.clear_requests();
+    env.quorate(arguments).exits(2).fails_with(says);
+    assert!(env.bed.registry.requests().is_empty(), "a request was sent");
 }
 
 #[test]
 fn ambiguous_manifests_are_refused() {
     let env = start_env();
-    let target = env.at("x");
-    let good = quorate_support::build("amd64", "hello");
+    let target = env.reference("x");
+    let good = quorate_support::build_image("amd64", "hello");
     let manifest: Value = serde_json::from_slice(&good.manifest).unwrap();
     let with = |key: &str, value: Value| {
         let mut manifest = manifest.clone();
@@ -557,160 +584,176 @@ fn ambiguous_manifests_are_refused() {
             "registry-malformed",
         ),
     ] {
-        serve(&env, &format!("bad-{name}"), content_type, &document);
-        env.bed.registry.clear_log();
-        let source = env.at(&format!("bad-{name}"));
-        env.quorate(&["assemble", &target, &source, "--platforms", "linux/amd64"]).exits(code).says(says);
+        serve_unchecked(&env, &format!("bad-{name}"), content_type, &document);
+        env.bed.registry.clear_requests();
+        let source = env.reference(&format!("bad-{name}"));
+        env.quorate(&["assemble", &target, &source, "--platforms", "linux/amd64"])
+            .exits(code)
+            .fails_with(says);
         assert!(env.bed.registry.writes().is_empty(), "{name}");
     }
-    env.quorate(&["assemble", &target, &env.at("git-1-amd64"), "--platforms", "linux/amd64"]).exits(0);
+    env.quorate(&["assemble", &target, &env.reference("git-1-amd64"), "--platforms", "linux/amd64"]).exits(0);
 }
 
 /// `mediaType` is optional in manifests and indexes (image-spec). `latest` may name such an index.
 #[test]
 fn images_without_a_media_type_can_be_released() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let silent = |document: &mut Value| drop(document.as_object_mut().unwrap().remove("mediaType"));
-    let images = ["amd64", "arm64"].map(|architecture| changed(architecture, |_, manifest| silent(manifest)));
+    let images =
+        ["amd64", "arm64"].map(|architecture| edited_image(architecture, |_, manifest| silent(manifest)));
     for (image, tag) in images.iter().zip(["git-1-amd64", "git-1-arm64"]) {
         push(&env, image, tag);
     }
-    let mut old = index(&[entry(&images[0].manifest_digest, images[0].manifest.len(), "linux/amd64")]);
+    let mut old =
+        index_json(&[index_entry(&images[0].manifest_digest, images[0].manifest.len(), "linux/amd64")]);
     silent(&mut old);
-    let before = put(&env, "latest", INDEX, &old);
-    assemble(&env, &env.at("from-index"), &["latest"], &["--platforms", "linux/amd64"]).exits(0);
-    env.quorate(&["inspect", &env.at("latest")]).exits(0);
+    let before = put_document(&env, "latest", INDEX, &old);
+    assemble(&env, &env.reference("from-index"), &["latest"], &["--platforms", "linux/amd64"]).exits(0);
+    env.quorate(&["inspect", &env.reference("latest")]).exits(0);
 
-    let assembled = assemble(&env, &env.at("git-1"), &["git-1-amd64", "git-1-arm64"], &[]).exits(0).json();
+    let assembled =
+        assemble(&env, &env.reference("git-1"), &["git-1-amd64", "git-1-arm64"], &[]).exits(0).json();
     let mut candidate: Value =
-        serde_json::from_slice(&client::manifest(&env.host(), "acme/app", "git-1").unwrap().body).unwrap();
+        serde_json::from_slice(&client::get_manifest(&env.host(), "acme/app", "git-1").unwrap().body)
+            .unwrap();
     assert_eq!(assembled["manifests"][0]["mediaType"], MANIFEST);
     silent(&mut candidate);
-    let digest = put(&env, "git-2", INDEX, &candidate);
+    let digest = put_document(&env, "git-2", INDEX, &candidate);
     for builder in ["github", "garnix"] {
         for (image, system) in images.iter().zip([AMD64.1, ARM64.1]) {
-            env.attest_as(&env.at("git-2"), builder, system, &image.config_digest, &[]).exits(0);
+            env.attest_as(&env.reference("git-2"), builder, system, &image.config_digest, &[]).exits(0);
         }
     }
-    assert_eq!(env.named("latest").as_ref(), Some(&before));
-    let promote = ["promote", &env.at("git-2"), "--tag", "latest", "--adopt", &before];
+    assert_eq!(env.tag_digest("latest").as_ref(), Some(&before));
+    let promote = ["promote", &env.reference("git-2"), "--tag", "latest", "--adopt", &before];
     env.quorate(&promote).exits(0);
-    env.quorate(&["verify", &env.at("latest")]).exits(0);
-    let latest = client::manifest(&env.host(), "acme/app", "latest").unwrap();
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
+    let latest = client::get_manifest(&env.host(), "acme/app", "latest").unwrap();
     assert_eq!(latest.body, candidate.to_string().into_bytes(), "the very bytes");
     assert_eq!(
         (image::digest(&latest.body).as_str(), latest.header("content-type")),
         (&*digest, Some(INDEX))
     );
     let layouts = ["oci:layout:app", "oci:layout:two"];
-    env.quorate(&["assemble", layouts[0], &env.at("git-2")]).exits(0);
+    env.quorate(&["assemble", layouts[0], &env.reference("git-2")]).exits(0);
     env.quorate(&["assemble", layouts[1], layouts[0]]).exits(0);
 }
 
 #[test]
 fn an_index_is_written_as_a_manifest_list_if_necessary() {
-    const LIST: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
-    let env = TestEnv::open();
+    const DOCKER_LIST: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
+    let env = TestEnv::start();
     let kind = |tag: &str| {
-        let answer = client::manifest(&env.host(), "acme/app", tag).unwrap();
+        let answer = client::get_manifest(&env.host(), "acme/app", tag).unwrap();
         answer.header("content-type").map(str::to_owned)
     };
     let platform = ["--platforms", "linux/amd64"];
     env.push("oci-amd64", "amd64", "hello");
     let docker = ["--index-type", "docker"];
-    assemble(&env, &env.at("asked"), &["oci-amd64"], &[&platform[..], &docker].concat()).exits(0);
-    assert_eq!(kind("asked").as_deref(), Some(LIST));
+    assemble(&env, &env.reference("asked"), &["oci-amd64"], &[&platform[..], &docker].concat()).exits(0);
+    assert_eq!(kind("asked").as_deref(), Some(DOCKER_LIST));
     let annotated = [&platform[..], &docker, &["--annotation", "a=b"]].concat();
-    assemble(&env, &env.at("x"), &["oci-amd64"], &annotated).exits(2).says("cannot have annotations");
+    assemble(&env, &env.reference("x"), &["oci-amd64"], &annotated)
+        .exits(2)
+        .fails_with("cannot have annotations");
 
-    let image = changed("amd64", |_, manifest| {
-        manifest["mediaType"] = DOCKER.into();
+    let image = edited_image("amd64", |_, manifest| {
+        manifest["mediaType"] = DOCKER_MANIFEST.into();
         manifest["config"]["mediaType"] = "application/vnd.docker.container.image.v1+json".into();
     });
     push(&env, &image, "blobs");
-    put(&env, "docker-amd64", DOCKER, &serde_json::from_slice(&image.manifest).unwrap());
+    put_document(&env, "docker-amd64", DOCKER_MANIFEST, &serde_json::from_slice(&image.manifest).unwrap());
     let refused = |tag: &str| {
-        let answer =
-            Answer::status(400).body("application/json", r#"{"errors":[{"code":"MANIFEST_INVALID"}]}"#);
+        let answer = CannedResponse::status(400)
+            .body("application/json", r#"{"errors":[{"code":"MANIFEST_INVALID"}]}"#);
         let path = format!("manifests/{tag}");
-        env.bed.registry.fault(Fault::new(FaultAction::Status(answer)).method("PUT").path(&path).times(1));
+        env.bed
+            .registry
+            .add_fault(Fault::new(FaultAction::Status(answer)).method("PUT").path(&path).times(1));
     };
     refused("both");
-    let list = assemble(&env, &env.at("both"), &["docker-amd64"], &platform).exits(0);
+    let list = assemble(&env, &env.reference("both"), &["docker-amd64"], &platform).exits(0);
     assert!(list.stderr.contains("`--index-type docker`"), "{}", list.stderr);
-    assert_eq!(kind("both").as_deref(), Some(LIST));
+    assert_eq!(kind("both").as_deref(), Some(DOCKER_LIST));
     // The time is left out with a note. Other annotations are not.
     refused("timed");
     let timed = [&platform[..], &["--commit-time", "1763700000"]].concat();
-    let list = assemble(&env, &env.at("timed"), &["docker-amd64"], &timed).exits(0);
+    let list = assemble(&env, &env.reference("timed"), &["docker-amd64"], &timed).exits(0);
     assert!(list.stderr.contains("the time is left out"), "{}", list.stderr);
-    assert_eq!(env.named("timed"), env.named("both"));
+    assert_eq!(env.tag_digest("timed"), env.tag_digest("both"));
     refused("none");
-    assemble(&env, &env.at("none"), &["docker-amd64"], &[&timed[..], &["--annotation", "a=b"]].concat())
-        .exits(3);
+    assemble(
+        &env,
+        &env.reference("none"),
+        &["docker-amd64"],
+        &[&timed[..], &["--annotation", "a=b"]].concat(),
+    )
+    .exits(3);
     // The type is not changed if it was requested, or if all images are OCI images.
     for (source, more) in [("docker-amd64", &["--index-type", "oci"][..]), ("oci-amd64", &[])] {
         refused("none");
-        assemble(&env, &env.at("none"), &[source], &[&platform[..], more].concat()).exits(3);
-        assert!(env.named("none").is_none());
+        assemble(&env, &env.reference("none"), &[source], &[&platform[..], more].concat()).exits(3);
+        assert!(env.tag_digest("none").is_none());
     }
 }
 
 #[test]
 fn errors_name_the_file_that_names_the_image() {
     let env = start_env();
-    let there = quorate_support::build("amd64", "hello");
-    let absent = quorate_support::build("amd64", "of another repository");
+    let there = quorate_support::build_image("amd64", "hello");
+    let absent = quorate_support::build_image("amd64", "of another repository");
     let hex = |image: &Image| image.manifest_digest.trim_start_matches("sha256:").to_owned();
     fs::create_dir(env.path("digests")).unwrap();
     for image in [&there, &absent] {
         env.write(&format!("digests/{}", hex(image)), "");
     }
-    let target = env.at("x");
+    let target = env.reference("x");
     let digests = ["assemble", &target, "--digests", "digests"];
-    let refused = env.quorate(&digests).exits(2).says("push: true");
+    let refused = env.quorate(&digests).exits(2).fails_with("push: true");
     assert!(refused.stderr.contains(&format!("`digests/{}` names", hex(&absent))), "{}", refused.stderr);
 
     let descriptor = json!({"mediaType": MANIFEST, "digest": there.manifest_digest, "size": 7});
     env.write("app.json", descriptor.to_string());
     let size = env.quorate(&["assemble", &target, "--descriptor", "app.json"]);
-    size.exits(1).says("descriptor-mismatch").says("`app.json` names it");
+    size.exits(1).fails_with("descriptor-mismatch").fails_with("`app.json` names it");
 
     let of = |name: &str, image: &Image| json!({"containerimage.digest": image.manifest_digest, "image.name": name});
-    let bake = json!({"app": of(&env.at("1"), &there), "web": of("r.example/web:1", &absent)});
+    let bake = json!({"app": of(&env.reference("1"), &there), "web": of("r.example/web:1", &absent)});
     env.write("bake.json", bake.to_string());
     let baked = ["assemble", &target, "--descriptor", "bake.json", "--platforms", "linux/amd64"];
     env.quorate(&baked).exits(0);
 
-    let open = changed("amd64", |config, _| config["architecture"] = "".into());
+    let open = edited_image("amd64", |config, _| config["architecture"] = "".into());
     push(&env, &open, "open");
     let says = "has no `architecture`: set it in the tool that builds the image";
-    env.quorate(&["assemble", &target, &env.at("open")]).exits(1).says(says);
+    env.quorate(&["assemble", &target, &env.reference("open")]).exits(1).fails_with(says);
 }
 
 #[test]
 fn the_index_gets_every_candidate_tag() {
     let env = start_env();
-    let digest = expected(&env);
+    let digest = expected_digest(&env);
     let images = ["git-1-amd64", "git-1-arm64"];
-    let document = assemble(&env, &env.at("git-1"), &images, &["--tag", "pr-7", "--tag", "branch,git-1"]);
+    let document =
+        assemble(&env, &env.reference("git-1"), &images, &["--tag", "pr-7", "--tag", "branch,git-1"]);
     assert_eq!(document.exits(0).json()["tags"], json!(["git-1", "pr-7", "branch"]));
     for tag in ["git-1", "pr-7", "branch"] {
-        assert_eq!(env.named(tag).as_ref(), Some(&digest));
+        assert_eq!(env.tag_digest(tag).as_ref(), Some(&digest));
     }
     let document = assemble(&env, &env.repository(), &images, &["--tag", "only"]).exits(0).json();
-    assert_eq!((&document["tags"], env.named("only")), (&json!(["only"]), Some(digest.clone())));
+    assert_eq!((&document["tags"], env.tag_digest("only")), (&json!(["only"]), Some(digest.clone())));
 
     // Without a tag, the index is written once, by its digest, as its two images are.
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     assert_eq!(assemble(&env, &env.repository(), &images, &[]).exits(0).json()["tags"], json!([]));
     let writes: Vec<String> = env.bed.registry.writes().iter().map(|write| write.path.clone()).collect();
     assert_eq!((writes.len(), writes.iter().filter(|path| path.ends_with(&digest)).count()), (3, 1));
 
-    let (target, source) = (env.at("git-1"), env.at("git-1-amd64"));
+    let (target, source) = (env.reference("git-1"), env.reference("git-1-amd64"));
     let evidence = format!("sha256-{}.q-github.0", "0".repeat(64));
     for tag in ["latest", "1.0.0", &evidence] {
-        refused(&env, &["assemble", &target, &source, "--tag", tag], 2, "does not write the tag");
+        assert_refused(&env, &["assemble", &target, &source, "--tag", tag], 2, "does not write the tag");
     }
 }
 
@@ -718,29 +761,29 @@ fn the_index_gets_every_candidate_tag() {
 fn without_a_policy_a_version_tag_is_created_and_never_replaced() {
     let env = start_env();
     let assemble = |images: &[&str], more: &[&str]| {
-        let named: Vec<String> = ["1.4.2"].iter().chain(images).map(|name| env.at(name)).collect();
+        let named: Vec<String> = ["1.4.2"].iter().chain(images).map(|name| env.reference(name)).collect();
         let named: Vec<&str> = named.iter().map(String::as_str).collect();
         let arguments = [&["assemble"], &named[..], more].concat();
-        Run::of(env.command(&arguments).env_remove("QUORATE_POLICY"))
+        ProgramOutput::from_command(env.command(&arguments).env_remove("QUORATE_POLICY"))
     };
     let both = ["git-1-amd64", "git-1-arm64"];
     let new = assemble(&both, &["--tag", "main"]).exits(0);
     assert!(new.stderr.contains("note: `1.4.2` is a new version tag without a vote"), "{}", new.stderr);
-    let digest = env.named("1.4.2");
+    let digest = env.tag_digest("1.4.2");
     assert!(!assemble(&both, &[]).exits(0).stderr.contains("note:"));
-    assemble(&both[..1], &["--tag", "main"]).exits(1).says("`1.4.2` names");
-    assert_eq!((env.named("1.4.2"), env.named("main")), (digest.clone(), digest));
+    assemble(&both[..1], &["--tag", "main"]).exits(1).fails_with("`1.4.2` names");
+    assert_eq!((env.tag_digest("1.4.2"), env.tag_digest("main")), (digest.clone(), digest));
 }
 
 #[test]
 fn a_tag_that_could_not_be_written_is_named() {
     let env = start_env();
     let refuse = Fault::status(403).method("PUT").path("manifests/pr-7");
-    env.bed.registry.fault(refuse);
-    let run = assemble(&env, &env.at("git-1"), &["git-1-amd64", "git-1-arm64"], &["--tag", "pr-7"]);
-    let run = run.exits(3).says("is named git-1; whether it is named pr-7 is not known");
+    env.bed.registry.add_fault(refuse);
+    let run = assemble(&env, &env.reference("git-1"), &["git-1-amd64", "git-1-arm64"], &["--tag", "pr-7"]);
+    let run = run.exits(3).fails_with("is named git-1; whether it is named pr-7 is not known");
     assert!(run.stderr.contains("registry-denied"));
-    assert!(env.named("git-1").is_some() && env.named("pr-7").is_none());
+    assert!(env.tag_digest("git-1").is_some() && env.tag_digest("pr-7").is_none());
 }
 
 #[test]
@@ -754,9 +797,10 @@ fn annotations_go_where_buildx_puts_them() {
         "--annotation=manifest-descriptor[linux/arm64/v8]:d=arm64",
         "--commit-time=1763700000",
     ];
-    let document = assemble(&env, &env.at("git-1"), &images, &more).exits(0).json();
+    let document = assemble(&env, &env.reference("git-1"), &images, &more).exits(0).json();
     let written: Value =
-        serde_json::from_slice(&client::manifest(&env.host(), "acme/app", "git-1").unwrap().body).unwrap();
+        serde_json::from_slice(&client::get_manifest(&env.host(), "acme/app", "git-1").unwrap().body)
+            .unwrap();
     let index =
         json!({"a": "index", "b:c": "too", "org.opencontainers.image.created": "2025-11-21T04:40:00Z"});
     assert_eq!(written["annotations"], index);
@@ -766,10 +810,12 @@ fn annotations_go_where_buildx_puts_them() {
     };
     assert_eq!(of(&written), [json!({"d": "each"}), json!({"d": "arm64"})]);
     assert_eq!(of(&document), of(&written));
-    let again = assemble(&env, &env.at("git-1"), &["git-1-arm64", "git-1-amd64"], &more).exits(0).json();
+    let again =
+        assemble(&env, &env.reference("git-1"), &["git-1-arm64", "git-1-amd64"], &more).exits(0).json();
     assert_eq!(again["image"], document["image"], "the same bytes, whenever they are made");
 
-    let (target, amd64, arm64) = (env.at("x"), env.at("git-1-amd64"), env.at("git-1-arm64"));
+    let (target, amd64, arm64) =
+        (env.reference("x"), env.reference("git-1-amd64"), env.reference("git-1-arm64"));
     let two = ["assemble", &target, &amd64, &arm64];
     assert_not_assembled(
         &env,
@@ -784,17 +830,17 @@ fn annotations_go_where_buildx_puts_them() {
         ("--commit-time=2026-01-01", "seconds since 1970"),
         ("--commit-time=-1", "seconds since 1970"),
     ] {
-        refused_option(&env, &[&two[..], &[option]].concat(), says);
+        assert_option_refused(&env, &[&two[..], &[option]].concat(), says);
     }
     let twice = ["--commit-time=1", "--annotation=org.opencontainers.image.created=now"];
-    refused_option(&env, &[&two[..], &twice].concat(), "given twice");
+    assert_option_refused(&env, &[&two[..], &twice].concat(), "given twice");
 }
 
 #[test]
 fn annotations_of_a_descriptor_file_go_into_the_index() {
     let env = start_env();
-    let amd64 = quorate_support::build("amd64", "hello");
-    let mut descriptor = entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64");
+    let amd64 = quorate_support::build_image("amd64", "hello");
+    let mut descriptor = index_entry(&amd64.manifest_digest, amd64.manifest.len(), "linux/amd64");
     descriptor["annotations"] = json!({"a": "file", "b": "file"});
     env.write("amd64.json", descriptor.to_string());
     let more = ["--descriptor", "amd64.json", "--annotation", "manifest-descriptor:b=given"];
@@ -806,28 +852,29 @@ fn annotations_of_a_descriptor_file_go_into_the_index() {
 #[test]
 fn the_index_can_be_printed() {
     let env = start_env();
-    let digest = expected(&env);
-    let (amd64, arm64, target) = (env.at("git-1-amd64"), env.at("git-1-arm64"), env.at("git-1"));
+    let digest = expected_digest(&env);
+    let (amd64, arm64, target) =
+        (env.reference("git-1-amd64"), env.reference("git-1-arm64"), env.reference("git-1"));
     let dry = ["assemble", &target, &amd64, &arm64, "--raw", "--dry-run"];
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let run = env.quorate(&dry).exits(0);
     assert!(env.bed.registry.writes().is_empty());
     assert_eq!(image::digest(run.stdout.as_bytes()), digest, "to the byte, without an end of line");
-    refused(&env, &[&dry[..], &["-o", "json"]].concat(), 2, "cannot be combined");
+    assert_refused(&env, &[&dry[..], &["-o", "json"]].concat(), 2, "cannot be combined");
     let run = env.quorate(&dry[..5]).exits(0);
-    assert_eq!(run.stdout.as_bytes(), client::manifest(&env.host(), "acme/app", "git-1").unwrap().body);
+    assert_eq!(run.stdout.as_bytes(), client::get_manifest(&env.host(), "acme/app", "git-1").unwrap().body);
 }
 
 #[test]
 fn files_name_the_written_index() {
     let env = start_env();
-    let digest = expected(&env);
+    let digest = expected_digest(&env);
     let images = ["git-1-amd64", "git-1-arm64"];
     let files = ["--digest-file", "digest", "--metadata-file", "metadata.json"];
     let more = [&files[..], &["--tag", "pr-7", "--dry-run"]].concat();
-    assemble(&env, &env.at("git-1"), &images, &more).exits(0);
+    assemble(&env, &env.reference("git-1"), &images, &more).exits(0);
     assert!(!env.path("digest").exists() && !env.path("metadata.json").exists(), "a dry run writes nothing");
-    let document = assemble(&env, &env.at("git-1"), &images, &more[..6]).exits(0).json();
+    let document = assemble(&env, &env.reference("git-1"), &images, &more[..6]).exits(0).json();
     assert_eq!(fs::read_to_string(env.path("digest")).unwrap(), digest);
     let metadata: Value = serde_json::from_slice(&fs::read(env.path("metadata.json")).unwrap()).unwrap();
     assert_eq!(
@@ -835,21 +882,22 @@ fn files_name_the_written_index() {
         json!({
             "containerimage.descriptor": {"mediaType": INDEX, "digest": digest, "size": document["size"]},
             "containerimage.digest": digest,
-            "image.name": format!("{},{}", env.at("git-1"), env.at("pr-7")),
+            "image.name": format!("{},{}", env.reference("git-1"), env.reference("pr-7")),
         })
     );
     // The file can be a source of `assemble`.
-    let again = env.quorate(&["assemble", &env.at("x"), "--descriptor", "metadata.json", "-o", "json"]);
+    let again =
+        env.quorate(&["assemble", &env.reference("x"), "--descriptor", "metadata.json", "-o", "json"]);
     assert_eq!(again.exits(0).json()["image"]["digest"], digest.as_str());
 
     // If the index was written, but the file was not, the error tells both.
     let more = ["--digest-file", "absent/digest"];
-    assemble(&env, &env.at("git-1"), &images, &more)
+    assemble(&env, &env.reference("git-1"), &images, &more)
         .exits(3)
-        .says("is written, but `absent/digest` cannot be written");
+        .fails_with("is written, but `absent/digest` cannot be written");
     assert_not_assembled(
         &env,
-        &["assemble", &env.at("x"), &env.at("git-1-amd64"), "--digest-file", "none"],
+        &["assemble", &env.reference("x"), &env.reference("git-1-amd64"), "--digest-file", "none"],
         "platform-missing",
     );
     assert!(!env.path("none").exists());
@@ -858,10 +906,11 @@ fn files_name_the_written_index() {
 #[test]
 fn tags_and_annotations_come_from_docker_metadata_action() {
     let env = start_env();
-    let (amd64, arm64, repository) = (env.at("git-1-amd64"), env.at("git-1-arm64"), env.repository());
+    let (amd64, arm64, repository) =
+        (env.reference("git-1-amd64"), env.reference("git-1-arm64"), env.repository());
     let run = |tags: &[&str], more: &[&str]| {
         let tags: Vec<String> =
-            tags.iter().map(|tag| env.at(tag)).chain(["acme/app:sha-1".to_owned()]).collect();
+            tags.iter().map(|tag| env.reference(tag)).chain(["acme/app:sha-1".to_owned()]).collect();
         let output = json!({
             "tags": tags,
             "labels": {"org.opencontainers.image.created": "2026-01-01T00:00:00.000Z"},
@@ -874,7 +923,7 @@ fn tags_and_annotations_come_from_docker_metadata_action() {
         .to_string();
         let arguments =
             [&["assemble", &repository, &amd64, &arm64, "--docker-metadata", "-o", "json"], more].concat();
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         env.quorate_with(&arguments, &[("DOCKER_METADATA_OUTPUT_JSON", &output)])
     };
     let done = run(&["sha-1", "pr-7"], &[]).exits(0);
@@ -890,16 +939,16 @@ fn tags_and_annotations_come_from_docker_metadata_action() {
         (&["1.0.0"], "does not write the tag `1.0.0`"),
         (&[], "no tag in"),
     ] {
-        let refused = run(tags, &[]).exits(2).says(says);
+        let refused = run(tags, &[]).exits(2).fails_with(says);
         assert!(refused.stderr.contains("hint: "), "{}", refused.stderr);
         assert_eq!(says.contains("`latest`"), refused.stderr.contains("flavor: latest=false"));
-        assert!(env.bed.registry.log().is_empty(), "{says}");
+        assert!(env.bed.registry.requests().is_empty(), "{says}");
     }
     // The variable is only read with the option.
     env.quorate(&["assemble", &repository, &amd64, &arm64, "--docker-metadata"])
         .exits(2)
-        .says("cannot read DOCKER");
-    let output = json!({"tags": [env.at("latest")]}).to_string();
+        .fails_with("cannot read DOCKER");
+    let output = json!({"tags": [env.reference("latest")]}).to_string();
     let unasked = env.quorate_with(
         &["assemble", &repository, &amd64, &arm64, "-o", "json"],
         &[("DOCKER_METADATA_OUTPUT_JSON", &output)],
@@ -909,20 +958,20 @@ fn tags_and_annotations_come_from_docker_metadata_action() {
 
 #[test]
 fn the_policy_names_the_platforms() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     for (architecture, _) in [AMD64, ARM64] {
         env.push(&format!("git-1-{architecture}"), architecture, "hello");
     }
-    let run = env.quorate(&["assemble", &env.at("git-1"), "-o", "json"]).exits(0);
+    let run = env.quorate(&["assemble", &env.reference("git-1"), "-o", "json"]).exits(0);
     assert!(run.stderr.contains("for the platforms of the policy"), "{}", run.stderr);
-    assert_eq!(env.named("git-1").as_deref(), run.json()["image"]["digest"].as_str());
-    env.quorate(&["assemble", &env.repository()]).exits(2).says("a TARGET with a tag");
+    assert_eq!(env.tag_digest("git-1").as_deref(), run.json()["image"]["digest"].as_str());
+    env.quorate(&["assemble", &env.repository()]).exits(2).fails_with("a TARGET with a tag");
 }
 
 /// The policy does not tell which image this tag is for.
 #[test]
 fn with_several_images_in_a_repository_all_platforms_are_required() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let rule = |target: &str, platforms: &str| {
         let repository = env.repository();
         format!(
@@ -930,7 +979,7 @@ fn with_several_images_in_a_repository_all_platforms_are_required() {
              targets = [{target:?}]\n\n"
         )
     };
-    let policy = env.policy(2);
+    let policy = env.policy_text(2);
     let builders = &policy[policy.find("[[builder]]").unwrap()..];
     let both = "\"linux/amd64\", \"linux/arm64\"";
     let images = [rule("app", both), rule("debug", "\"linux/amd64\"")].concat();
@@ -938,11 +987,11 @@ fn with_several_images_in_a_repository_all_platforms_are_required() {
     for tag in ["git-1-amd64", "git-1-arm64", "debug-amd64"] {
         env.push(tag, tag.rsplit('-').next().unwrap(), tag);
     }
-    let platforms = |run: Run| run.exits(0).json()["manifests"].as_array().unwrap().len();
-    assert_eq!(platforms(env.quorate(&["assemble", &env.at("git-1"), "-o", "json"])), 2);
-    let debug = ["assemble", &env.at("debug"), "-o", "json"];
-    env.quorate(&debug).exits(2).says("debug-arm64").says("`--platforms linux/amd64`");
-    assert_eq!(env.named("debug"), None);
+    let platforms = |run: ProgramOutput| run.exits(0).json()["manifests"].as_array().unwrap().len();
+    assert_eq!(platforms(env.quorate(&["assemble", &env.reference("git-1"), "-o", "json"])), 2);
+    let debug = ["assemble", &env.reference("debug"), "-o", "json"];
+    env.quorate(&debug).exits(2).fails_with("debug-arm64").fails_with("`--platforms linux/amd64`");
+    assert_eq!(env.tag_digest("debug"), None);
     let amd64 = [&debug[..], &["--platforms", "linux/amd64"]].concat();
     assert_eq!(platforms(env.quorate(&amd64)), 1);
 }

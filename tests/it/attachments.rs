@@ -1,8 +1,8 @@
 //! SBOMs, provenance and signatures: `assemble` keeps them, `inspect` lists them, and `promote --to` copies them.
 
 use quorate_bed::image::{self, Image, MANIFEST};
-use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions, client};
-use quorate_support::{Release, Run, TestEnv};
+use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::{Value, json};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
@@ -22,7 +22,7 @@ struct Repository {
 }
 
 impl Repository {
-    fn of(env: &TestEnv) -> Self {
+    fn from_env(env: &TestEnv) -> Self {
         Self { host: env.host(), name: "acme/app" }
     }
 
@@ -41,9 +41,9 @@ impl Repository {
     }
 
     /// The descriptor of a manifest or index.
-    fn describe(&self, reference: &str) -> Value {
+    fn fetch_descriptor(&self, reference: &str) -> Value {
         let bytes = self.get(&format!("manifests/{reference}")).unwrap();
-        describe(self.manifest(reference).unwrap()["mediaType"].as_str().unwrap(), &bytes)
+        descriptor_json(self.manifest(reference).unwrap()["mediaType"].as_str().unwrap(), &bytes)
     }
 
     fn push_blob(&self, media_type: &str, bytes: &[u8]) -> Value {
@@ -56,7 +56,7 @@ impl Repository {
             image::digest(bytes)
         );
         assert_eq!(client::send(&self.host, "PUT", &path, &[], bytes).unwrap().status, 201);
-        describe(media_type, bytes)
+        descriptor_json(media_type, bytes)
     }
 
     /// Pushes a manifest or index under a tag, or by digest. Returns its descriptor.
@@ -65,7 +65,7 @@ impl Repository {
             (document["mediaType"].as_str().unwrap(), document.to_string().into_bytes());
         let reference = tag.map_or_else(|| image::digest(&bytes), str::to_owned);
         assert_eq!(client::put_manifest(&self.host, self.name, &reference, media_type, &bytes).unwrap(), 201);
-        describe(media_type, &bytes)
+        descriptor_json(media_type, &bytes)
     }
 
     fn push_index(&self, tag: Option<&str>, entries: &[Value]) -> Value {
@@ -89,7 +89,7 @@ impl Repository {
         json!({
             "schemaVersion": 2, "mediaType": MANIFEST, "artifactType": artifact_type,
             "config": self.push_blob(EMPTY, b"{}"), "layers": [self.push_blob(artifact_type, content.as_bytes())],
-            "subject": self.describe(subject), "annotations": {},
+            "subject": self.fetch_descriptor(subject), "annotations": {},
         })
     }
 
@@ -123,7 +123,7 @@ impl Repository {
     }
 
     /// Stores a signature under cosign's tag. Returns its digest.
-    fn sign(&self, subject: &str, content: &str) -> String {
+    fn put_cosign_signature(&self, subject: &str, content: &str) -> String {
         let signature =
             self.build_legacy_artifact("application/vnd.dev.cosign.simplesigning.v1+json", content);
         digest_of(&self.push(Some(&tag_of(subject, ".sig")), &signature))
@@ -131,7 +131,7 @@ impl Repository {
 
     /// Pushes an image and its provenance as BuildKit does. Returns their entries for an index.
     fn push_buildkit_output(&self, architecture: &str, provenance: &str) -> [Value; 2] {
-        let image = self.push_image(&quorate_support::build(architecture, "hello"), architecture);
+        let image = self.push_image(&quorate_support::build_image(architecture, "hello"), architecture);
         let mut manifest = self.build_legacy_artifact(IN_TOTO, provenance);
         manifest["layers"][0]["annotations"] = json!({"in-toto.io/predicate-type": PROVENANCE});
         let mut attestation = self.push(None, &manifest);
@@ -145,13 +145,13 @@ impl Repository {
     /// Pushes an image by digest. Returns its entry for an index.
     fn push_image(&self, image: &Image, architecture: &str) -> Value {
         image.push(&self.host, self.name, &image.manifest_digest).unwrap();
-        let mut entry = describe(MANIFEST, &image.manifest);
+        let mut entry = descriptor_json(MANIFEST, &image.manifest);
         entry["platform"] = json!({"os": "linux", "architecture": architecture});
         entry
     }
 }
 
-fn describe(media_type: &str, bytes: &[u8]) -> Value {
+fn descriptor_json(media_type: &str, bytes: &[u8]) -> Value {
     json!({"mediaType": media_type, "digest": image::digest(bytes), "size": bytes.len()})
 }
 
@@ -172,24 +172,27 @@ fn list_actions(attachments: &Value) -> Vec<&str> {
     actions
 }
 
-fn assemble(env: &TestEnv, target: &str, source: &str, more: &[&str]) -> Run {
-    env.quorate(&[&["assemble", target, &env.at(source)], more].concat())
+fn assemble(env: &TestEnv, target: &str, source: &str, more: &[&str]) -> ProgramOutput {
+    env.quorate(&[&["assemble", target, &env.reference(source)], more].concat())
 }
 
 #[test]
 fn assemble_keeps_provenance_as_referrers_of_the_images() {
     for referrers in [true, false] {
         let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
-        let (release, source) = (env.release("git-1", "hello"), Repository::of(&env));
+        let (release, source) = (env.assemble_candidate("git-1", "hello"), Repository::from_env(&env));
         let entries =
             [source.push_buildkit_output("amd64", "one"), source.push_buildkit_output("arm64", "two")];
         source.push_index(Some("built"), &entries.concat());
-        env.bed.registry.clear_log();
-        let planned = assemble(&env, &env.at("git-2"), "built", &["--dry-run", "-o", "json"]).exits(0).json();
+        env.bed.registry.clear_requests();
+        let planned =
+            assemble(&env, &env.reference("git-2"), "built", &["--dry-run", "-o", "json"]).exits(0).json();
         assert_eq!(list_actions(&planned["attachments"]), ["planned"; 2]);
         assert!(env.bed.registry.writes().is_empty());
 
-        for target in [Repository::of(&env), Repository { name: "acme/other", ..Repository::of(&env) }] {
+        for target in
+            [Repository::from_env(&env), Repository { name: "acme/other", ..Repository::from_env(&env) }]
+        {
             let index = format!("{}:git-2", target.reference());
             let report = assemble(&env, &index, "built", &["-o", "json"]).exits(0).json();
             assert_eq!(report["image"]["digest"], release.digest.as_str(), "the index has only the images");
@@ -209,20 +212,20 @@ fn assemble_keeps_provenance_as_referrers_of_the_images() {
         }
         env.attest_all(&release, &["github", "garnix"]);
         assert_eq!(
-            env.quorate(&["verify", &env.at("git-2"), "-o", "json"]).exits(0).json()["ignored"],
+            env.quorate(&["verify", &env.reference("git-2"), "-o", "json"]).exits(0).json()["ignored"],
             json!([])
         );
-        let tree = env.quorate(&["inspect", &env.at("git-2")]).exits(0).stdout;
+        let tree = env.quorate(&["inspect", &env.reference("git-2")]).exits(0).stdout;
         assert_eq!(tree.matches(BUILDKIT).count(), 2, "{tree}");
-        let tree = env.quorate(&["inspect", &env.at("built")]).exits(0).stdout;
+        let tree = env.quorate(&["inspect", &env.reference("built")]).exits(0).stdout;
         assert_eq!(tree.matches("BuildKit's attestation of").count(), 2, "{tree}");
     }
 }
 
 #[test]
 fn assemble_keeps_provenance_in_a_layout() {
-    let env = TestEnv::open();
-    let source = Repository::of(&env);
+    let env = TestEnv::start();
+    let source = Repository::from_env(&env);
     source.push_index(Some("built"), &source.push_buildkit_output("amd64", "one"));
     let report = assemble(&env, "oci:out", "built", &["-o", "json"]).exits(0).json();
     let listed: Value = serde_json::from_slice(&std::fs::read(env.path("out/index.json")).unwrap()).unwrap();
@@ -235,22 +238,22 @@ fn assemble_keeps_provenance_in_a_layout() {
 
 #[test]
 fn provenance_that_cannot_be_kept_does_not_stop_assemble() {
-    let env = TestEnv::open();
-    let source = Repository::of(&env);
+    let env = TestEnv::start();
+    let source = Repository::from_env(&env);
     let entries = [source.push_buildkit_output("amd64", "one"), source.push_buildkit_output("arm64", "two")];
     source.push_index(Some("built"), &entries.concat());
-    env.bed.registry.fault(Fault::status(403).method("GET").path(&digest_of(&entries[0][1])).times(1));
-    let run = assemble(&env, &env.at("git-1"), "built", &["-o", "json"]).exits(0);
+    env.bed.registry.add_fault(Fault::status(403).method("GET").path(&digest_of(&entries[0][1])).times(1));
+    let run = assemble(&env, &env.reference("git-1"), "built", &["-o", "json"]).exits(0);
     assert_eq!(list_actions(&run.json()["attachments"]), ["copied", "failed"]);
     assert!(run.stderr.contains("run the same command again"), "{}", run.stderr);
-    let again = assemble(&env, &env.at("git-1"), "built", &["-o", "json"]).exits(0).json();
+    let again = assemble(&env, &env.reference("git-1"), "built", &["-o", "json"]).exits(0).json();
     assert_eq!(list_actions(&again["attachments"]), ["copied", "present"]);
 }
 
 #[test]
 fn assemble_flattens_nested_indexes() {
-    let env = TestEnv::open();
-    let (release, source) = (env.release("git-1", "hello"), Repository::of(&env));
+    let env = TestEnv::start();
+    let (release, source) = (env.assemble_candidate("git-1", "hello"), Repository::from_env(&env));
     let mut amd64 = source.push_index(None, &source.push_buildkit_output("amd64", "one"));
     let mut arm64 = source.push_image(&release.images[1], "arm64");
     for _ in 0..4 {
@@ -258,7 +261,7 @@ fn assemble_flattens_nested_indexes() {
     }
     amd64["platform"] = json!({"os": "linux", "architecture": "amd64"});
     source.push_index(Some("nested"), &[amd64.clone(), arm64.clone()]);
-    let report = assemble(&env, &env.at("git-2"), "nested", &["-o", "json"]).exits(0).json();
+    let report = assemble(&env, &env.reference("git-2"), "nested", &["-o", "json"]).exits(0).json();
     assert_eq!(report["image"]["digest"], release.digest.as_str());
     assert_eq!(list_actions(&report["attachments"]), ["copied"]);
 
@@ -270,7 +273,7 @@ fn assemble_flattens_nested_indexes() {
     {
         source.push_index(Some("nested"), &entries);
         assert_eq!(
-            assemble(&env, &env.at("git-3"), "nested", &["-o", "json"]).exits(1).json()["reason"],
+            assemble(&env, &env.reference("git-3"), "nested", &["-o", "json"]).exits(1).json()["reason"],
             reason
         );
     }
@@ -278,15 +281,15 @@ fn assemble_flattens_nested_indexes() {
 
 #[test]
 fn assemble_takes_the_gzip_image_of_two_compressions() {
-    let env = TestEnv::open();
-    let source = Repository::of(&env);
-    let plain = quorate_support::build("amd64", "hello");
-    let other = quorate_support::zstd(&quorate_support::build("amd64", "other"));
-    let [gzip, zstd, plain, other] = [plain.gzip(6), quorate_support::zstd(&plain), plain, other]
+    let env = TestEnv::start();
+    let source = Repository::from_env(&env);
+    let plain = quorate_support::build_image("amd64", "hello");
+    let other = quorate_support::with_zstd_layer(&quorate_support::build_image("amd64", "other"));
+    let [gzip, zstd, plain, other] = [plain.gzip(6), quorate_support::with_zstd_layer(&plain), plain, other]
         .map(|image| source.push_image(&image, "amd64"));
     let assemble = |entries: [&Value; 2]| {
         source.push_index(Some("built"), &entries.map(Value::clone));
-        assemble(&env, &env.at("git-1"), "built", &["--platforms", "linux/amd64", "-o", "json"])
+        assemble(&env, &env.reference("git-1"), "built", &["--platforms", "linux/amd64", "-o", "json"])
     };
     for entries in [[&gzip, &zstd], [&zstd, &gzip]] {
         let report = assemble(entries).exits(0).json();
@@ -308,7 +311,7 @@ fn assemble_takes_the_gzip_image_of_two_compressions() {
 fn inspect_lists_referrers_and_the_tags_of_cosign() {
     for referrers in [true, false] {
         let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
-        let (release, source) = (env.release("git-1", "hello"), Repository::of(&env));
+        let (release, source) = (env.assemble_candidate("git-1", "hello"), Repository::from_env(&env));
         let mut bundle = source.build_referrer(&release.digest, BUNDLE, "signature");
         bundle["annotations"][PREDICATE_TYPE] = COSIGN_SIGNATURE.into();
         // cosign 3.0.4 lists its bundle in the referrers tag without its type and its annotations.
@@ -316,7 +319,8 @@ fn inspect_lists_referrers_and_the_tags_of_cosign() {
         entry["artifactType"] = EMPTY.into();
         source.push_index(Some(&tag_of(&release.digest, "")), &[entry.clone()]);
         let amd64 = &release.images[0].manifest_digest;
-        let (sbom, signature) = (source.attach_sbom(amd64, "sbom"), source.sign(amd64, "signature"));
+        let (sbom, signature) =
+            (source.attach_sbom(amd64, "sbom"), source.put_cosign_signature(amd64, "signature"));
 
         let root = &env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json()["root"];
         let [listed] = &root["referrers"].as_array().unwrap()[..] else { panic!("{root}") };
@@ -340,7 +344,7 @@ fn inspect_lists_referrers_and_the_tags_of_cosign() {
         assert_eq!(source.has_referrer(&release.digest, &digest_of(&entry)), referrers);
         assert_eq!(root["referrers"].as_array().unwrap().len(), usize::from(referrers));
 
-        env.bed.registry.fault(Fault::status(501).path(".sig"));
+        env.bed.registry.add_fault(Fault::status(501).path(".sig"));
         env.quorate(&["inspect", &release.reference]).exits(3);
     }
 }
@@ -359,18 +363,23 @@ impl Promotion {
         let env = TestEnv::new(RegistryOptions { referrers: source_has_api, ..Default::default() });
         let target_registry =
             Registry::start(RegistryOptions { referrers: target_has_api, ..Default::default() });
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
-        let (source, target) =
-            (Repository::of(&env), Repository { host: target_registry.host(), name: "acme/production" });
+        let (source, target) = (
+            Repository::from_env(&env),
+            Repository { host: target_registry.host(), name: "acme/production" },
+        );
         let rule = format!("{}\"\nnames = [\"{}\"]", target.reference(), source.reference());
-        env.write("production.toml", env.policy(2).replacen(&format!("{}\"", source.reference()), &rule, 1));
+        env.write(
+            "production.toml",
+            env.policy_text(2).replacen(&format!("{}\"", source.reference()), &rule, 1),
+        );
         Self { env, release, source, target, target_registry }
     }
 
     /// Promotes the release, and asserts that it can be verified at the target.
     #[track_caller]
-    fn run(&self, more: &[&str]) -> Run {
+    fn run(&self, more: &[&str]) -> ProgramOutput {
         let (to, policy) = (self.target.reference(), ["--policy", "production.toml"]);
         let promote = ["promote", &self.release.reference, "--to", &to, "--tag", "1.0.0"];
         let run = self.env.quorate(&[&promote[..], &policy, more].concat()).exits(0);
@@ -382,7 +391,7 @@ impl Promotion {
 
     /// Promotes the release, and returns the attachments in the report.
     #[track_caller]
-    fn copy(&self) -> Value {
+    fn copy_attachments(&self) -> Value {
         self.run(&["-o", "json"]).json()["copied"]["attachments"].clone()
     }
 }
@@ -399,7 +408,8 @@ fn promote_copies_referrers_and_the_tags_of_cosign() {
             "application/vnd.cncf.notary.signature",
             "signed",
         ));
-        let signatures = [index, arm64, &of_index].map(|subject| (subject, source.sign(subject, subject)));
+        let signatures =
+            [index, arm64, &of_index].map(|subject| (subject, source.put_cosign_signature(subject, subject)));
 
         let text = promotion.run(&[]).stdout;
         assert!(text.contains("copied 6 attachments, not verified:") && text.contains(SPDX), "{text}");
@@ -413,13 +423,13 @@ fn promote_copies_referrers_and_the_tags_of_cosign() {
             );
         }
         for (subject, signature) in signatures {
-            assert_eq!(digest_of(&target.describe(&tag_of(subject, ".sig"))), signature);
+            assert_eq!(digest_of(&target.fetch_descriptor(&tag_of(subject, ".sig"))), signature);
         }
         assert_eq!(target.list_referrers(arm64).len(), 3, "two votes and the SBOM");
         assert!(target_registry.writes().last().unwrap().path.ends_with("/1.0.0"), "the tag is written last");
 
-        target_registry.clear_log();
-        assert_eq!(list_actions(&promotion.copy()), ["present"; 6]);
+        target_registry.clear_requests();
+        assert_eq!(list_actions(&promotion.copy_attachments()), ["present"; 6]);
         assert!(target_registry.writes().is_empty());
     }
 }
@@ -429,11 +439,11 @@ fn an_option_leaves_attachments_behind() {
     let promotion = Promotion::new(true, true);
     let Promotion { env, release, source, target, .. } = &promotion;
     let sbom = source.attach_sbom(&release.digest, "sbom");
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     assert_eq!(promotion.run(&["--no-attachments", "-o", "json"]).json()["copied"]["attachments"], json!([]));
-    assert!(env.bed.registry.log().iter().all(|request| !request.path.contains(".sig")));
+    assert!(env.bed.registry.requests().iter().all(|request| !request.path.contains(".sig")));
     assert!(!target.has_referrer(&release.digest, &sbom));
-    assert_eq!(list_actions(&promotion.copy()), ["copied"]);
+    assert_eq!(list_actions(&promotion.copy_attachments()), ["copied"]);
 }
 
 #[test]
@@ -443,7 +453,7 @@ fn tags_and_referrers_at_the_target_stay() {
     let (index, amd64) = (&release.digest, &release.images[0].manifest_digest);
     promotion.run(&[]);
     let (their_signature, their_sbom) =
-        (target.sign(index, "production"), target.attach_sbom(index, "production"));
+        (target.put_cosign_signature(index, "production"), target.attach_sbom(index, "production"));
     // On GitLab, the referrers tag can be an alias of the image.
     client::put_manifest(
         &target.host,
@@ -453,14 +463,14 @@ fn tags_and_referrers_at_the_target_stay() {
         &release.images[0].manifest,
     )
     .unwrap();
-    source.sign(index, "staging");
+    source.put_cosign_signature(index, "staging");
     let sbom = source.attach_sbom(index, "staging");
     source.attach_sbom(amd64, "staging");
 
-    assert_eq!(list_actions(&promotion.copy()), ["copied", "failed", "tag-taken"]);
-    assert_eq!(digest_of(&target.describe(&tag_of(index, ".sig"))), their_signature);
+    assert_eq!(list_actions(&promotion.copy_attachments()), ["copied", "failed", "tag-taken"]);
+    assert_eq!(digest_of(&target.fetch_descriptor(&tag_of(index, ".sig"))), their_signature);
     assert!(target.has_referrer(index, &their_sbom) && target.has_referrer(index, &sbom));
-    assert_eq!(&digest_of(&target.describe(&tag_of(amd64, ""))), amd64);
+    assert_eq!(&digest_of(&target.fetch_descriptor(&tag_of(amd64, ""))), amd64);
 }
 
 #[test]
@@ -469,11 +479,11 @@ fn the_referrers_tag_is_read_in_addition_to_the_api() {
     let Promotion { env, release, source, target, .. } = &promotion;
     let sbom = source.push(None, &source.build_referrer(&release.digest, SPDX, "sbom"));
     source.push_index(Some(&tag_of(&release.digest, "")), std::slice::from_ref(&sbom));
-    let empty = Answer::status(200).body(INDEX, r#"{"manifests":[]}"#);
+    let empty = CannedResponse::status(200).body(INDEX, r#"{"manifests":[]}"#);
     env.bed
         .registry
-        .fault(Fault::new(FaultAction::Status(empty)).path(&format!("referrers/{}", release.digest)));
-    assert_eq!(list_actions(&promotion.copy()), ["copied"]);
+        .add_fault(Fault::new(FaultAction::Status(empty)).path(&format!("referrers/{}", release.digest)));
+    assert_eq!(list_actions(&promotion.copy_attachments()), ["copied"]);
     assert!(target.has_referrer(&release.digest, &digest_of(&sbom)));
 }
 
@@ -491,7 +501,7 @@ fn images_votes_and_misplaced_artifacts_are_not_copied() {
     };
     let signature = bundle(amd64, Some(COSIGN_SIGNATURE), "signature");
     let large_record = bundle(index, Some("https://slsa.dev/verification_summary/v1"), &"x".repeat(65 << 10));
-    let unapproved = quorate_support::build("amd64", "unapproved");
+    let unapproved = quorate_support::build_image("amd64", "unapproved");
     unapproved.push(&source.host, source.name, &tag_of(index, ".sig")).unwrap();
     let misplaced = source.push(None, &source.build_referrer(amd64, SPDX, "misplaced"));
     source.push_index(
@@ -500,7 +510,10 @@ fn images_votes_and_misplaced_artifacts_are_not_copied() {
     );
     let junk = bundle(amd64, None, "junk");
 
-    assert_eq!(list_actions(&promotion.copy()), ["copied", "invalid", "invalid", "limit", "unverified-vote"]);
+    assert_eq!(
+        list_actions(&promotion.copy_attachments()),
+        ["copied", "invalid", "invalid", "limit", "unverified-vote"]
+    );
     assert!(target.has_referrer(amd64, &signature));
     for digest in [large_record, unapproved.manifest_digest, digest_of(&misplaced), junk] {
         assert_eq!(target.manifest(&digest), None);
@@ -518,7 +531,7 @@ fn attachments_leave_room_for_votes() {
         source.push(None, &sbom);
     }
     for _ in 0..2 {
-        let attachments = promotion.copy();
+        let attachments = promotion.copy_attachments();
         assert!(attachments.to_string().contains("at most 256 attachments"));
         assert_eq!(target.list_referrers(amd64).len(), 100);
     }
@@ -539,9 +552,9 @@ fn large_attachments_are_not_copied() {
     source.attach_sbom(&release.images[0].manifest_digest, "small");
     let mut huge = source.build_legacy_artifact(SPDX, "huge");
     huge["layers"][0]["size"] = (1_u64 << 30).into();
-    let answer = FaultAction::Status(Answer::status(200).body(MANIFEST, huge.to_string()));
-    env.bed.registry.fault(Fault::new(answer).path(&tag_of(&release.digest, ".sbom")));
-    assert_eq!(list_actions(&promotion.copy()), ["copied", "limit", "limit"]);
+    let answer = FaultAction::Status(CannedResponse::status(200).body(MANIFEST, huge.to_string()));
+    env.bed.registry.add_fault(Fault::new(answer).path(&tag_of(&release.digest, ".sbom")));
+    assert_eq!(list_actions(&promotion.copy_attachments()), ["copied", "limit", "limit"]);
 }
 
 #[test]
@@ -550,11 +563,11 @@ fn a_failed_attachment_does_not_stop_a_promotion() {
     let Promotion { env, release, source, target_registry, .. } = &promotion;
     let sbom = source.attach_sbom(&release.images[0].manifest_digest, "refused");
     source.attach_sbom(&release.digest, "unlisted");
-    source.sign(&release.digest, "signature");
-    target_registry.fault(Fault::status(400).method("PUT").path(&sbom).times(1));
-    env.bed.registry.fault(Fault::status(403).path(&format!("referrers/{}", release.digest)).times(1));
+    source.put_cosign_signature(&release.digest, "signature");
+    target_registry.add_fault(Fault::status(400).method("PUT").path(&sbom).times(1));
+    env.bed.registry.add_fault(Fault::status(403).path(&format!("referrers/{}", release.digest)).times(1));
     let run = promotion.run(&["-o", "json"]);
     assert_eq!(list_actions(&run.json()["copied"]["attachments"]), ["copied", "failed", "failed"]);
     assert!(run.stderr.contains("some attachments were not copied"), "{}", run.stderr);
-    assert_eq!(list_actions(&promotion.copy()), ["copied", "copied", "present"]);
+    assert_eq!(list_actions(&promotion.copy_attachments()), ["copied", "copied", "present"]);
 }

@@ -11,22 +11,22 @@ use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_bed::image::Image;
-use quorate_bed::{Answer, Fault, FaultAction, Log, RegistryOptions, RekorV1, Tsa, trusted_root};
-use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_COMMIT, Run, TestEnv};
+use quorate_bed::{CannedResponse, Fault, FaultAction, RegistryOptions, RekorV1, RekorV2, Tsa, trusted_root};
+use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_COMMIT, ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 
 const BUILD: [&str; 8] =
     ["--builder", "github", "--key", "github.key", "--commit", COMMIT, "--sequence", "1763700000"];
 
 /// Runs `attest` without `--config-digest`.
-fn attest(env: &TestEnv, image: &str, system: &str, more: &[&str]) -> Run {
+fn attest(env: &TestEnv, image: &str, system: &str, more: &[&str]) -> ProgramOutput {
     let mut arguments = vec!["attest", image, "--system", system, "-o", "json"];
     arguments.extend(BUILD);
     arguments.extend(more);
     env.quorate(&arguments)
 }
 
-fn predicate(env: &TestEnv, system: &str, more: &[&str]) -> Run {
+fn run_predicate(env: &TestEnv, system: &str, more: &[&str]) -> ProgramOutput {
     let mut arguments = vec!["predicate", "--builder", "github", "--system", system];
     arguments.extend(["--commit", COMMIT, "--sequence", "1763700000"]);
     arguments.extend(more);
@@ -45,8 +45,8 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 /// The output of nix2container for an image, and the image that it pushes, with
 /// the escapes and the order of Go.
-fn nix2container(architecture: &str) -> (String, Image) {
-    let image = quorate_support::build(architecture, "hello");
+fn nix2container_image(architecture: &str) -> (String, Image) {
+    let image = quorate_support::build_image(architecture, "hello");
     let diff_id = &image.diff_id;
     let result = json!({
         "version": 1,
@@ -69,13 +69,13 @@ fn nix2container(architecture: &str) -> (String, Image) {
 
 fn push(env: &TestEnv, image: &Image, tag: &str) -> String {
     image.push(&env.host(), "acme/app", tag).unwrap();
-    env.at(tag)
+    env.reference(tag)
 }
 
 #[test]
 fn the_configuration_digest_is_computed_from_the_build() {
-    let env = TestEnv::open();
-    let (result, image) = nix2container("arm64");
+    let env = TestEnv::start();
+    let (result, image) = nix2container_image("arm64");
     env.write("image.json", result);
     let reference = push(&env, &image, "nix2container");
     let attested = attest(&env, &reference, ARM64.1, &["--result", "image.json"]).exits(0).json();
@@ -87,7 +87,7 @@ fn the_configuration_digest_is_computed_from_the_build() {
     env.write("image.tar.gz", gzip(&image.docker_archive()));
     env.write("image.tar.zst", zstd(&image.docker_archive()));
     env.write("stream", "#!/bin/sh\nexec print-an-image\n");
-    env.quorate(&["assemble", "oci:layout:app", &env.at("docker-tools")]).exits(0);
+    env.quorate(&["assemble", "oci:layout:app", &env.reference("docker-tools")]).exits(0);
     for more in [
         vec!["--result", "plain.tar"],
         vec!["--result", "image.tar.gz"],
@@ -99,45 +99,45 @@ fn the_configuration_digest_is_computed_from_the_build() {
         vec!["--result", "stream", "--config-digest", &image.config_digest],
         vec!["--result", "plain.tar", "--config-digest", &image.config_digest],
     ] {
-        let printed = predicate(&env, AMD64.1, &more).exits(0).json();
+        let printed = run_predicate(&env, AMD64.1, &more).exits(0).json();
         assert_eq!(printed["configDigest"], image.config_digest.as_str(), "{more:?}");
     }
     let attested =
-        attest(&env, &env.at("docker-tools"), AMD64.1, &["--result", "image.tar.gz"]).exits(0).json();
+        attest(&env, &env.reference("docker-tools"), AMD64.1, &["--result", "image.tar.gz"]).exits(0).json();
     assert_eq!(attested["configDigest"], image.config_digest.as_str());
 }
 
 #[test]
 fn a_digest_that_does_not_match_the_build_is_refused() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = env.push("app", "amd64", "hello");
-    let other = quorate_support::build("amd64", "something else");
+    let other = quorate_support::build_image("amd64", "something else");
     env.write("image.tar", image.docker_archive());
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let refused = attest(
         &env,
-        &env.at("app"),
+        &env.reference("app"),
         AMD64.1,
         &["--result", "image.tar", "--config-digest", &other.config_digest],
     )
     .exits(2)
-    .says("`--config-digest` is ");
+    .fails_with("`--config-digest` is ");
     assert!(refused.stderr.contains(&image.config_digest) && refused.stderr.contains(&other.config_digest));
-    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    assert!(env.bed.registry.requests().is_empty(), "no request is sent");
 
     // Another build than the pushed one, and the right one.
     env.write("other.tar", other.docker_archive());
-    let differs = attest(&env, &env.at("app"), AMD64.1, &["--result", "other.tar"]).exits(1).json();
+    let differs = attest(&env, &env.reference("app"), AMD64.1, &["--result", "other.tar"]).exits(1).json();
     assert_eq!(differs["reason"], "config-differs");
     assert!(env.bed.registry.writes().is_empty());
-    attest(&env, &env.at("app"), AMD64.1, &["--result", "image.tar"]).exits(0);
+    attest(&env, &env.reference("app"), AMD64.1, &["--result", "image.tar"]).exits(0);
 }
 
 #[test]
 fn an_unreadable_build_is_refused_with_a_reason() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = env.push("app", "amd64", "hello");
-    let (json, _) = nix2container("amd64");
+    let (json, _) = nix2container_image("amd64");
     env.write("good.json", &json);
     env.write("unknown.json", json.replacen("\"version\"", "\"os\": \"linux\",\n  \"version\"", 1));
     env.write("twice.json", json.replacen("\"version\"", "\"version\": 2,\n  \"version\"", 1));
@@ -177,33 +177,33 @@ fn an_unreadable_build_is_refused_with_a_reason() {
         ("tail.tar.zst", "other data after"),
         ("other.tar.zst", "not a tar archive"),
     ] {
-        let run = predicate(&env, AMD64.1, &["--result", path]);
+        let run = run_predicate(&env, AMD64.1, &["--result", path]);
         if says.is_empty() {
             run.exits(0)
         } else {
-            run.exits(2).says(says)
+            run.exits(2).fails_with(says)
         };
     }
-    predicate(&env, ARM64.1, &["--result", "good.json"]).exits(2).says("is for linux/amd64");
-    predicate(&env, AMD64.1, &["--nar-hash", NAR_HASH])
+    run_predicate(&env, ARM64.1, &["--result", "good.json"]).exits(2).fails_with("is for linux/amd64");
+    run_predicate(&env, AMD64.1, &["--nar-hash", NAR_HASH])
         .exits(2)
-        .says("the image configuration of the build is not known");
-    predicate(&env, AMD64.1, &["--nar-hash", NAR_HASH, "--built-image", "text"])
+        .fails_with("the image configuration of the build is not known");
+    run_predicate(&env, AMD64.1, &["--nar-hash", NAR_HASH, "--built-image", "text"])
         .exits(2)
-        .says("contains no image with a known format");
+        .fails_with("contains no image with a known format");
 }
 
 #[test]
 fn layers_of_a_layout_must_match_its_configuration() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("app", "amd64", "hello");
-    env.quorate(&["assemble", "oci:layout", &env.at("app")]).exits(0);
-    predicate(&env, AMD64.1, &["--result", "layout"]).exits(0);
-    predicate(&env, ARM64.1, &["--result", "layout"]).exits(2).says("is for linux/amd64");
+    env.quorate(&["assemble", "oci:layout", &env.reference("app")]).exits(0);
+    run_predicate(&env, AMD64.1, &["--result", "layout"]).exits(0);
+    run_predicate(&env, ARM64.1, &["--result", "layout"]).exits(2).fails_with("is for linux/amd64");
     // The index now names an image whose layer does not match its configuration.
     let index: Value = serde_json::from_slice(&fs::read(env.path("layout/index.json")).unwrap()).unwrap();
-    let image = quorate_support::build("amd64", "hello");
-    let foreign = quorate_support::build("amd64", "other").with_config(image.config.clone());
+    let image = quorate_support::build_image("amd64", "hello");
+    let foreign = quorate_support::build_image("amd64", "other").with_config(image.config.clone());
     let mut changed = index.clone();
     changed["manifests"][0] = json!({
         "mediaType": "application/vnd.oci.image.manifest.v1+json",
@@ -216,70 +216,72 @@ fn layers_of_a_layout_must_match_its_configuration() {
     {
         env.write(&format!("layout/blobs/sha256/{}", &digest["sha256:".len()..]), bytes);
     }
-    predicate(&env, AMD64.1, &["--result", "layout"]).exits(2).says("layer-differs");
+    run_predicate(&env, AMD64.1, &["--result", "layout"]).exits(2).fails_with("layer-differs");
 }
 
 #[test]
 fn missing_options_are_named_together() {
-    let env = TestEnv::open();
-    env.quorate(&["predicate", "--builder", "github"]).exits(2).says("`--system` must be given");
-    env.quorate(&["predicate"]).exits(2).says("`--builder` and `--system` must be given");
+    let env = TestEnv::start();
+    env.quorate(&["predicate", "--builder", "github"]).exits(2).fails_with("`--system` must be given");
+    env.quorate(&["predicate"]).exits(2).fails_with("`--builder` and `--system` must be given");
     let known = ["predicate", "--builder", "github", "--system", AMD64.1];
-    env.quorate(&known).exits(2).says("`--commit` must be given");
-    env.quorate(&[&known[..], &["--commit", COMMIT]].concat()).exits(2).says("`--sequence` must be given");
+    env.quorate(&known).exits(2).fails_with("`--commit` must be given");
+    env.quorate(&[&known[..], &["--commit", COMMIT]].concat())
+        .exits(2)
+        .fails_with("`--sequence` must be given");
 }
 
 /// A key that OpenSSL made. See `tests/keys/README.md`.
-fn key(name: &str) -> String {
+fn openssl_key(name: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/keys").join(name)).unwrap()
 }
 
 #[test]
 fn encrypted_keys_are_opened_with_the_passphrase_of_a_variable() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let plain = fs::read_to_string(env.path("github.key")).unwrap();
     for name in ["pbkdf2.key", "scrypt.key", "costly.key", "pbes1.key"] {
-        env.write(name, key(name));
+        env.write(name, openssl_key(name));
     }
     let public = |key: &str, more: &[&str], environment: &[(&str, &str)]| {
         env.quorate_with(&[&["key", "public", key], more].concat(), environment)
     };
     let passphrase = [("QUORATE_KEY_PASSPHRASE", "correct horse")];
     for name in ["pbkdf2.key", "scrypt.key"] {
-        assert_eq!(public(name, &[], &passphrase).exits(0).stdout, key("builder.pub"), "{name}");
+        assert_eq!(public(name, &[], &passphrase).exits(0).stdout, openssl_key("builder.pub"), "{name}");
         let named = ["--key-passphrase-env", "OF_THE_BUILDER"];
         let run = public(name, &named, &[("OF_THE_BUILDER", "correct horse")]).exits(0);
-        assert_eq!(run.stdout, key("builder.pub"), "{name}");
-        public(name, &named, &passphrase).exits(2).says("`OF_THE_BUILDER` is not set");
-        public(name, &[], &[("QUORATE_KEY_PASSPHRASE", "")]).exits(2).says("is encrypted");
+        assert_eq!(run.stdout, openssl_key("builder.pub"), "{name}");
+        public(name, &named, &passphrase).exits(2).fails_with("`OF_THE_BUILDER` is not set");
+        public(name, &[], &[("QUORATE_KEY_PASSPHRASE", "")]).exits(2).fails_with("is encrypted");
         let wrong = public(name, &[], &[("QUORATE_KEY_PASSPHRASE", "wrong horse")]).exits(2);
         assert!(
-            !wrong.says("does not decrypt it").stderr.contains("wrong horse"),
+            !wrong.fails_with("does not decrypt it").stderr.contains("wrong horse"),
             "a passphrase is not shown"
         );
     }
     for name in ["ed25519.key", "ed25519-encrypted.key"] {
-        env.write(name, key(name));
-        assert_eq!(public(name, &[], &passphrase).exits(0).stdout, key("ed25519.pub"), "{name}");
+        env.write(name, openssl_key(name));
+        assert_eq!(public(name, &[], &passphrase).exits(0).stdout, openssl_key("ed25519.pub"), "{name}");
     }
-    public("costly.key", &[], &passphrase).exits(2).says("too much time or memory");
-    public("pbes1.key", &[], &passphrase).exits(2).says("use PBES2");
+    public("costly.key", &[], &passphrase).exits(2).fails_with("too much time or memory");
+    public("pbes1.key", &[], &passphrase).exits(2).fails_with("use PBES2");
 
     // A key from a variable, as CI systems pass secrets.
-    let whole = key("pbkdf2.key");
+    let whole = openssl_key("pbkdf2.key");
     let environment = [("BUILDER_KEY", whole.as_str()), passphrase[0]];
-    assert_eq!(public("env:BUILDER_KEY", &[], &environment).exits(0).stdout, key("builder.pub"));
+    assert_eq!(public("env:BUILDER_KEY", &[], &environment).exits(0).stdout, openssl_key("builder.pub"));
     let own = public("env:BUILDER_KEY", &[], &[("BUILDER_KEY", &plain)]).exits(0).stdout;
     assert_eq!(own, fs::read_to_string(env.path("github.key.pub")).unwrap());
-    public("env:BUILDER_KEY", &[], &[]).exits(2).says("the variable `BUILDER_KEY` is not set");
+    public("env:BUILDER_KEY", &[], &[]).exits(2).fails_with("the variable `BUILDER_KEY` is not set");
     let bad = public("env:BUILDER_KEY", &[], &[("BUILDER_KEY", "hunter2")]).exits(2);
-    assert!(!bad.says("no `PRIVATE KEY` block").stderr.contains("hunter2"), "a key is not shown");
+    assert!(!bad.fails_with("no `PRIVATE KEY` block").stderr.contains("hunter2"), "a key is not shown");
 }
 
 /// CI systems, secret stores and shells change the form of a key.
 #[test]
 fn keys_are_accepted_in_the_forms_of_secret_stores() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let pem = fs::read_to_string(env.path("github.key")).unwrap();
     let public = fs::read_to_string(env.path("github.key.pub")).unwrap();
     let base64 = |text: &str| STANDARD.encode(text);
@@ -293,11 +295,11 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
         ("base64, which can be masked", base64(&pem)),
         ("the body alone", body(&pem)),
         ("in quotes", format!("\"{pem}\"")),
-        ("SEC 1", key("sec1.key")),
-        ("SEC 1 in base64", base64(&key("sec1.key"))),
+        ("SEC 1", openssl_key("sec1.key")),
+        ("SEC 1 in base64", base64(&openssl_key("sec1.key"))),
         ("a variable of the type file", env.path("github.key").display().to_string()),
     ] {
-        let expected = if what.starts_with("SEC") { key("sec1.pub") } else { public.clone() };
+        let expected = if what.starts_with("SEC") { openssl_key("sec1.pub") } else { public.clone() };
         assert_eq!(printed(&value).exits(0).stdout, expected, "{what}");
     }
     for (value, says) in [
@@ -305,29 +307,29 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
         (" \n", "the variable `BUILDER_KEY` is empty"),
         (&base64("hello world, this is no key at all"), "no `PRIVATE KEY` block"),
         (&base64(&public), "it is a public key"),
-        (&base64(&key("sec1-p384.key")), "it is SEC 1, but not an unencrypted ECDSA P-256 key"),
+        (&base64(&openssl_key("sec1-p384.key")), "it is SEC 1, but not an unencrypted ECDSA P-256 key"),
         (&base64(&pem.replace("MIGH", "MIGI")), "neither an ECDSA P-256 key"),
     ] {
-        let run = printed(value).exits(2).says(says);
+        let run = printed(value).exits(2).fails_with(says);
         assert!(value.len() < 9 || !run.stderr.contains(value), "a secret is not shown: {}", run.stderr);
     }
 
     // A key that is given instead of its file name is not printed, whatever its form.
     for secret in [pem.clone(), pem.replace('\n', "\\n"), base64(&pem), body(&pem)] {
-        let run = env.quorate(&["key", "public", &secret]).exits(2).says("contains a private key");
+        let run = env.quorate(&["key", "public", &secret]).exits(2).fails_with("contains a private key");
         assert!(!run.stderr.contains(&secret[40..80]), "{}", run.stderr);
     }
 
     // The passphrase may end with the line end of a file.
-    env.write("encrypted.key", base64(&key("pbkdf2.key")));
+    env.write("encrypted.key", base64(&openssl_key("pbkdf2.key")));
     let opened = |passphrase: &str| {
         env.quorate_with(&["key", "public", "encrypted.key"], &[("QUORATE_KEY_PASSPHRASE", passphrase)])
     };
     for passphrase in ["correct horse", "correct horse\n", "correct horse\r\n"] {
-        assert_eq!(opened(passphrase).exits(0).stdout, key("builder.pub"), "{passphrase:?}");
+        assert_eq!(opened(passphrase).exits(0).stdout, openssl_key("builder.pub"), "{passphrase:?}");
     }
-    opened("correct horse ").exits(2).says("does not decrypt it");
-    opened("").exits(2).says("the variable `QUORATE_KEY_PASSPHRASE` is empty");
+    opened("correct horse ").exits(2).fails_with("does not decrypt it");
+    opened("").exits(2).fails_with("the variable `QUORATE_KEY_PASSPHRASE` is empty");
 
     // Other forms of the public key belong to the same builder.
     let sixteen = public.encode_utf16().flat_map(u16::to_le_bytes);
@@ -338,7 +340,7 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
         ("powershell.pub", [0xff, 0xfe].into_iter().chain(sixteen).collect()),
     ] {
         env.write(name, form);
-        env.write("forms.toml", env.policy(2).replace("github.key.pub", name));
+        env.write("forms.toml", env.policy_text(2).replace("github.key.pub", name));
         let checked = env.quorate(&["policy", "check", "forms.toml", "-o", "json"]).exits(0).json();
         let known = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
         assert_eq!(checked["builders"][0]["keys"], known["builders"][0]["keys"], "{name}");
@@ -348,35 +350,35 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
 /// An empty secret is an error. It must not lead to another way to sign.
 #[test]
 fn an_empty_variable_is_named() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let mut arguments = vec!["attest", &release.reference, "--system", AMD64.1, "--nar-hash", NAR_HASH];
     arguments.extend(["--config-digest", &release.images[0].config_digest]);
     arguments.extend(["--builder", "github", "--commit", COMMIT, "--sequence", "1763700000"]);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     for (more, variable, says) in [
         (&[][..], ("QUORATE_KEY", ""), "the variable `QUORATE_KEY` is empty"),
         (&["--key", ""], ("X", ""), "`--key` is empty"),
         (&["--key", "env:BUILDER_KEY"], ("BUILDER_KEY", ""), "the variable `BUILDER_KEY` is empty"),
         (&[], ("QUORATE_IDENTITY_TOKEN", ""), "the variable `QUORATE_IDENTITY_TOKEN` is empty"),
     ] {
-        let run = env.quorate_with(&[&arguments[..], more].concat(), &[variable]).exits(2).says(says);
+        let run = env.quorate_with(&[&arguments[..], more].concat(), &[variable]).exits(2).fails_with(says);
         assert!(run.stderr.contains("hint: "), "{}", run.stderr);
     }
-    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    assert!(env.bed.registry.requests().is_empty(), "no request is sent");
     assert_eq!(env.bed.log.size(), 0);
 }
 
 #[test]
 fn an_encrypted_key_votes() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.write("github.key", key("pbkdf2.key"));
-    env.write("github.key.pub", key("builder.pub"));
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.write("github.key", openssl_key("pbkdf2.key"));
+    env.write("github.key.pub", openssl_key("builder.pub"));
     env.attest_all(&release, &["garnix"]);
-    env.bed.registry.clear_log();
-    env.attest(&release, "github", AMD64.1, &[]).exits(2).says("is encrypted");
-    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    env.bed.registry.clear_requests();
+    env.attest(&release, "github", AMD64.1, &[]).exits(2).fails_with("is encrypted");
+    assert!(env.bed.registry.requests().is_empty(), "no request is sent");
     for (image, (_, system)) in release.images.iter().zip([AMD64, ARM64]) {
         let mut arguments = vec!["attest", &release.reference, "--system", system, "--nar-hash", NAR_HASH];
         arguments.extend(["--config-digest", &image.config_digest]);
@@ -384,7 +386,7 @@ fn an_encrypted_key_votes() {
         env.quorate_with(&arguments, &[("QUORATE_KEY_PASSPHRASE", "correct horse")]).exits(0);
     }
     let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
-    assert_eq!(quorate_support::cell(&verified, "linux/amd64", "github"), "counted");
+    assert_eq!(quorate_support::describe_cell(&verified, "linux/amd64", "github"), "counted");
 }
 
 /// Runs git in the test environment's folder, and returns its output.
@@ -402,7 +404,7 @@ fn git(env: &TestEnv, arguments: &[&str]) -> String {
 }
 
 /// Creates a checkout with one commit in the test environment's folder, and returns the commit.
-fn checkout(env: &TestEnv) -> String {
+fn create_checkout(env: &TestEnv) -> String {
     let git = |arguments: &[&str]| git(env, arguments);
     env.write("flake.nix", "{ }");
     git(&["init", "--quiet", "--initial-branch", "main"]);
@@ -413,18 +415,18 @@ fn checkout(env: &TestEnv) -> String {
 }
 
 /// Runs `predicate` without options about the source.
-fn inferred(env: &TestEnv, more: &[&str], environment: &[(&str, &str)]) -> Run {
+fn run_inferring_predicate(env: &TestEnv, more: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
     let build = ["predicate", "--builder", "github", "--system", AMD64.1, "--nar-hash", NAR_HASH];
-    let config = quorate_support::build("amd64", "hello").config_digest;
+    let config = quorate_support::build_image("amd64", "hello").config_digest;
     env.quorate_with(&[&build[..], &["--config-digest", &config], more].concat(), environment)
 }
 
 #[test]
 fn commit_sequence_source_and_ref_come_from_the_checkout() {
-    let env = TestEnv::open();
-    inferred(&env, &[], &[]).exits(2).says("`--commit` must be given");
-    let commit = checkout(&env);
-    let run = inferred(&env, &[], &[]).exits(0);
+    let env = TestEnv::start();
+    run_inferring_predicate(&env, &[], &[]).exits(2).fails_with("`--commit` must be given");
+    let commit = create_checkout(&env);
+    let run = run_inferring_predicate(&env, &[], &[]).exits(0);
     let printed = run.json();
     assert_eq!(printed["commit"], commit.as_str());
     assert_eq!(printed["sequence"], 1_763_700_000);
@@ -434,19 +436,25 @@ fn commit_sequence_source_and_ref_come_from_the_checkout() {
     assert!(!run.stderr.contains("hunter2") && !run.stdout.contains("hunter2"), "a password is not shown");
 
     // Options override the checkout. Another commit takes nothing from it.
-    let given = inferred(&env, &["--ref", "refs/tags/v1", "--sequence", "7"], &[]).exits(0).json();
+    let given =
+        run_inferring_predicate(&env, &["--ref", "refs/tags/v1", "--sequence", "7"], &[]).exits(0).json();
     assert_eq!((&given["ref"], &given["sequence"]), (&"refs/tags/v1".into(), &7.into()));
-    let other = inferred(&env, &["--commit", COMMIT, "--sequence", "7"], &[]).exits(0).json();
+    let other = run_inferring_predicate(&env, &["--commit", COMMIT, "--sequence", "7"], &[]).exits(0).json();
     assert_eq!((other.get("sourceUri"), other.get("ref")), (None, None));
-    inferred(&env, &["--commit", COMMIT], &[]).exits(2).says("`--sequence` must be given");
-    inferred(&env, &["--no-infer"], &[]).exits(2).says("`--commit` must be given");
+    run_inferring_predicate(&env, &["--commit", COMMIT], &[])
+        .exits(2)
+        .fails_with("`--sequence` must be given");
+    run_inferring_predicate(&env, &["--no-infer"], &[]).exits(2).fails_with("`--commit` must be given");
 
     // Untracked files do not matter, changed ones do.
     env.write("notes.txt", "mine");
-    inferred(&env, &[], &[]).exits(0);
+    run_inferring_predicate(&env, &[], &[]).exits(0);
     env.write("flake.nix", "{ changed = true; }");
-    inferred(&env, &[], &[]).exits(2).says("has changes that are not in").says(": `flake.nix`");
-    let said = inferred(&env, &["--commit", &commit], &[]).exits(0);
+    run_inferring_predicate(&env, &[], &[])
+        .exits(2)
+        .fails_with("has changes that are not in")
+        .fails_with(": `flake.nix`");
+    let said = run_inferring_predicate(&env, &["--commit", &commit], &[]).exits(0);
     assert!(said.stderr.contains("were they built?"), "{}", said.stderr);
 }
 
@@ -454,7 +462,7 @@ fn commit_sequence_source_and_ref_come_from_the_checkout() {
 #[test]
 fn symlinks_are_followed_up_to_the_store_path() {
     use std::os::unix::fs::symlink;
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     fs::create_dir_all(env.path("nix/store")).unwrap();
     let stored = |name: &str| format!("nix/store/0123456789abcdfghijklmnpqrsvwxyz-{name}");
     let (image, link) = (stored("image"), stored("link"));
@@ -474,7 +482,7 @@ fn symlinks_are_followed_up_to_the_store_path() {
     let hash = |path: &str| env.quorate(&["nar-hash", path]).exits(0).stdout.trim().to_owned();
     let of = |result: &str| {
         let build = ["predicate", "--builder", "github", "--system", AMD64.1, "--result", result];
-        let config = quorate_support::build("amd64", "hello").config_digest;
+        let config = quorate_support::build_image("amd64", "hello").config_digest;
         let more = ["--config-digest", &config, "--commit", COMMIT, "--sequence", "7", "--no-infer"];
         env.quorate(&[&build[..], &more].concat())
     };
@@ -496,21 +504,21 @@ fn symlinks_are_followed_up_to_the_store_path() {
 
 #[test]
 fn changes_in_submodules_are_found() {
-    let env = TestEnv::open();
-    checkout(&env);
+    let env = TestEnv::start();
+    create_checkout(&env);
     let own = env.folder().display().to_string();
     git(&env, &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", &own, "part"]);
     git(&env, &["commit", "--quiet", "--message", "two"]);
-    inferred(&env, &[], &[]).exits(0);
+    run_inferring_predicate(&env, &[], &[]).exits(0);
     env.write("part/notes.txt", "mine");
-    inferred(&env, &[], &[]).exits(0);
+    run_inferring_predicate(&env, &[], &[]).exits(0);
     env.write("part/flake.nix", "{ changed = true; }");
-    inferred(&env, &[], &[]).exits(2).says("has changes that are not in");
+    run_inferring_predicate(&env, &[], &[]).exits(2).fails_with("has changes that are not in");
 }
 
 #[test]
 fn a_ci_job_and_its_checkout_must_have_the_same_commit() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let job = |commit: &'static str| {
         [
             ("GITLAB_CI", "true"),
@@ -520,30 +528,31 @@ fn a_ci_job_and_its_checkout_must_have_the_same_commit() {
         ]
     };
     // Without a checkout, the job knows all but the sequence.
-    inferred(&env, &[], &job(COMMIT)).exits(2).says("`--sequence` must be given");
-    let printed = inferred(&env, &["--sequence", "7"], &job(COMMIT)).exits(0).json();
+    run_inferring_predicate(&env, &[], &job(COMMIT)).exits(2).fails_with("`--sequence` must be given");
+    let printed = run_inferring_predicate(&env, &["--sequence", "7"], &job(COMMIT)).exits(0).json();
     assert_eq!((&printed["commit"], &printed["ref"]), (&COMMIT.into(), &"refs/tags/v1".into()));
     assert_eq!(printed["sourceUri"], "git+https://gitlab.example/acme/app");
     // The job of a rebuilder does not state its own source for a commit of another repository.
     let more = ["--sequence", "7", "--commit", OTHER_COMMIT];
-    let rebuilt = inferred(&env, &more, &job(COMMIT)).exits(0).json();
+    let rebuilt = run_inferring_predicate(&env, &more, &job(COMMIT)).exits(0).json();
     assert_eq!((rebuilt.get("sourceUri"), rebuilt.get("ref")), (None, None));
 
-    let commit: &'static str = checkout(&env).leak();
-    let run = inferred(&env, &[], &job(COMMIT)).exits(2).says("the GitLab CI job is for");
+    let commit: &'static str = create_checkout(&env).leak();
+    let run =
+        run_inferring_predicate(&env, &[], &job(COMMIT)).exits(2).fails_with("the GitLab CI job is for");
     assert!(run.stderr.contains(COMMIT) && run.stderr.contains(commit), "{}", run.stderr);
-    let printed = inferred(&env, &[], &job(commit)).exits(0).json();
+    let printed = run_inferring_predicate(&env, &[], &job(commit)).exits(0).json();
     assert_eq!((&printed["commit"], &printed["ref"]), (&commit.into(), &"refs/tags/v1".into()));
     assert_eq!(printed["sequence"], 1_763_700_000);
     env.write("flake.nix", "{ changed = true; }");
-    inferred(&env, &[], &job(commit)).exits(2).says("has changes that are not in");
+    run_inferring_predicate(&env, &[], &job(commit)).exits(2).fails_with("has changes that are not in");
 }
 
 #[cfg(unix)]
 #[test]
 fn an_error_of_git_is_not_a_missing_checkout() {
     use std::os::unix::fs::PermissionsExt as _;
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     fs::create_dir(env.path("bin")).unwrap();
     let git = |script: &str| {
         env.write("bin/git", format!("#!/bin/sh\n{script}\n"));
@@ -552,15 +561,15 @@ fn an_error_of_git_is_not_a_missing_checkout() {
     let path = format!("{}:/usr/bin:/bin", env.path("bin").display());
     let environment = [("PATH", path.as_str())];
     git("echo 'fatal: not a git repository' >&2; exit 128");
-    inferred(&env, &[], &environment).exits(2).says("`--commit` must be given");
+    run_inferring_predicate(&env, &[], &environment).exits(2).fails_with("`--commit` must be given");
     git("echo 'fatal: detected dubious ownership' >&2; exit 128");
-    inferred(&env, &[], &environment).exits(3).says("safe.directory");
+    run_inferring_predicate(&env, &[], &environment).exits(3).fails_with("safe.directory");
     let given = ["--commit", COMMIT, "--sequence", "7"];
-    let run = inferred(&env, &given, &environment).exits(0);
+    let run = run_inferring_predicate(&env, &given, &environment).exits(0);
     assert!(run.stderr.contains("nothing was taken from the checkout"), "{}", run.stderr);
 }
 
-const VOTE: [&str; 6] = ["--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1763700000"];
+const VOTE_OPTIONS: [&str; 6] = ["--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1763700000"];
 
 /// Signs the votes of one builder without attaching them, to `<builder>-<system>.json`.
 fn sign_separately(env: &TestEnv, release: &quorate_support::Release, builder: &str) {
@@ -569,7 +578,7 @@ fn sign_separately(env: &TestEnv, release: &quorate_support::Release, builder: &
         let mut arguments = vec!["attest", &release.reference, "--system", system, "--key", &key];
         arguments.extend(["--builder", builder, "--config-digest", &image.config_digest]);
         arguments.extend(["--no-attach", "--bundle-out", &file]);
-        arguments.extend(VOTE);
+        arguments.extend(VOTE_OPTIONS);
         let run = env.quorate(&arguments).exits(0);
         assert!(run.stdout.contains("signed, not attached"), "{}", run.stdout);
     }
@@ -579,9 +588,9 @@ fn sign_separately(env: &TestEnv, release: &quorate_support::Release, builder: &
 fn a_separately_signed_bundle_is_verified_and_attached() {
     for referrers in [true, false] {
         let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["garnix"]);
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         sign_separately(&env, &release, "github");
         assert!(env.bed.registry.writes().is_empty(), "nothing is attached");
         env.quorate(&["verify", &release.reference]).exits(1);
@@ -594,7 +603,7 @@ fn a_separately_signed_bundle_is_verified_and_attached() {
         let arm64 = ["attest", &release.reference, "--bundle", "github-aarch64-linux.json"];
         env.quorate(&[&arm64[..], &["--public-key", "github.key.pub"]].concat()).exits(0);
         env.quorate(&["verify", &release.reference]).exits(0);
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         assert_eq!(env.quorate(&amd64).exits(0).json()["outcome"], "already");
         assert!(env.bed.registry.writes().is_empty(), "an equal vote is not attached twice");
     }
@@ -602,42 +611,42 @@ fn a_separately_signed_bundle_is_verified_and_attached() {
 
 #[test]
 fn a_separately_signed_bundle_needs_the_trust_of_its_builder() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     sign_separately(&env, &release, "github");
     // The command line trusts another log. For one builder, the policy trusts the log of the bundle.
     fs::rename(env.path("root.json"), env.path("own.json")).unwrap();
-    env.write("root.json", trusted_root(&[&Log::start()], &[&Tsa::start()]).to_string());
+    env.write("root.json", trusted_root(&[&RekorV2::start()], &[&Tsa::start()]).to_string());
     let policy = |trusted: &str| {
         let builder = format!("name = \"{trusted}\"\n");
-        let policy = env.policy(1).replace(&builder, &format!("{builder}trust = \"own\"\n"));
+        let policy = env.policy_text(1).replace(&builder, &format!("{builder}trust = \"own\"\n"));
         env.write("quorate.toml", policy + "\n[trust.own]\ntrusted_root = \"own.json\"\n");
     };
     let attest = |more: &[&str]| {
         let bundle = ["attest", &release.reference, "--bundle", "github-x86_64-linux.json", "-o", "json"];
         env.quorate(&[&bundle[..], more].concat())
     };
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     // The trust settings of another builder do not apply.
     policy("garnix");
-    attest(&[]).exits(1).says("(log-unknown)");
-    attest(&["--public-key", "github.key.pub"]).exits(1).says("(log-unknown)");
+    attest(&[]).exits(1).fails_with("(log-unknown)");
+    attest(&["--public-key", "github.key.pub"]).exits(1).fails_with("(log-unknown)");
     assert!(env.bed.registry.writes().is_empty());
     policy("github");
-    attest(&["--public-key", "garnix.key.pub"]).exits(1).says("(signer-unknown)");
+    attest(&["--public-key", "garnix.key.pub"]).exits(1).fails_with("(signer-unknown)");
     assert!(env.bed.registry.writes().is_empty());
     assert_eq!(attest(&[]).exits(0).json()["outcome"], "attested");
     // Existing votes are read with the same trust settings.
     assert_eq!(attest(&["--public-key", "github.key.pub"]).exits(0).json()["outcome"], "already");
     let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
-    assert_eq!(quorate_support::cell(&verified, "linux/amd64", "github"), "counted");
+    assert_eq!(quorate_support::describe_cell(&verified, "linux/amd64", "github"), "counted");
 }
 
 #[test]
 fn an_invalid_bundle_is_not_attached() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    let other = env.release("git-2", "other");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    let other = env.assemble_candidate("git-2", "other");
     sign_separately(&env, &release, "github");
     let bundle = fs::read_to_string(env.path("github-x86_64-linux.json")).unwrap();
     let mut changed: Value = serde_json::from_str(&bundle).unwrap();
@@ -647,19 +656,21 @@ fn an_invalid_bundle_is_not_attached() {
     let attest = |image: &str, bundle: &str, more: &[&str]| {
         env.quorate(&[&["attest", image, "--bundle", bundle], more].concat())
     };
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let file = "github-x86_64-linux.json";
-    attest(&release.reference, "none.json", &[]).exits(1).says("(bundle-version)");
-    attest(&release.reference, "changed.json", &[]).exits(1).says("(log-proof)");
-    attest(&release.reference, file, &["--public-key", "garnix.key.pub"]).exits(1).says("(signer-unknown)");
-    attest(&release.reference, "absent.json", &[]).exits(2).says("cannot read");
+    attest(&release.reference, "none.json", &[]).exits(1).fails_with("(bundle-version)");
+    attest(&release.reference, "changed.json", &[]).exits(1).fails_with("(log-proof)");
+    attest(&release.reference, file, &["--public-key", "garnix.key.pub"])
+        .exits(1)
+        .fails_with("(signer-unknown)");
+    attest(&release.reference, "absent.json", &[]).exits(2).fails_with("cannot read");
     attest(&other.reference, file, &[])
         .exits(1)
-        .says("(other-manifest): it is for sha256:")
-        .says("hint: attach it to `");
+        .fails_with("(other-manifest): it is for sha256:")
+        .fails_with("hint: attach it to `");
     let elsewhere = release.reference.replace("/acme/app", "/acme/other");
-    attest(&elsewhere, file, &[]).exits(1).says("(name-mismatch): it is for");
-    attest(&release.reference, file, &["--record-dissent"]).exits(2).says("cannot be used with");
+    attest(&elsewhere, file, &[]).exits(1).fails_with("(name-mismatch): it is for");
+    attest(&release.reference, file, &["--record-dissent"]).exits(2).fails_with("cannot be used with");
     let arguments = ["attest", &release.reference, "--bundle", file];
     env.quorate_with(&arguments, &[("QUORATE_POLICY", "")]).exits(2);
     assert!(env.bed.registry.writes().is_empty());
@@ -668,36 +679,36 @@ fn an_invalid_bundle_is_not_attached() {
 
 #[test]
 fn a_separately_signed_dissent_is_attached_only_to_the_disputed_image() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = env.push("app", "amd64", "hello");
     env.push("lie", "amd64", "other");
     let mut arguments = vec!["attest", "", "--system", AMD64.1, "--key", "github.key", "--builder", "github"];
-    let reference = env.at("lie");
+    let reference = env.reference("lie");
     arguments[1] = &reference;
     arguments.extend(["--config-digest", &image.config_digest, "--record-dissent"]);
     arguments.extend(["--no-attach", "--bundle-out", "dissent.json"]);
-    arguments.extend(VOTE);
+    arguments.extend(VOTE_OPTIONS);
     env.quorate(&arguments).exits(0);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let attach = |image: &str| env.quorate(&["attest", image, "--bundle", "dissent.json"]);
-    attach(&env.at("app")).exits(1).says("(other-manifest): it is for");
+    attach(&env.reference("app")).exits(1).fails_with("(other-manifest): it is for");
     assert!(env.bed.registry.writes().is_empty());
     attach(&reference).exits(0);
     // The image was incomplete when the dissent was signed. Now nothing is left to dispute.
-    let whole = env.at("app");
+    let whole = env.reference("app");
     arguments[1] = &whole;
-    env.bed.registry.fault(Fault::status(404).method("GET").path("/blobs/"));
+    env.bed.registry.add_fault(Fault::status(404).method("GET").path("/blobs/"));
     env.quorate(&arguments).exits(0);
     env.bed.registry.clear_faults();
-    env.bed.registry.clear_log();
-    env.quorate(&["attest", &whole, "--bundle", "dissent.json"]).exits(1).says("(nothing-disputed)");
+    env.bed.registry.clear_requests();
+    env.quorate(&["attest", &whole, "--bundle", "dissent.json"]).exits(1).fails_with("(nothing-disputed)");
     assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn a_bundle_is_attached_and_written_to_a_file() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let kept = ["--bundle-out", "kept.json", "-o", "json"];
     let attested = env.attest(&release, "github", AMD64.1, &kept).exits(0).json();
     let bundle = fs::read(env.path("kept.json")).unwrap();
@@ -712,42 +723,42 @@ fn a_bundle_is_attached_and_written_to_a_file() {
     fs::remove_file(env.path("kept.json")).unwrap();
     env.attest(&release, "github", AMD64.1, &kept).exits(0);
     assert_eq!(fs::read(env.path("kept.json")).unwrap(), bundle);
-    env.bed.registry.fault(Fault::status(403).method("PUT"));
+    env.bed.registry.add_fault(Fault::status(403).method("PUT"));
     env.attest(&release, "garnix", AMD64.1, &["--bundle-out", "lost.json"]).exits(3);
     env.bed.registry.clear_faults();
     env.quorate(&["attest", &release.reference, "--bundle", "lost.json"]).exits(0);
-    env.quorate(&["attest", &release.reference, "--no-attach"]).exits(2).says("--bundle-out");
+    env.quorate(&["attest", &release.reference, "--no-attach"]).exits(2).fails_with("--bundle-out");
 }
 
 #[test]
 fn a_file_that_cannot_be_written_loses_no_signature() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.registry.clear_log();
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.registry.clear_requests();
     for path in [".", "absent/bundle.json"] {
         let run = env.attest(&release, "github", AMD64.1, &["--bundle-out", path]).exits(2);
-        run.says("`--bundle-out` cannot be written");
+        run.fails_with("`--bundle-out` cannot be written");
     }
-    assert_eq!((env.bed.log.size(), env.bed.registry.log().len()), (0, 0), "no request is sent");
+    assert_eq!((env.bed.log.size(), env.bed.registry.requests().len()), (0, 0), "no request is sent");
     // A full disk is only noticed after the vote was signed.
     if Path::new("/dev/full").exists() {
         env.attest(&release, "github", AMD64.1, &["--bundle-out", "/dev/full"])
             .exits(3)
-            .says("cannot write the bundle to `/dev/full`");
+            .fails_with("cannot write the bundle to `/dev/full`");
     } else {
         env.attest(&release, "github", AMD64.1, &[]).exits(0);
     }
     env.attest(&release, "github", AMD64.1, &["--bundle-out", "kept.json"]).exits(0);
     assert_eq!(env.bed.log.size(), 1, "it was attached, and found there");
     let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
-    assert_eq!(quorate_support::cell(&report, "linux/amd64", "github"), "counted");
+    assert_eq!(quorate_support::describe_cell(&report, "linux/amd64", "github"), "counted");
     let kept = env.quorate(&["attest", &release.reference, "--bundle", "kept.json", "-o", "json"]);
     assert_eq!(kept.exits(0).json()["outcome"], "already");
     // If the bundle can be stored in neither place, the error names both.
     if Path::new("/dev/full").exists() {
-        env.bed.registry.fault(Fault::status(403).method("PUT"));
+        env.bed.registry.add_fault(Fault::status(403).method("PUT"));
         let lost = env.attest(&release, "garnix", AMD64.1, &["--bundle-out", "/dev/full"]).exits(3);
-        let lost = lost.says("the bundle is not attached nor written to `/dev/full`");
+        let lost = lost.fails_with("the bundle is not attached nor written to `/dev/full`");
         assert!(lost.stderr.contains("registry-denied") && lost.stderr.contains("completes the signed vote"));
         env.bed.registry.clear_faults();
         env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
@@ -756,12 +767,12 @@ fn a_file_that_cannot_be_written_loses_no_signature() {
 
 #[test]
 fn an_unreadable_timestamp_leads_to_the_documentation() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.registry.clear_log();
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.registry.clear_requests();
     let stranger = Tsa::start();
     let run = env.attest(&release, "github", AMD64.1, &["--tsa-url", &stranger.url()]).exits(3);
-    let run = run.says("(timestamp-invalid)");
+    let run = run.fails_with("(timestamp-invalid)");
     assert!(
         run.stderr.contains("hint: the trusted root must name the timestamp authority"),
         "{}",
@@ -775,10 +786,10 @@ fn an_unreadable_timestamp_leads_to_the_documentation() {
 /// Each entry of a log must belong to a vote: `monitor` reports the others.
 #[test]
 fn nothing_is_logged_without_a_timestamp() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.tsa.fault(Fault::status(500));
-    let failed = env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(3).says("answered 500");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.tsa.add_fault(Fault::status(500));
+    let failed = env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(3).fails_with("answered 500");
     assert_eq!(env.bed.log.size(), 0);
     let (failed, message) = (failed.json(), Value::String(String::new()));
     assert!(failed.get("message").is_some_and(|found| *found != message), "{failed}");
@@ -789,13 +800,15 @@ fn nothing_is_logged_without_a_timestamp() {
 
 #[test]
 fn an_unfinished_vote_is_completed_without_a_new_signature() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let kept = || fs::read_dir(env.path(".local/state/quorate/unattached")).map_or(0, Iterator::count);
     let attest = |builder: &str| env.attest(&release, builder, AMD64.1, &["-o", "json"]);
     // The log has the entry, but each response is lost.
-    env.bed.log.fault(Fault::new(FaultAction::AfterWriteStatus(Answer::status(500))).method("POST"));
-    let cut = attest("github").exits(3).says("answered 500");
+    env.bed
+        .log
+        .add_fault(Fault::new(FaultAction::AfterWriteStatus(CannedResponse::status(500))).method("POST"));
+    let cut = attest("github").exits(3).fails_with("answered 500");
     assert!(cut.stderr.contains("the same command completes the signed vote"), "{}", cut.stderr);
     assert_eq!((env.bed.log.size(), kept()), (1, 1));
     env.bed.log.clear_faults();
@@ -803,8 +816,8 @@ fn an_unfinished_vote_is_completed_without_a_new_signature() {
     assert_eq!((env.bed.log.size(), kept()), (1, 0));
     assert_eq!((&done["message"], &done["logIndex"]), (&cut.json()["message"], &0.into()));
     // The registry refuses the vote.
-    env.bed.registry.fault(Fault::status(403).method("PUT"));
-    let denied = attest("garnix").exits(3).says("registry-denied").json();
+    env.bed.registry.add_fault(Fault::status(403).method("PUT"));
+    let denied = attest("garnix").exits(3).fails_with("registry-denied").json();
     env.bed.registry.clear_faults();
     assert_eq!((env.bed.log.size(), kept()), (2, 1));
     let done = attest("garnix").exits(0).json();
@@ -812,10 +825,10 @@ fn an_unfinished_vote_is_completed_without_a_new_signature() {
     assert_eq!(done["message"], denied["message"]);
     let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
     for builder in ["github", "garnix"] {
-        assert_eq!(quorate_support::cell(&verified, "linux/amd64", builder), "counted");
+        assert_eq!(quorate_support::describe_cell(&verified, "linux/amd64", builder), "counted");
     }
     // A changed file is not attached as a vote.
-    env.bed.registry.fault(Fault::status(403).method("PUT"));
+    env.bed.registry.add_fault(Fault::status(403).method("PUT"));
     attest("basement").exits(3);
     env.bed.registry.clear_faults();
     let folder = env.path(".local/state/quorate/unattached");
@@ -833,10 +846,10 @@ fn an_unfinished_vote_is_completed_without_a_new_signature() {
 /// Each CI job runs on a new machine.
 #[test]
 fn a_saved_bundle_is_completed_on_another_machine() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let attest = || env.attest(&release, "github", AMD64.1, &["--bundle-out", "vote.json"]);
-    env.bed.registry.fault(Fault::status(403).method("PUT"));
+    env.bed.registry.add_fault(Fault::status(403).method("PUT"));
     attest().exits(3);
     env.bed.registry.clear_faults();
     fs::remove_dir_all(env.path(".local")).unwrap();
@@ -846,68 +859,69 @@ fn a_saved_bundle_is_completed_on_another_machine() {
 
 #[test]
 fn a_bundle_without_its_log_entry_is_completed_on_another_machine() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let attest = || env.attest(&release, "github", AMD64.1, &["--bundle-out", "vote.json"]);
-    env.bed.log.fault(Fault::status(500));
+    env.bed.log.add_fault(Fault::status(500));
     attest().exits(3);
     env.bed.log.clear_faults();
     fs::remove_dir_all(env.path(".local")).unwrap();
     // A new signature would need a new timestamp.
-    env.bed.tsa.fault(Fault::status(500));
+    env.bed.tsa.add_fault(Fault::status(500));
     attest().exits(0);
     assert_eq!(env.bed.log.size(), 1);
 }
 
 #[test]
 fn errors_of_a_gateway_are_retried_like_a_busy_service() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.log.fault(Fault::status(502).times(2));
-    env.bed.log.fault(Fault::status(504).times(1));
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.log.add_fault(Fault::status(502).times(2));
+    env.bed.log.add_fault(Fault::status(504).times(1));
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
 }
 
 #[test]
 fn a_service_is_asked_again_after_status_500_but_not_after_501() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.log.fault(Fault::status(501).times(1));
-    env.attest(&release, "github", AMD64.1, &[]).exits(3).says("(service-server-error)");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.log.add_fault(Fault::status(501).times(1));
+    env.attest(&release, "github", AMD64.1, &[]).exits(3).fails_with("(service-server-error)");
     assert_eq!(env.bed.log.request_count(), 1);
-    env.bed.log.fault(Fault::status(500).times(1));
+    env.bed.log.add_fault(Fault::status(500).times(1));
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
 }
 
 #[test]
 fn requests_to_a_busy_log_wait_as_long_as_retry_after_requires() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    let busy = |seconds: &str| FaultAction::Status(Answer::status(503).header("Retry-After", seconds));
-    env.bed.log.fault(Fault::new(busy("1")).times(5));
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    let busy =
+        |seconds: &str| FaultAction::Status(CannedResponse::status(503).header("Retry-After", seconds));
+    env.bed.log.add_fault(Fault::new(busy("1")).times(5));
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
     assert_eq!(env.bed.log.size(), 1);
-    env.bed.log.fault(Fault::new(busy("3600")));
-    let run = env.attest(&release, "garnix", AMD64.1, &[]).exits(3).says("answered 503");
+    env.bed.log.add_fault(Fault::new(busy("3600")));
+    let run = env.attest(&release, "garnix", AMD64.1, &[]).exits(3).fails_with("answered 503");
     assert!(run.stderr.contains("again after 3600 s"), "{}", run.stderr);
 }
 
 #[test]
 fn errors_of_frozen_and_old_logs_name_the_next_step() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.bed.log.freeze();
-    let run = env.attest(&release, "github", AMD64.1, &[]).exits(3).says("answered 405");
+    let run = env.attest(&release, "github", AMD64.1, &[]).exits(3).fails_with("answered 405");
     assert!(run.stderr.contains("use the log that replaces it"), "{}", run.stderr);
     let old = RekorV1::start();
     let run = env.attest(&release, "github", AMD64.1, &["--rekor-url", &old.url()]).exits(3);
-    assert!(run.says("answered 404").stderr.contains("`--rekor-version 1`"));
+    assert!(run.fails_with("answered 404").stderr.contains("`--rekor-version 1`"));
 }
 
 #[test]
 fn attest_warns_before_the_first_bundle_next_to_older_signatures() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let [amd64, arm64] = &release.images;
     let older = format!("{}.sig", amd64.manifest_digest.replace(':', "-"));
     arm64.push(&env.host(), "acme/app", &older).unwrap();
@@ -919,19 +933,19 @@ fn attest_warns_before_the_first_bundle_next_to_older_signatures() {
         assert!(!run.stderr.contains("warning"), "{}", run.stderr);
     }
     // An error is not reported as missing signatures.
-    let second = env.release("git-2", "other");
-    env.bed.registry.fault(Fault::status(403).path(".sig"));
-    env.bed.registry.clear_log();
-    env.attest(&second, "github", AMD64.1, &[]).exits(3).says("registry-denied");
+    let second = env.assemble_candidate("git-2", "other");
+    env.bed.registry.add_fault(Fault::status(403).path(".sig"));
+    env.bed.registry.clear_requests();
+    env.attest(&second, "github", AMD64.1, &[]).exits(3).fails_with("registry-denied");
     assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn an_old_vote_is_renewed_with_the_option() {
-    let env = TestEnv::open();
-    let aged = env.policy(1).replacen("quorum = 1\n", "quorum = 1\nmax_age = \"1h\"\n", 1);
+    let env = TestEnv::start();
+    let aged = env.policy_text(1).replacen("quorum = 1\n", "quorum = 1\nmax_age = \"1h\"\n", 1);
     env.write("quorate.toml", aged);
-    let release = env.release("git-1", "hello");
+    let release = env.assemble_candidate("git-1", "hello");
     let by_digest = format!("{}@{}", env.repository(), release.digest);
     let promote = ["promote", &by_digest, "--tag", "1.0.0", "-o", "json"];
     let two_hours_ago = std::time::SystemTime::now() - std::time::Duration::from_secs(7200);
@@ -939,7 +953,7 @@ fn an_old_vote_is_renewed_with_the_option() {
     env.attest_all(&release, &["github"]);
     env.bed.tsa.set_time(None);
     let report = env.quorate(&promote).exits(1).json();
-    assert_eq!(quorate_support::cell(&report, "linux/amd64", "github"), "rejected too-old");
+    assert_eq!(quorate_support::describe_cell(&report, "linux/amd64", "github"), "rejected too-old");
     // An equal vote is not signed again without `--again`.
     env.attest_all(&release, &["github"]);
     assert_eq!(env.bed.log.size(), 2);
@@ -949,18 +963,18 @@ fn an_old_vote_is_renewed_with_the_option() {
     }
     assert_eq!(env.bed.log.size(), 4);
     let report = env.quorate(&promote).exits(0).json();
-    assert_eq!(quorate_support::cell(&report, "linux/amd64", "github"), "counted");
+    assert_eq!(quorate_support::describe_cell(&report, "linux/amd64", "github"), "counted");
 }
 
 #[test]
 fn an_equal_bundle_is_attached_only_with_the_option() {
     for referrers in [true, false] {
         let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         sign_separately(&env, &release, "github");
         env.attest_all(&release, &["github"]);
         let attach = |more: &[&str]| {
-            env.bed.registry.clear_log();
+            env.bed.registry.clear_requests();
             let bundle = ["attest", &release.reference, "--bundle", "github-x86_64-linux.json", "-o", "json"];
             let outcome = env.quorate(&[&bundle[..], more].concat()).exits(0).json()["outcome"].clone();
             (outcome, env.bed.registry.writes().is_empty())
@@ -973,8 +987,8 @@ fn an_equal_bundle_is_attached_only_with_the_option() {
 
 #[test]
 fn options_can_be_inferred() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     for (image, (architecture, _)) in release.images.iter().zip([AMD64, ARM64]) {
         env.write(&format!("result-{architecture}"), image.docker_archive());
     }
@@ -1000,8 +1014,8 @@ fn options_can_be_inferred() {
 
 #[test]
 fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let vote = |builder: &str, key: &str, more: &[&str]| {
         let config = release.images[0].config_digest.as_str();
         let all = ["attest", &release.reference, "--builder", builder, "--key", key, "--system", AMD64.1];
@@ -1019,7 +1033,7 @@ fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
     }
     assert!(!vote("basement", "basement.key", &[]).contains("will not count"));
     let sources = "sources = [\"https://github.com/acme/app\"]\n\n[[builder]]";
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", sources, 1));
+    env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", sources, 1));
     let warned = vote("github", "github.key", &["--source-uri", "git+https://github.com/acme/other"]);
     assert!(warned.contains("source-not-allowed"), "{warned}");
     let taken = vote("github", "github.key", &["--source-uri", "git+https://github.com/acme/app"]);
@@ -1028,8 +1042,8 @@ fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
 
 #[test]
 fn the_image_can_be_named_by_the_metadata_of_its_build() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let image = &release.images[0];
     let attest = |builder: &str, file: &str| {
         let key = format!("{builder}.key");
@@ -1043,7 +1057,9 @@ fn the_image_can_be_named_by_the_metadata_of_its_build() {
     let index =
         |name: &str| format!(r#"{{"containerimage.digest":"{}","image.name":"{name}"}}"#, release.digest);
     env.write("metadata.json", index(&env.repository()));
-    attest("garnix", "metadata.json").exits(2).says("only names the image in the repository of the release");
+    attest("garnix", "metadata.json")
+        .exits(2)
+        .fails_with("only names the image in the repository of the release");
     // The image that the builder pushed is read from its own repository.
     let elsewhere = format!("{}/garnix/app", env.host());
     let place = image.push(&env.host(), "garnix/app", "1").unwrap();
@@ -1051,7 +1067,7 @@ fn the_image_can_be_named_by_the_metadata_of_its_build() {
     env.write("metadata.json", named);
     attest("garnix", "metadata.json").exits(0);
     env.write("id", &release.images[1].config_digest);
-    attest("basement", "id").exits(1).says("config-differs");
+    attest("basement", "id").exits(1).fails_with("config-differs");
     let judged = env.quorate(&["verify", &release.reference, "--platform", "linux/amd64"]);
     assert!(judged.exits(0).stdout.contains("✓ approved"), "the files differ, and the images do not");
 
@@ -1061,7 +1077,7 @@ fn the_image_can_be_named_by_the_metadata_of_its_build() {
         image.config_digest
     );
     env.write("metadata.json", rerun);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     attest("garnix", "metadata.json").exits(0);
     assert!(env.bed.registry.writes().is_empty());
     // The narHash is that of the image ID in a file, or the given one.

@@ -1,21 +1,21 @@
 //! Bad input gets a clear error and changes nothing.
 
-use quorate_bed::{Answer, Fault, FaultAction};
+use quorate_bed::{CannedResponse, Fault, FaultAction};
 use quorate_support::{AMD64, ARM64, TestEnv};
 
 /// Asserts the exit code and the message, and that nothing was written or logged.
 #[track_caller]
-fn refused(env: &TestEnv, arguments: &[&str], code: i32, says: &str) {
-    env.bed.registry.clear_log();
+fn assert_refused(env: &TestEnv, arguments: &[&str], code: i32, says: &str) {
+    env.bed.registry.clear_requests();
     let logged = env.bed.log.size();
-    env.quorate(arguments).exits(code).says(says);
+    env.quorate(arguments).exits(code).fails_with(says);
     assert!(env.bed.registry.writes().is_empty(), "something was written");
     assert_eq!(env.bed.log.size(), logged, "something was logged");
 }
 
 #[test]
 fn malformed_references() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     for (bad, says) in [
         ("nginx:1", "names no registry host"),
         ("r.example/app", "no tag or digest"),
@@ -26,16 +26,16 @@ fn malformed_references() {
         ("https://r.example/app:1", "host"),
         ("r.example/app:latest\nnext", "not a tag"),
     ] {
-        refused(&env, &["verify", bad], 2, says);
-        refused(&env, &["promote", bad, "--tag", "latest"], 2, says);
+        assert_refused(&env, &["verify", bad], 2, says);
+        assert_refused(&env, &["promote", bad, "--tag", "latest"], 2, says);
     }
-    assert!(env.bed.registry.log().is_empty(), "no request is sent for a malformed reference");
+    assert!(env.bed.registry.requests().is_empty(), "no request is sent for a malformed reference");
 }
 
 #[test]
 fn malformed_options() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let image = release.reference.as_str();
     for (arguments, says) in [
         (vec!["promote", image, "--tag=-x"], "not a tag"),
@@ -53,26 +53,26 @@ fn malformed_options() {
         (vec!["verify", image, "--policy-digest="], "--policy-digest"),
         (vec!["verify", image, "--quorum="], "--quorum"),
         (vec!["verify", image, "--policy-digest", &release.digest], "not the pinned"),
-        (vec!["verify", &env.at("absent")], "there is no image"),
+        (vec!["verify", &env.reference("absent")], "there is no image"),
     ] {
-        refused(&env, &arguments, 2, says);
+        assert_refused(&env, &arguments, 2, says);
     }
     // The right digest is accepted.
     let digest = env.quorate(&["verify", image, "-o", "json"]).json()["policy"]["digest"].to_string();
     env.quorate(&["verify", image, "--policy-digest", digest.trim_matches('"')])
         .exits(1)
-        .says("votes are missing");
+        .fails_with("votes are missing");
     // `any` states explicitly that no value is required.
     let any = ["verify", image, "--policy-digest", "any", "--expect-commit", "any", "--quorum", "any"];
-    env.quorate(&any).exits(1).says("votes are missing");
+    env.quorate(&any).exits(1).fails_with("votes are missing");
     let empty = [("QUORATE_POLICY_DIGEST", "")];
-    env.quorate_with(&["verify", image], &empty).exits(2).says("--policy-digest");
+    env.quorate_with(&["verify", image], &empty).exits(2).fails_with("--policy-digest");
 }
 
 #[test]
 fn missing_services_have_no_public_default() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let key = env.path("github.key").display().to_string();
     let mut all =
         vec!["attest", &release.reference, "--builder", "github", "--key", &key, "--system", AMD64.1];
@@ -92,18 +92,18 @@ fn missing_services_have_no_public_default() {
         assert!(String::from_utf8_lossy(&output.stderr).contains(&option), "{option} is not named");
     }
     let plain = env.quorate_with(&all, &[("QUORATE_REKOR_URL", "http://rekor.example")]);
-    plain.exits(2).says("is not https");
+    plain.exits(2).fails_with("is not https");
     env.quorate(&all).exits(0);
 }
 
 #[test]
 fn malformed_policies() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let verify = ["verify", &release.reference, "--policy", "bad.toml"];
-    let good = env.policy(2);
+    let good = env.policy_text(2);
     env.write("bad.toml", &good);
-    env.quorate(&verify).exits(1).says("votes are missing");
+    env.quorate(&verify).exits(1).fails_with("votes are missing");
     // A key of zeros, which is no point on the curve.
     let of_zeros = format!("MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE{}A==", "A".repeat(85));
     env.write("zeros.pub", format!("-----BEGIN PUBLIC KEY-----\n{of_zeros}\n-----END PUBLIC KEY-----\n"));
@@ -120,9 +120,14 @@ fn malformed_policies() {
         (good.replace("linux/arm64", "linux/mips"), "linux/mips"),
     ] {
         env.write("bad.toml", bad);
-        refused(&env, &verify, 2, says);
+        assert_refused(&env, &verify, 2, says);
     }
-    refused(&env, &["verify", &release.reference, "--policy", "absent.toml"], 2, "cannot read the policy");
+    assert_refused(
+        &env,
+        &["verify", &release.reference, "--policy", "absent.toml"],
+        2,
+        "cannot read the policy",
+    );
     // A valid policy without a rule for this image.
     env.write("bad.toml", good.replace("acme/app", "acme/other"));
     let no_rule = env.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json();
@@ -131,8 +136,8 @@ fn malformed_policies() {
 
 #[test]
 fn malformed_predicates() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     for (option, value, says) in [
         ("--commit", "HEAD", "not a commit"),
         ("--commit", "5F1C2D9E8B7A6F5E4D3C2B1A09F8E7D6C5B4A392", "not a commit"),
@@ -142,29 +147,31 @@ fn malformed_predicates() {
         ("--nar-hash", "sha512-AAAA", "not a narHash"),
         ("--target", "packages.x86_64-linux.image", "contains a system"),
     ] {
-        env.bed.registry.clear_log();
-        env.attest(&release, "github", AMD64.1, &[option, value]).exits(2).says(says);
-        assert!(env.bed.registry.log().is_empty(), "{option} {value} was asked about");
+        env.bed.registry.clear_requests();
+        env.attest(&release, "github", AMD64.1, &[option, value]).exits(2).fails_with(says);
+        assert!(env.bed.registry.requests().is_empty(), "{option} {value} was asked about");
     }
     let attest =
         |system: &str, config: &str| env.attest_as(&release.reference, "github", system, config, &[]);
-    attest("x86_64-darwin", &release.images[0].config_digest).exits(2).says("not a system");
-    attest(AMD64.1, "sha256:aa").exits(2).says("not a digest");
-    attest("riscv64-linux", &release.images[0].config_digest).exits(2).says("the index has no linux/riscv64");
+    attest("x86_64-darwin", &release.images[0].config_digest).exits(2).fails_with("not a system");
+    attest(AMD64.1, "sha256:aa").exits(2).fails_with("not a digest");
+    attest("riscv64-linux", &release.images[0].config_digest)
+        .exits(2)
+        .fails_with("the index has no linux/riscv64");
     // The configuration of the other platform.
-    env.bed.registry.clear_log();
-    attest(AMD64.1, &release.images[1].config_digest).exits(1).says("config-differs");
+    env.bed.registry.clear_requests();
+    attest(AMD64.1, &release.images[1].config_digest).exits(1).fails_with("config-differs");
     assert!(env.bed.registry.writes().is_empty());
     // The narHash is not the one of `--result`.
     env.attest(&release, "github", AMD64.1, &["--result", "quorate.toml"])
         .exits(2)
-        .says("but `--result` has");
+        .fails_with("but `--result` has");
 }
 
 #[test]
 fn malformed_keys() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let good = std::fs::read_to_string(env.path("github.key")).unwrap();
     for (content, says) in [
         (String::new(), "no `PRIVATE KEY` block"),
@@ -177,12 +184,12 @@ fn malformed_keys() {
     ] {
         assert_ne!(content, good);
         env.write("bad.key", content);
-        env.bed.registry.clear_log();
-        env.attest(&release, "bad", AMD64.1, &[]).exits(2).says(says);
-        assert!(env.bed.registry.log().is_empty());
-        env.quorate(&["key", "public", "bad.key"]).exits(2).says(says);
+        env.bed.registry.clear_requests();
+        env.attest(&release, "bad", AMD64.1, &[]).exits(2).fails_with(says);
+        assert!(env.bed.registry.requests().is_empty());
+        env.quorate(&["key", "public", "bad.key"]).exits(2).fails_with(says);
     }
-    env.quorate(&["key", "generate", "github.key"]).exits(2).says("exists already");
+    env.quorate(&["key", "generate", "github.key"]).exits(2).fails_with("exists already");
     assert_eq!(std::fs::read_to_string(env.path("github.key")).unwrap(), good, "the key was left alone");
     let public = env.quorate(&["key", "public", "github.key"]).exits(0);
     assert_eq!(public.stdout, std::fs::read_to_string(env.path("github.key.pub")).unwrap());
@@ -190,11 +197,11 @@ fn malformed_keys() {
 
 #[test]
 fn malformed_and_foreign_trusted_roots() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let verify = ["verify", &release.reference, "--trusted-root", "bad.json", "-o", "json"];
-    refused(
+    assert_refused(
         &env,
         &["verify", &release.reference, "--trusted-root", "absent.json"],
         3,
@@ -202,19 +209,19 @@ fn malformed_and_foreign_trusted_roots() {
     );
     for bad in ["", "{}", "[]", "{\"mediaType\":\"x\",\"tlogs\":[]}"] {
         env.write("bad.json", bad);
-        refused(&env, &verify, 3, "trusted root");
+        assert_refused(&env, &verify, 3, "trusted root");
     }
     // With the trusted root of another instance, no vote counts.
-    let other = TestEnv::open();
+    let other = TestEnv::start();
     env.write("bad.json", other.bed.trusted_root().to_string());
     let verdict = env.quorate(&verify).exits(1).json();
     assert_eq!(verdict["verdict"], "short");
-    assert_eq!(quorate_support::cell(&verdict, "linux/amd64", "github"), "rejected log-unknown");
+    assert_eq!(quorate_support::describe_cell(&verdict, "linux/amd64", "github"), "rejected log-unknown");
     // A vote that would not count is not attached.
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     env.attest(&release, "basement", AMD64.1, &["--trusted-root", "bad.json"])
         .exits(3)
-        .says("does not verify");
+        .fails_with("does not verify");
     assert!(env.bed.registry.writes().is_empty());
 }
 
@@ -222,13 +229,13 @@ fn malformed_and_foreign_trusted_roots() {
 fn malformed_bundles_are_ignored_with_a_reason() {
     for referrers in [true, false] {
         let env = TestEnv::new(quorate_bed::RegistryOptions { referrers, ..Default::default() });
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         let attached = env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(0).json();
         let carrier = attached["attached"]["manifest"].as_str().unwrap();
-        let manifest = quorate_bed::client::manifest(&env.host(), "acme/app", carrier).unwrap().body;
+        let manifest = quorate_bed::client::get_manifest(&env.host(), "acme/app", carrier).unwrap().body;
         let manifest: serde_json::Value = serde_json::from_slice(&manifest).unwrap();
         let bundle = manifest["layers"][0]["data"].as_str().unwrap();
-        let bundle = String::from_utf8(decode(bundle)).unwrap();
+        let bundle = String::from_utf8(decode_base64(bundle)).unwrap();
         for (n, (from, to, reason)) in [
             ("v0.3", "v0.2", "bundle-version"),
             ("\"tlogEntries\"", "\"TlogEntries\"", "bundle-malformed"),
@@ -241,7 +248,7 @@ fn malformed_bundles_are_ignored_with_a_reason() {
         {
             let bad = bundle.replacen(from, to, 1);
             assert_ne!(bad, bundle, "{from} is not in the bundle");
-            attach(&env, &manifest, bad.as_bytes(), n);
+            attach_bytes_as_bundle(&env, &manifest, bad.as_bytes(), n);
             let verdict = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
             let reasons: Vec<&str> = verdict["ignored"]
                 .as_array()
@@ -251,7 +258,7 @@ fn malformed_bundles_are_ignored_with_a_reason() {
                 .collect();
             assert!(reasons.contains(&reason), "{from} → {to}: {reasons:?}");
             assert_eq!(
-                quorate_support::cell(&verdict, "linux/amd64", "github"),
+                quorate_support::describe_cell(&verdict, "linux/amd64", "github"),
                 "counted",
                 "the good one still counts"
             );
@@ -261,10 +268,10 @@ fn malformed_bundles_are_ignored_with_a_reason() {
 
 #[test]
 fn a_wrong_size_refuses_the_image() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let body = |digest: &str| -> serde_json::Value {
-        let found = quorate_bed::client::manifest(&env.host(), "acme/app", digest).unwrap().body;
+        let found = quorate_bed::client::get_manifest(&env.host(), "acme/app", digest).unwrap().body;
         serde_json::from_slice(&found).unwrap()
     };
     let put = |reference: &str, kind: &str, bytes: &[u8]| {
@@ -280,15 +287,15 @@ fn a_wrong_size_refuses_the_image() {
     index["manifests"][0]["size"] = image.len().into();
     let index = index.to_string().into_bytes();
     put("untrue", "application/vnd.oci.image.index.v1+json", &index);
-    let verdict = env.quorate(&["verify", &env.at("untrue"), "-o", "json"]).exits(1).json();
+    let verdict = env.quorate(&["verify", &env.reference("untrue"), "-o", "json"]).exits(1).json();
     assert_eq!(verdict["refusals"][0]["reason"], "child-malformed");
     assert_eq!(verdict["verdict"], "refused");
 }
 
 #[test]
 fn long_untrusted_text_is_shortened() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let long = "x".repeat(900_000);
     env.write("bundle.json", serde_json::json!({ "mediaType": long }).to_string());
     let verdict =
@@ -298,25 +305,25 @@ fn long_untrusted_text_is_shortened() {
     let detail = ignored["detail"].as_str().unwrap();
     assert!(detail.starts_with("`mediaType` is \"xxx") && detail.len() < 1_100, "{} bytes", detail.len());
 
-    let index = quorate_bed::client::manifest(&env.host(), "acme/app", &release.digest).unwrap().body;
+    let index = quorate_bed::client::get_manifest(&env.host(), "acme/app", &release.digest).unwrap().body;
     let mut index: serde_json::Value = serde_json::from_slice(&index).unwrap();
     index["manifests"][0]["mediaType"] = long.into();
     let bytes = index.to_string().into_bytes();
     let kind = "application/vnd.oci.image.index.v1+json";
     quorate_bed::client::put_manifest(&env.host(), "acme/app", "long", kind, &bytes).unwrap();
-    let verdict = env.quorate(&["verify", &env.at("long"), "-o", "json"]).exits(1).json();
+    let verdict = env.quorate(&["verify", &env.reference("long"), "-o", "json"]).exits(1).json();
     let refusal = &verdict["refusals"][0];
     assert_eq!(refusal["reason"], "index-nested");
     assert!(refusal["detail"].as_str().unwrap().len() < 1_100);
 }
 
-fn decode(base64: &str) -> Vec<u8> {
+fn decode_base64(base64: &str) -> Vec<u8> {
     use base64::Engine as _;
     base64::engine::general_purpose::STANDARD.decode(base64).unwrap()
 }
 
 /// Attaches other bytes like a valid bundle: as a referrer, and under the next tag.
-fn attach(env: &TestEnv, like: &serde_json::Value, bundle: &[u8], n: usize) {
+fn attach_bytes_as_bundle(env: &TestEnv, like: &serde_json::Value, bundle: &[u8], n: usize) {
     use base64::Engine as _;
     let digest = quorate_bed::image::digest(bundle);
     let host = env.host();
@@ -348,47 +355,47 @@ fn attach(env: &TestEnv, like: &serde_json::Value, bundle: &[u8], n: usize) {
 
 #[test]
 fn assemble_refuses_unsuitable_images() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
     env.push("git-1-arm64", "amd64", "mislabelled");
     env.push("git-1-aarch64-linux", "amd64", "mislabelled");
     env.push("plain", "arm64", "hello");
     env.push("twin", "arm64", "other");
     env.push("mips", "mips64le", "hello");
-    let (amd64, target) = (env.at("git-1-amd64"), env.at("git-1"));
+    let (amd64, target) = (env.reference("git-1-amd64"), env.reference("git-1"));
     for (sources, reason) in [
-        (vec![env.at("git-1-arm64")], "suffix-mismatch"),
-        (vec![env.at("git-1-aarch64-linux")], "suffix-mismatch"),
-        (vec![env.at("plain"), env.at("twin")], "duplicate-platform"),
+        (vec![env.reference("git-1-arm64")], "suffix-mismatch"),
+        (vec![env.reference("git-1-aarch64-linux")], "suffix-mismatch"),
+        (vec![env.reference("plain"), env.reference("twin")], "duplicate-platform"),
         (vec![amd64.clone(), amd64.clone()], "duplicate-digest"),
-        (vec![env.at("mips")], "platform-unknown"),
+        (vec![env.reference("mips")], "platform-unknown"),
     ] {
         let mut arguments = vec!["assemble", &target];
         arguments.extend(sources.iter().map(String::as_str));
-        refused(&env, &arguments, 1, reason);
+        assert_refused(&env, &arguments, 1, reason);
         arguments.extend(["-o", "json"]);
         assert_eq!(env.quorate(&arguments).exits(1).json()["reason"], reason);
     }
-    refused(&env, &["assemble", &target, &env.at("absent")], 2, "there is no image");
-    refused(&env, &["assemble", &env.repository()], 2, "there are no images for the index");
-    assert_eq!(env.named("git-1"), None);
-    let arm64 = env.at("plain");
+    assert_refused(&env, &["assemble", &target, &env.reference("absent")], 2, "there is no image");
+    assert_refused(&env, &["assemble", &env.repository()], 2, "there are no images for the index");
+    assert_eq!(env.tag_digest("git-1"), None);
+    let arm64 = env.reference("plain");
     env.quorate(&["assemble", &target, &amd64, &arm64]).exits(0);
-    assert!(env.named("git-1").is_some());
+    assert!(env.tag_digest("git-1").is_some());
 }
 
 #[test]
 fn assemble_does_not_write_the_tags_of_releases() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
-    let source = env.at("git-1-amd64");
+    let source = env.reference("git-1-amd64");
     for tag in ["latest", "1.0.0", "v2"] {
-        refused(&env, &["assemble", &env.at(tag), &source], 2, "does not write the tag");
-        assert_eq!(env.named(tag), None);
+        assert_refused(&env, &["assemble", &env.reference(tag), &source], 2, "does not write the tag");
+        assert_eq!(env.tag_digest(tag), None);
     }
     // Without a policy, no rule reserves versions. `latest` is always refused.
     let run = |tag: &str| {
-        let target = env.at(tag);
+        let target = env.reference(tag);
         let output =
             env.command(&["assemble", &target, &source]).env_remove("QUORATE_POLICY").output().unwrap();
         output.status.code()
@@ -399,10 +406,10 @@ fn assemble_does_not_write_the_tags_of_releases() {
 
 #[test]
 fn the_same_images_give_the_same_index() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
     env.push("git-1-arm64", "arm64", "hello");
-    let (amd64, arm64) = (env.at("git-1-amd64"), env.at("git-1-arm64"));
+    let (amd64, arm64) = (env.reference("git-1-amd64"), env.reference("git-1-arm64"));
     let digest = |sources: [&str; 2]| {
         let arguments = [
             "assemble",
@@ -425,40 +432,40 @@ fn the_same_images_give_the_same_index() {
 
 #[test]
 fn a_registry_that_is_down() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     // A bound socket that does not listen keeps its port from other tests.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let nobody = socket.local_addr().unwrap().to_string();
     let image = format!("{nobody}/acme/app:1");
-    env.write("quorate.toml", env.policy(2).replace(&env.host(), &nobody));
-    let run = env.quorate(&["verify", &image, "-o", "json"]).exits(3).says("registry-unreachable");
+    env.write("quorate.toml", env.policy_text(2).replace(&env.host(), &nobody));
+    let run = env.quorate(&["verify", &image, "-o", "json"]).exits(3).fails_with("registry-unreachable");
     assert_eq!(run.json()["verdict"], serde_json::Value::Null);
-    env.quorate(&["promote", &image, "--tag", "latest"]).exits(3).says("registry-unreachable");
+    env.quorate(&["promote", &image, "--tag", "latest"]).exits(3).fails_with("registry-unreachable");
 }
 
 #[test]
 fn a_registry_with_wrong_answers() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let child = format!("/manifests/{}", release.images[0].manifest_digest);
     let config = format!("/blobs/{}", release.images[0].config_digest);
     let always = |action: FaultAction, path: &str| Fault::new(action).method("GET").path(path);
     for path in ["/manifests/git-1", child.as_str(), config.as_str(), "/referrers/"] {
         for (name, action) in [
-            ("500", FaultAction::Status(Answer::status(500))),
-            ("503", FaultAction::Status(Answer::status(503).header("retry-after", "1"))),
-            ("429", FaultAction::Status(Answer::status(429))),
-            ("403", FaultAction::Status(Answer::status(403))),
+            ("500", FaultAction::Status(CannedResponse::status(500))),
+            ("503", FaultAction::Status(CannedResponse::status(503).header("retry-after", "1"))),
+            ("429", FaultAction::Status(CannedResponse::status(429))),
+            ("403", FaultAction::Status(CannedResponse::status(403))),
             ("half a body", FaultAction::HalfBody),
             ("truncated", FaultAction::Truncate),
             ("other bytes", FaultAction::Replace(b"{\"schemaVersion\":2}".to_vec())),
             ("reset", FaultAction::Reset),
         ] {
             env.bed.registry.clear_faults();
-            env.bed.registry.clear_log();
-            env.bed.registry.fault(always(action, path));
+            env.bed.registry.clear_requests();
+            env.bed.registry.add_fault(always(action, path));
             let run = env.quorate(&[
                 "promote",
                 &release.reference,
@@ -472,7 +479,7 @@ fn a_registry_with_wrong_answers() {
             assert!(matches!(run.code, 1 | 3), "{path} {name}: exit {}: {}", run.code, run.stderr);
             assert_ne!(run.json()["verdict"], "met", "{path} {name}");
             assert!(env.bed.registry.writes().is_empty(), "{path} {name}: something was written");
-            assert_eq!(env.named("latest"), None);
+            assert_eq!(env.tag_digest("latest"), None);
             // A refusal needs a wrong answer that will not change.
             if run.code == 1 {
                 assert_eq!((path, name), ("/manifests/git-1", "other bytes"), "{}", run.stdout);
@@ -485,11 +492,12 @@ fn a_registry_with_wrong_answers() {
 
 #[test]
 fn html_instead_of_a_registry() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
-    env.bed.registry.fault(Fault::new(FaultAction::Html).method("GET").path("/manifests/"));
-    let run = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(3).says("registry-malformed");
+    env.bed.registry.add_fault(Fault::new(FaultAction::Html).method("GET").path("/manifests/"));
+    let run =
+        env.quorate(&["verify", &release.reference, "-o", "json"]).exits(3).fails_with("registry-malformed");
     assert_eq!(run.json()["verdict"], serde_json::Value::Null);
     env.bed.registry.clear_faults();
     env.quorate(&["verify", &release.reference]).exits(0);
@@ -497,28 +505,28 @@ fn html_instead_of_a_registry() {
 
 #[test]
 fn services_that_fail_leave_nothing_half_done() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let attest = || {
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         // Otherwise, this run would complete the vote of an earlier run.
         let _ = std::fs::remove_dir_all(env.path(".local"));
         env.attest(&release, "github", ARM64.1, &["-o", "json"])
     };
     for fault in [Fault::status(500), Fault::status(400), Fault::new(FaultAction::Html)] {
-        env.bed.log.fault(fault);
+        env.bed.log.add_fault(fault);
         attest().exits(3);
         assert!(env.bed.registry.writes().is_empty());
         env.bed.log.clear_faults();
     }
     for fault in [Fault::status(500), Fault::status(400), Fault::new(FaultAction::Html)] {
-        env.bed.tsa.fault(fault);
+        env.bed.tsa.add_fault(fault);
         attest().exits(3);
         assert!(env.bed.registry.writes().is_empty());
         env.bed.tsa.clear_faults();
     }
     // The log has the entry, but the answer is lost: the entry is read from the tiles of the log.
-    env.bed.log.fault(Fault::new(FaultAction::AfterWriteStatus(Answer::status(502))).times(1));
+    env.bed.log.add_fault(Fault::new(FaultAction::AfterWriteStatus(CannedResponse::status(502))).times(1));
     let logged = env.bed.log.size();
     attest().exits(0);
     assert_eq!(env.bed.log.size(), logged + 1);
@@ -526,7 +534,7 @@ fn services_that_fail_leave_nothing_half_done() {
 
 #[test]
 fn a_key_that_is_given_instead_of_its_file_is_not_printed() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = env.push("git-1-amd64", "amd64", "hello");
     let secret = "-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMG\n-----END PRIVATE KEY-----\n";
     let arguments = [
@@ -541,15 +549,15 @@ fn a_key_that_is_given_instead_of_its_file_is_not_printed() {
         "--sequence",
         "1",
     ];
-    let reference = env.at("git-1-amd64");
+    let reference = env.reference("git-1-amd64");
     let arguments = [&["attest", &reference, "--builder", "github"][..], &arguments].concat();
     let run = env.quorate_with(&arguments, &[("QUORATE_KEY", secret)]);
     assert!(!run.stderr.contains("MIGHAg"), "{}", run.stderr);
-    run.exits(2).says("`--key` contains a private key");
+    run.exits(2).fails_with("`--key` contains a private key");
     let help = env.quorate_with(&["attest", "--help"], &[("QUORATE_KEY", secret)]).exits(0);
     assert!(!help.stdout.contains("MIGHAg"), "{}", help.stdout);
     let service = ["--key", "github.key", "--rekor-url", "https://user:hidden@rekor.example"];
     let run = env.quorate(&[&arguments[..], &service].concat());
     assert!(!run.stderr.contains("hidden"), "{}", run.stderr);
-    run.exits(2).says("contains a login");
+    run.exits(2).fails_with("contains a login");
 }

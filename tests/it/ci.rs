@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use quorate_bed::{Answer, Fault, FaultAction};
-use quorate_support::{Run, TestEnv};
+use quorate_bed::{CannedResponse, Fault, FaultAction};
+use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::Value;
 
 /// Runs a command as a step of a job. Returns the step outputs and the summary.
-fn step(env: &TestEnv, arguments: &[&str]) -> (Run, BTreeMap<String, String>, String) {
+fn run_as_step(env: &TestEnv, arguments: &[&str]) -> (ProgramOutput, BTreeMap<String, String>, String) {
     for file in ["output", "summary"] {
         env.write(file, "");
     }
@@ -20,11 +20,11 @@ fn step(env: &TestEnv, arguments: &[&str]) -> (Run, BTreeMap<String, String>, St
         ("GITHUB_STEP_SUMMARY", summary.to_str().unwrap()),
     ];
     let run = env.quorate_with(arguments, &environment);
-    (run, outputs(&fs::read_to_string(&output).unwrap()), fs::read_to_string(&summary).unwrap())
+    (run, parse_step_outputs(&fs::read_to_string(&output).unwrap()), fs::read_to_string(&summary).unwrap())
 }
 
 /// Reads the file as the runner does: `name=value`, or `name<<delimiter` and lines up to it.
-fn outputs(text: &str) -> BTreeMap<String, String> {
+fn parse_step_outputs(text: &str) -> BTreeMap<String, String> {
     let mut outputs = BTreeMap::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
@@ -36,39 +36,40 @@ fn outputs(text: &str) -> BTreeMap<String, String> {
 }
 
 /// Lines that the runner would execute as commands, except our error annotations.
-fn commands(run: &Run) -> Vec<String> {
+fn runner_commands(run: &ProgramOutput) -> Vec<String> {
     let lines = run.stdout.lines().chain(run.stderr.lines());
     let command = |line: &&str| line.trim_start().starts_with("::") || line.contains("##[");
     let ours = |line: &&str| line.starts_with("::error title=quorate::");
     lines.filter(command).filter(|line| !ours(line)).map(str::to_owned).collect()
 }
 
-fn names(outputs: &BTreeMap<String, String>) -> Vec<&str> {
+fn output_names(outputs: &BTreeMap<String, String>) -> Vec<&str> {
     outputs.keys().map(String::as_str).collect()
 }
 
 #[test]
 fn each_command_writes_outputs_and_a_summary() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     for architecture in ["amd64", "arm64"] {
         env.push(&format!("git-1-{architecture}"), architecture, "hello");
     }
-    let (target, amd64, arm64) = (env.at("git-1"), env.at("git-1-amd64"), env.at("git-1-arm64"));
-    let (run, told, summary) = step(&env, &["assemble", &target, &amd64, &arm64, "--tag", "pr-7"]);
+    let (target, amd64, arm64) =
+        (env.reference("git-1"), env.reference("git-1-amd64"), env.reference("git-1-arm64"));
+    let (run, told, summary) = run_as_step(&env, &["assemble", &target, &amd64, &arm64, "--tag", "pr-7"]);
     let run = run.exits(0);
-    let digest = env.named("git-1").unwrap();
+    let digest = env.tag_digest("git-1").unwrap();
     let image = format!("{}@{digest}", env.repository());
     assert_eq!(run.stdout.lines().next(), Some(image.as_str()));
     assert!(!run.stderr.contains("::"), "{}", run.stderr);
-    assert_eq!(names(&told), ["digest", "image", "json", "tags"]);
+    assert_eq!(output_names(&told), ["digest", "image", "json", "tags"]);
     assert_eq!((&told["digest"], &told["image"], told["tags"].as_str()), (&digest, &image, "git-1\npr-7"));
     let json: Value = serde_json::from_str(&told["json"]).unwrap();
     assert_eq!(json["image"]["digest"], digest.as_str());
     assert!(summary.contains(&image) && summary.contains("| `linux/arm64` |"), "{summary}");
 
-    let (run, told, summary) = step(&env, &["verify", &target]);
+    let (run, told, summary) = run_as_step(&env, &["verify", &target]);
     let run = run.exits(1);
-    assert_eq!(names(&told), ["json", "verdict"], "a refused image is not an output");
+    assert_eq!(output_names(&told), ["json", "verdict"], "a refused image is not an output");
     assert_eq!(told["verdict"], "short");
     assert!(summary.contains("### ✗ refused\\: votes are missing"), "{summary}");
     let annotation =
@@ -78,51 +79,52 @@ fn each_command_writes_outputs_and_a_summary() {
     let release = quorate_support::Release {
         reference: target.clone(),
         digest: digest.clone(),
-        images: ["amd64", "arm64"].map(|architecture| quorate_support::build(architecture, "hello")),
+        images: ["amd64", "arm64"].map(|architecture| quorate_support::build_image(architecture, "hello")),
     };
     env.attest_all(&release, &["github", "garnix"]);
-    let (run, told, summary) = step(&env, &["promote", &target, "--tag", "latest"]);
+    let (run, told, summary) = run_as_step(&env, &["promote", &target, "--tag", "latest"]);
     run.exits(0);
-    assert_eq!(names(&told), ["digest", "image", "json", "outcome", "tags", "verdict"]);
+    assert_eq!(output_names(&told), ["digest", "image", "json", "outcome", "tags", "verdict"]);
     assert_eq!(
         (told["outcome"].as_str(), told["verdict"].as_str(), &told["digest"]),
         ("moved", "met", &digest)
     );
     assert!(summary.contains("| `linux/amd64` | 2 of 2 | ✓ counted | ✓ counted | · missing |"), "{summary}");
     assert!(summary.contains(&format!("| `latest` | created | `{digest}` |")), "{summary}");
-    let (run, told, _) = step(&env, &["verify", &target]);
+    let (run, told, _) = run_as_step(&env, &["verify", &target]);
     run.exits(0);
     assert_eq!((told["verdict"].as_str(), &told["image"]), ("met", &image));
 }
 
 #[test]
 fn no_image_is_output_after_a_refusal_or_a_dry_run() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
-    let source = env.at("git-1-amd64");
+    let source = env.reference("git-1-amd64");
     let assemble = |more: &[&str]| {
-        let (run, told, summary) = step(&env, &[&["assemble", &env.at("git-1"), &source], more].concat());
-        assert_eq!(names(&told), ["json"], "{more:?}");
+        let (run, told, summary) =
+            run_as_step(&env, &[&["assemble", &env.reference("git-1"), &source], more].concat());
+        assert_eq!(output_names(&told), ["json"], "{more:?}");
         (run, summary)
     };
     let (run, summary) = assemble(&[]);
-    run.exits(1).says("platform-missing");
+    run.exits(1).fails_with("platform-missing");
     assert!(summary.contains("### ✗ Not assembled: `platform-missing`"), "{summary}");
     let (run, summary) = assemble(&["--platforms", "linux/amd64", "--dry-run"]);
     run.exits(0);
     assert!(summary.contains("Would assemble"), "{summary}");
     let (run, summary) = assemble(&["--tag", "latest"]);
-    run.exits(2).says("does not write the tag");
+    run.exits(2).fails_with("does not write the tag");
     assert!(summary.contains("does not write the tag"), "{summary}");
 }
 
 #[test]
 fn outputs_are_written_only_in_a_ci_job() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
-    let (source, target) = (env.at("git-1-amd64"), env.at("git-1"));
+    let (source, target) = (env.reference("git-1-amd64"), env.reference("git-1"));
     let arguments = ["assemble", &target, &source];
-    let (run, told, summary) = step(&env, &[&arguments[..], &["--ci", "none"]].concat());
+    let (run, told, summary) = run_as_step(&env, &[&arguments[..], &["--ci", "none"]].concat());
     assert!(!run.exits(1).stderr.contains("::error"));
     assert!(told.is_empty() && summary.is_empty());
     let output = env.path("output");
@@ -136,20 +138,21 @@ fn outputs_are_written_only_in_a_ci_job() {
 
 #[test]
 fn a_result_that_cannot_be_written_for_the_job_is_an_error() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
-    let arguments = ["assemble", &env.at("git-1"), &env.at("git-1-amd64"), "--platforms", "linux/amd64"];
+    let arguments =
+        ["assemble", &env.reference("git-1"), &env.reference("git-1-amd64"), "--platforms", "linux/amd64"];
     let folder = env.folder().to_str().unwrap();
     let run = env.quorate_with(&arguments, &[("GITHUB_ACTIONS", "true"), ("GITHUB_OUTPUT", folder)]);
-    run.exits(3).says("for the CI job");
+    run.exits(3).fails_with("for the CI job");
     env.quorate(&arguments).exits(0);
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn a_result_that_cannot_be_printed_is_an_error() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let mut command = env.command(&["verify", &release.reference]);
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let output = command.stdout(full).output().unwrap();
@@ -161,29 +164,29 @@ fn a_result_that_cannot_be_printed_is_an_error() {
 
 #[test]
 fn untrusted_text_is_no_command_of_the_runner() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let hostile = "x\r\n::set-output name=digest::evil\n  ::stop-commands::x\n##[set-output name=digest]evil";
     let body = serde_json::json!({"errors": [{"code": "DENIED", "message": hostile}]}).to_string();
-    let answer = Answer::status(403).body("application/json", body);
-    env.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("manifests/hostile"));
-    let target = env.at("hostile");
+    let answer = CannedResponse::status(403).body("application/json", body);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(answer)).path("manifests/hostile"));
+    let target = env.reference("hostile");
     for more in [&[][..], &["-o", "json"]] {
-        let (run, told, summary) = step(&env, &[&["verify", &target], more].concat());
-        let run = run.exits(3).says("evil");
-        assert_eq!(commands(&run), Vec::<String>::new());
-        assert_eq!(names(&told), ["json"]);
+        let (run, told, summary) = run_as_step(&env, &[&["verify", &target], more].concat());
+        let run = run.exits(3).fails_with("evil");
+        assert_eq!(runner_commands(&run), Vec::<String>::new());
+        assert_eq!(output_names(&told), ["json"]);
         assert!(!summary.contains("\n::"), "{summary}");
     }
     // An argument that an error message repeats.
     for arguments in [&["verify", hostile][..], &["promote", &target, "--tag", hostile], &[hostile]] {
-        let (run, told, summary) = step(&env, arguments);
-        let run = run.exits(2).says("evil");
-        assert_eq!(commands(&run), Vec::<String>::new(), "{}", run.stderr);
+        let (run, told, summary) = run_as_step(&env, arguments);
+        let run = run.exits(2).fails_with("evil");
+        assert_eq!(runner_commands(&run), Vec::<String>::new(), "{}", run.stderr);
         assert!(run.stderr.contains("\n::error title=quorate::"), "{}", run.stderr);
         assert!(told.is_empty() && summary.is_empty());
     }
     // A label that an error message repeats.
-    let mut image = quorate_support::build("amd64", "hello");
+    let mut image = quorate_support::build_image("amd64", "hello");
     let mut config: Value = serde_json::from_slice(&image.config).unwrap();
     config["config"]["Labels"] = serde_json::json!({"org.opencontainers.image.revision": hostile});
     let old = (image.config_digest.clone(), image.config.len());
@@ -195,10 +198,10 @@ fn untrusted_text_is_no_command_of_the_runner() {
         .replace(&format!("\"size\":{}", old.1), &format!("\"size\":{}", image.config.len()))
         .into_bytes();
     image.push(&env.host(), "acme/app", "labelled").unwrap();
-    let labelled = env.at("labelled");
+    let labelled = env.reference("labelled");
     let arguments = [
         "assemble",
-        &env.at("x"),
+        &env.reference("x"),
         &labelled,
         "--platforms",
         "linux/amd64",
@@ -206,10 +209,10 @@ fn untrusted_text_is_no_command_of_the_runner() {
         quorate_support::COMMIT,
     ];
     for more in [&[][..], &["-o", "json"]] {
-        let (run, told, summary) = step(&env, &[&arguments[..], more].concat());
-        let run = run.exits(1).says("revision-mismatch");
-        assert_eq!(commands(&run), Vec::<String>::new(), "{}{}", run.stdout, run.stderr);
-        assert_eq!(names(&told), ["json"]);
+        let (run, told, summary) = run_as_step(&env, &[&arguments[..], more].concat());
+        let run = run.exits(1).fails_with("revision-mismatch");
+        assert_eq!(runner_commands(&run), Vec::<String>::new(), "{}{}", run.stdout, run.stderr);
+        assert_eq!(output_names(&told), ["json"]);
         assert!(!summary.contains("::stop") && summary.contains(r"\:\:stop"), "{summary}");
         if !more.is_empty() {
             assert!(run.json()["detail"].as_str().unwrap().contains(hostile), "JSON keeps the text");
@@ -219,67 +222,67 @@ fn untrusted_text_is_no_command_of_the_runner() {
 
 #[test]
 fn names_in_the_output_of_promote_are_no_commands() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     // An operator and a file whose names contain commands of the runner.
     let hostile = "##[add-path]/tmp ::set-output name=digest::evil";
-    let policy = env.policy(3).replace("operator = \"Garnix\"", &format!("operator = \"{hostile}\""));
+    let policy = env.policy_text(3).replace("operator = \"Garnix\"", &format!("operator = \"{hostile}\""));
     env.write("quorate.toml", policy);
     env.attest_all(&release, &["github", "garnix"]);
     for more in [&[][..], &["-o", "json"]] {
         let arguments = [&["promote", &release.reference, "--tag", "latest,1.0.0"], more].concat();
-        let (run, told, summary) = step(&env, &arguments);
-        assert_eq!(commands(&run.exits(1)), Vec::<String>::new());
-        assert_eq!(names(&told), ["json", "outcome", "verdict"], "a refused image is not an output");
+        let (run, told, summary) = run_as_step(&env, &arguments);
+        assert_eq!(runner_commands(&run.exits(1)), Vec::<String>::new());
+        assert_eq!(output_names(&told), ["json", "outcome", "verdict"], "a refused image is not an output");
         assert_eq!((told["outcome"].as_str(), told["verdict"].as_str()), ("refused", "short"));
         assert!(!summary.contains("\n::") && !summary.contains("##["), "{summary}");
 
         let file = "x\n::stop-commands::x\n##[add-path]tmp";
         env.write(file.replace('/', "_").as_str(), "no journal\n");
         let arguments = [&arguments[..], &["--journal", file]].concat();
-        let (run, told, summary) = step(&env, &arguments);
+        let (run, told, summary) = run_as_step(&env, &arguments);
         let run = run.exits(2);
         assert!(run.stderr.contains("journal-malformed"), "{}", run.stderr);
-        assert_eq!(commands(&run), Vec::<String>::new(), "{}", run.stderr);
-        assert_eq!(names(&told), ["json"]);
+        assert_eq!(runner_commands(&run), Vec::<String>::new(), "{}", run.stderr);
+        assert_eq!(output_names(&told), ["json"]);
         assert!(!summary.contains("\n::") && !summary.contains("##["), "{summary}");
     }
     // If a tag must not move, the summary and the outputs have the reason.
-    env.write("quorate.toml", env.policy(2));
-    let (run, told, summary) = step(&env, &["promote", &release.reference, "--tag", "latest,1.0.0"]);
+    env.write("quorate.toml", env.policy_text(2));
+    let (run, told, summary) = run_as_step(&env, &["promote", &release.reference, "--tag", "latest,1.0.0"]);
     run.exits(0);
     assert_eq!(told["image"], format!("{}@{}", env.repository(), release.digest));
     assert!(summary.contains("| `1.0.0` | created |"), "{summary}");
-    let other = env.release("git-2", "other");
+    let other = env.assemble_candidate("git-2", "other");
     env.attest_all(&other, &["github", "garnix"]);
-    let (run, told, summary) = step(&env, &["promote", &other.reference, "--tag", "1.0.0"]);
+    let (run, told, summary) = run_as_step(&env, &["promote", &other.reference, "--tag", "1.0.0"]);
     let run = run.exits(1);
     assert!(
         run.stderr
             .contains("\n::error title=quorate::no tag moved, because `1.0.0` cannot move (tag-immutable)")
     );
-    assert_eq!(names(&told), ["json", "outcome", "verdict"]);
+    assert_eq!(output_names(&told), ["json", "outcome", "verdict"]);
     assert!(summary.contains("| `1.0.0` | refused `tag-immutable` |"), "{summary}");
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn if_the_result_cannot_be_printed_moved_tags_are_reported() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let arguments = ["promote", &release.reference, "--tag", "latest"];
     // Known problems are reported before tags move.
     let folder = env.folder().to_str().unwrap().to_owned();
     let job = [("GITHUB_ACTIONS", "true"), ("GITHUB_OUTPUT", folder.as_str())];
-    env.quorate_with(&arguments, &job).exits(3).says("for the CI job");
-    assert_eq!(env.named("latest"), None);
+    env.quorate_with(&arguments, &job).exits(3).fails_with("for the CI job");
+    assert_eq!(env.tag_digest("latest"), None);
 
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let output = env.command(&arguments).stdout(full).output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(3), "{said}");
     assert!(said.contains(&format!("but `latest` has moved to {}", release.digest)), "{said}");
-    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(release.digest.as_str()));
     let again = env.quorate(&arguments).exits(0);
     assert!(again.stdout.contains("already promoted"), "{}", again.stdout);
 }
@@ -287,10 +290,10 @@ fn if_the_result_cannot_be_printed_moved_tags_are_reported() {
 #[cfg(unix)]
 #[test]
 fn a_pipe_without_data_does_not_outlast_the_timeout() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let pipe = env.path("pipe");
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let image = env.at("git-1");
+    let image = env.reference("git-1");
     let run = env.quorate(&["verify", &image, "--policy", pipe.to_str().unwrap(), "--timeout", "1"]);
-    run.exits(3).says("the time is over").says("a pipe that no process writes to");
+    run.exits(3).fails_with("the time is over").fails_with("a pipe that no process writes to");
 }

@@ -3,8 +3,8 @@
 use std::fs;
 
 use quorate_bed::client;
-use quorate_bed::image::{archive, layered_archive};
-use quorate_support::{TestEnv, build};
+use quorate_bed::image::{build_archive, layered_archive};
+use quorate_support::{TestEnv, build_image};
 use serde_json::{Value, json};
 
 fn compare(env: &TestEnv, one: &str, other: &str, code: i32) -> Value {
@@ -13,8 +13,8 @@ fn compare(env: &TestEnv, one: &str, other: &str, code: i32) -> Value {
 
 #[test]
 fn equal_images_are_equal_in_every_location() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let [amd64, _] = &release.images;
     env.write("built.tar", amd64.docker_archive());
     let whole = format!("{}@{}", env.repository(), release.digest);
@@ -34,9 +34,9 @@ fn equal_images_are_equal_in_every_location() {
     // Compressed, the image has another manifest.
     let packed = amd64.gzip(6);
     packed.push(&env.host(), "acme/app", "packed").unwrap();
-    let found = compare(&env, &env.at("packed"), "built.tar", 0);
+    let found = compare(&env, &env.reference("packed"), "built.tar", 0);
     assert_eq!(found["platforms"][0]["cause"], "split-compression", "{found}");
-    let text = env.quorate(&["compare", &env.at("packed"), "built.tar"]).exits(0).stdout;
+    let text = env.quorate(&["compare", &env.reference("packed"), "built.tar"]).exits(0).stdout;
     assert!(
         text.starts_with("= linux/amd64  the images are the same") && text.contains("packed differently"),
         "{text}"
@@ -45,10 +45,10 @@ fn equal_images_are_equal_in_every_location() {
 
 #[test]
 fn a_forged_layer_is_not_another_compression() {
-    let env = TestEnv::open();
-    let (image, other) = (build("amd64", "hello"), build("amd64", "forged").gzip(6));
+    let env = TestEnv::start();
+    let (image, other) = (build_image("amd64", "hello"), build_image("amd64", "forged").gzip(6));
     env.write("built.tar", image.docker_archive());
-    let forged = env.at("forged");
+    let forged = env.reference("forged");
     for (layer, cause) in [(other.layer, "split-files"), (b"no gzip".to_vec(), "split-unknown")] {
         image.with_layer(layer, other.layer_media_type).push(&env.host(), "acme/app", "forged").unwrap();
         for (one, other) in [(&*forged, "built.tar"), ("built.tar", &forged)] {
@@ -59,8 +59,8 @@ fn a_forged_layer_is_not_another_compression() {
 
 #[test]
 fn the_first_difference_is_named() {
-    let env = TestEnv::open();
-    let (one, other) = (build("amd64", "hello"), build("amd64", "hallo"));
+    let env = TestEnv::start();
+    let (one, other) = (build_image("amd64", "hello"), build_image("amd64", "hallo"));
     env.write("one.tar", one.docker_archive());
     env.write("other.tar", other.docker_archive());
     let found = compare(&env, "one.tar", "other.tar", 1);
@@ -68,40 +68,44 @@ fn the_first_difference_is_named() {
     assert_eq!((&found["same"], &platform["cause"]), (&false.into(), &"split-files".into()));
     let last = platform["differences"].as_array().unwrap().last().unwrap();
     assert!(last["at"].as_str().unwrap().starts_with("layer 1 of 1: message"), "{last}");
-    for (name, code, says) in
-        [("absent.tar", 2, "absent.tar"), (&*env.at("absent"), 2, "there is no image"), ("./", 2, "./")]
-    {
+    for (name, code, says) in [
+        ("absent.tar", 2, "absent.tar"),
+        (&*env.reference("absent"), 2, "there is no image"),
+        ("./", 2, "./"),
+    ] {
         let run = env.quorate(&["compare", "one.tar", name]).exits(code);
         assert!(run.stderr.contains(says), "{}", run.stderr);
     }
     fs::write(env.path("none.tar"), "no archive").unwrap();
-    env.quorate(&["compare", "one.tar", "none.tar"]).exits(2).says("none.tar");
+    env.quorate(&["compare", "one.tar", "none.tar"]).exits(2).fails_with("none.tar");
 }
 
 /// Two images that cannot be read do not count as equal.
 #[test]
 fn an_index_without_its_images_cannot_be_compared() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.quorate(&["assemble", "oci:whole", &release.reference]).exits(0);
     compare(&env, "oci:whole", "oci:whole", 0);
     let hex = release.images[0].manifest_digest.trim_start_matches("sha256:");
     fs::remove_file(env.path("whole/blobs/sha256").join(hex)).unwrap();
-    env.quorate(&["compare", "oci:whole", "oci:whole"]).exits(2).says("which is missing");
+    env.quorate(&["compare", "oci:whole", "oci:whole"]).exits(2).fails_with("which is missing");
     let kind = "application/vnd.oci.image.index.v1+json";
     let empty = format!(r#"{{"schemaVersion":2,"mediaType":"{kind}","manifests":[]}}"#);
     assert_eq!(client::put_manifest(&env.host(), "acme/app", "empty", kind, empty.as_bytes()).unwrap(), 201);
-    let empty = env.at("empty");
-    env.quorate(&["compare", &empty, &empty]).exits(2).says("contains no image");
+    let empty = env.reference("empty");
+    env.quorate(&["compare", &empty, &empty]).exits(2).fails_with("contains no image");
 }
 
 #[test]
 fn all_layers_are_grouped_by_cause_and_unexplained_programs_come_first() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     for (name, content) in [("one.tar", b"1"), ("other.tar", b"2")] {
-        let lower =
-            archive(&[("data\u{1b}[2J\n≠ x", content, 0o644), ("root/.npm/_logs/debug.log", content, 0o644)]);
-        env.write(name, layered_archive(&[lower, archive(&[("var/log/helper", content, 0o755)])]).0);
+        let lower = build_archive(&[
+            ("data\u{1b}[2J\n≠ x", content, 0o644),
+            ("root/.npm/_logs/debug.log", content, 0o644),
+        ]);
+        env.write(name, layered_archive(&[lower, build_archive(&[("var/log/helper", content, 0o755)])]).0);
     }
     let found = compare(&env, "one.tar", "other.tar", 1);
     let groups = found["platforms"][0]["causes"].as_array().unwrap().iter();
@@ -129,20 +133,20 @@ fn all_layers_are_grouped_by_cause_and_unexplained_programs_come_first() {
 
 #[test]
 fn each_image_of_a_repeated_platform_is_compared() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let push_index = |tag: &str, messages: [&str; 2]| {
         let manifests = messages.map(|message| {
-            let image = build("amd64", message);
+            let image = build_image("amd64", message);
             image.push(&env.host(), "acme/app", message).unwrap();
             json!({ "mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": image.manifest_digest, "size": image.manifest.len() })
         });
         let kind = "application/vnd.oci.image.index.v1+json";
         let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": manifests }).to_string();
         assert_eq!(client::put_manifest(&env.host(), "acme/app", tag, kind, index.as_bytes()).unwrap(), 201);
-        env.at(tag)
+        env.reference(tag)
     };
     let (one, other) = (push_index("one", ["good", "last"]), push_index("other", ["evil", "last"]));
     compare(&env, &one, &one, 0);
     compare(&env, &one, &other, 1);
-    compare(&env, &env.at("last"), &other, 1);
+    compare(&env, &env.reference("last"), &other, 1);
 }

@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use quorate_bed::{Answer, Auth, Fault, FaultAction, RegistryOptions};
+use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::waiting::{wait_until, with_rising_timeout};
-use quorate_support::{Run, TestEnv};
+use quorate_support::{ProgramOutput, TestEnv};
 
 const USER: &str = "builder";
 const PASSWORD: &str = "correct-horse-battery";
@@ -16,11 +16,11 @@ fn start_env(auth: Auth) -> TestEnv {
     for architecture in ["amd64", "arm64"] {
         env.push(architecture, architecture, "hello");
     }
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     env
 }
 
-fn bearer(anonymous_pull: bool) -> Auth {
+fn bearer_auth(anonymous_pull: bool) -> Auth {
     Auth::Bearer {
         user: USER.to_owned(),
         password: PASSWORD.to_owned(),
@@ -30,42 +30,42 @@ fn bearer(anonymous_pull: bool) -> Auth {
 }
 
 /// Reads both images and writes an index, with verbose output.
-fn assemble(env: &TestEnv, more: &[&str], environment: &[(&str, &str)]) -> Run {
-    let [target, amd64, arm64] = ["all", "amd64", "arm64"].map(|tag| env.at(tag));
+fn assemble(env: &TestEnv, more: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
+    let [target, amd64, arm64] = ["all", "amd64", "arm64"].map(|tag| env.reference(tag));
     let arguments = [&["assemble", &target, &amd64, &arm64, "--verbose"], more].concat();
     env.quorate_with(&arguments, environment)
 }
 
-/// Writes a program into the scratch folder, where `PATH` from [`path`] finds it first.
-fn program(env: &TestEnv, name: &str, script: &str) {
+/// Writes a program into the scratch folder, where `PATH` from [`search_path`] finds it first.
+fn install_program(env: &TestEnv, name: &str, script: &str) {
     env.write(name, format!("#!/bin/sh\n{script}\n"));
     fs::set_permissions(env.path(name), fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-fn path(env: &TestEnv) -> String {
+fn search_path(env: &TestEnv) -> String {
     format!("{}:{}", env.folder().display(), std::env::var("PATH").unwrap())
 }
 
-fn config(env: &TestEnv, content: &serde_json::Value) {
+fn write_docker_config(env: &TestEnv, content: &serde_json::Value) {
     env.write("config.json", content.to_string());
 }
 
 /// The method and status of each token request.
-fn tokens(env: &TestEnv) -> Vec<String> {
-    let log = env.bed.registry.log();
+fn token_requests(env: &TestEnv) -> Vec<String> {
+    let log = env.bed.registry.requests();
     log.iter()
         .filter(|r| r.path == "/token")
         .map(|r| format!("{} {}", r.method, r.status.unwrap_or(0)))
         .collect()
 }
 
-trait Denied {
-    fn denied(self) -> Self;
+trait AssertDenied {
+    fn assert_denied(self) -> Self;
 }
 
-impl Denied for Run {
+impl AssertDenied for ProgramOutput {
     #[track_caller]
-    fn denied(self) -> Self {
+    fn assert_denied(self) -> Self {
         assert!(
             self.stderr.contains("error: the registry request failed (registry-denied)"),
             "{}",
@@ -76,7 +76,7 @@ impl Denied for Run {
 }
 
 #[track_caller]
-fn shows_none_of(run: &Run, secrets: &[&str]) {
+fn assert_no_secret_shown(run: &ProgramOutput, secrets: &[&str]) {
     for secret in secrets {
         assert!(
             !run.stdout.contains(secret) && !run.stderr.contains(secret),
@@ -89,7 +89,7 @@ fn shows_none_of(run: &Run, secrets: &[&str]) {
 #[test]
 fn every_source_of_credentials_works() {
     let encoded = data_encoding::BASE64.encode(format!("{USER}:{PASSWORD}").as_bytes());
-    let env = start_env(bearer(false));
+    let env = start_env(bearer_auth(false));
     let host = env.host();
     let identity = env.bed.registry.identity_token().to_owned();
     let login = format!("{USER}:{PASSWORD}");
@@ -97,12 +97,12 @@ fn every_source_of_credentials_works() {
     let at_host = format!("{host}=LOGIN");
     let gcp = format!("{host}=gcp");
     let mut op = format!("{host}=op://vault/item");
-    program(
+    install_program(
         &env,
         "gcloud",
         &format!("echo \"$@\" >>argv; [ \"$*\" = 'auth print-access-token' ] && echo {PASSWORD}"),
     );
-    program(
+    install_program(
         &env,
         "op",
         &format!(
@@ -113,9 +113,9 @@ fn every_source_of_credentials_works() {
     let stored = |user: &str, secret: &str| {
         format!("echo \"$@\" >>argv; cat >asked; echo '{{\"Username\":\"{user}\",\"Secret\":\"{secret}\"}}'")
     };
-    program(&env, "docker-credential-password", &stored(USER, PASSWORD));
-    program(&env, "docker-credential-identity", &stored("<token>", &identity));
-    let path = path(&env);
+    install_program(&env, "docker-credential-password", &stored(USER, PASSWORD));
+    install_program(&env, "docker-credential-identity", &stored("<token>", &identity));
+    let path = search_path(&env);
 
     let (get, post) = ("GET 200", "POST 200");
     let empty = serde_json::json!({});
@@ -143,20 +143,20 @@ fn every_source_of_credentials_works() {
         ("1Password for this host", empty.clone(), &["--creds", &op], get),
     ];
     for (name, content, arguments, expected) in cases {
-        config(&env, content);
-        env.bed.registry.clear_log();
+        write_docker_config(&env, content);
+        env.bed.registry.clear_requests();
         let environment = [("LOGIN", login.as_str()), ("TOKEN", &token), ("PATH", &path)];
         let run = assemble(&env, arguments, &environment);
         assert_eq!(run.code, 0, "{name}: {}", run.stderr);
         // Two images, their configurations and a write need one token.
-        assert_eq!(tokens(&env), [*expected], "{name}");
-        shows_none_of(&run, &[PASSWORD, &identity, &encoded]);
+        assert_eq!(token_requests(&env), [*expected], "{name}");
+        assert_no_secret_shown(&run, &[PASSWORD, &identity, &encoded]);
     }
     // The user name for tokens of gcloud is fixed, and this registry has another user.
     op = format!("{host}=op://vault/item/username,op://vault/item/password");
-    config(&env, &empty);
+    write_docker_config(&env, &empty);
     assemble(&env, &["--creds", &op], &[("PATH", &path)]).exits(0);
-    assemble(&env, &["--creds", &gcp], &[("PATH", &path)]).denied();
+    assemble(&env, &["--creds", &gcp], &[("PATH", &path)]).assert_denied();
     // No secret was an argument of a program, or was sent to a helper.
     let argv = fs::read_to_string(env.path("argv")).unwrap();
     assert!(argv.contains("get\n") && argv.contains("auth print-access-token\n"), "{argv}");
@@ -166,7 +166,7 @@ fn every_source_of_credentials_works() {
 
 #[test]
 fn logins_of_other_tools_are_found() {
-    let env = start_env(bearer(false));
+    let env = start_env(bearer_auth(false));
     let host = env.host();
     let login = |password: &str| {
         let auth = data_encoding::BASE64.encode(format!("{USER}:{password}\n").as_bytes());
@@ -192,51 +192,51 @@ fn logins_of_other_tools_are_found() {
         env.write("containers/auth.json", auth);
         let run = assemble(&env, &[], &environment);
         assert_eq!(run.code, 0, "{name}: {}", run.stderr);
-        shows_none_of(&run, &[PASSWORD]);
+        assert_no_secret_shown(&run, &[PASSWORD]);
     }
     let with_line_end = format!("{USER}:{PASSWORD}\r\n");
     env.write("config.json", &stale);
     assemble(&env, &["--creds-env", "LOGIN"], &[("LOGIN", &with_line_end)]).exits(0);
 
     // The error names the refused login, or the file without a login.
-    let run = assemble(&env, &[], &[]).denied();
+    let run = assemble(&env, &[], &[]).assert_denied();
     let place = format!("sent with the login for `{host}` of {}", env.path("config.json").display());
     assert!(run.stderr.contains(&place), "{}", run.stderr);
-    let run = assemble(&env, &[], &[("REGISTRY_AUTH_FILE", "typo.json")]).denied();
+    let run = assemble(&env, &[], &[("REGISTRY_AUTH_FILE", "typo.json")]).assert_denied();
     assert!(run.stderr.contains("sent without credentials: typo.json: No such file"), "{}", run.stderr);
     let run = assemble(&env, &[], &[("REGISTRY_AUTH_FILE", ""), ("DOCKER_AUTH_CONFIG", "{\"auths\":")]);
-    shows_none_of(&run.denied(), &["stale"]);
+    assert_no_secret_shown(&run.assert_denied(), &["stale"]);
 }
 
 #[test]
 fn the_token_of_gcloud_is_a_password() {
     let env =
         start_env(Auth::Basic { user: "oauth2accesstoken".to_owned(), password: "ya29.token".to_owned() });
-    program(&env, "gcloud", "echo ya29.token");
-    let path = path(&env);
+    install_program(&env, "gcloud", "echo ya29.token");
+    let path = search_path(&env);
     let gcp = format!("{}=gcp", env.host());
     let run = assemble(&env, &["--creds", &gcp], &[("PATH", &path)]).exits(0);
-    shows_none_of(&run, &["ya29.token"]);
+    assert_no_secret_shown(&run, &["ya29.token"]);
     // Without a host, the token of Google goes only to registries of Google.
-    env.bed.registry.clear_log();
-    assemble(&env, &["--creds", "gcp"], &[("PATH", &path)]).denied();
-    assert!(env.bed.registry.log().iter().all(|r| !r.authorization));
+    env.bed.registry.clear_requests();
+    assemble(&env, &["--creds", "gcp"], &[("PATH", &path)]).assert_denied();
+    assert!(env.bed.registry.requests().iter().all(|r| !r.authorization));
     assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn a_source_that_fails_is_named() {
-    let env = start_env(bearer(false));
-    let path = path(&env);
+    let env = start_env(bearer_auth(false));
+    let path = search_path(&env);
     let host = env.host();
     let here = |rest: &str| format!("{host}={rest}");
-    program(&env, "gcloud", "echo s3cret >&2; exit 1");
-    program(&env, "op", "echo s3cret; echo s3cret");
-    program(&env, "docker-credential-broken", "echo s3cret; echo s3cret >&2; exit 1");
-    program(&env, "docker-credential-talks", "echo s3cret");
-    program(&env, "docker-credential-none", "echo credentials not found in native keychain; exit 1");
-    program(&env, "docker-credential-empty", r#"echo '{"Username":"","Secret":""}'"#);
-    program(&env, "docker-credential-flood", "yes s3cret");
+    install_program(&env, "gcloud", "echo s3cret >&2; exit 1");
+    install_program(&env, "op", "echo s3cret; echo s3cret");
+    install_program(&env, "docker-credential-broken", "echo s3cret; echo s3cret >&2; exit 1");
+    install_program(&env, "docker-credential-talks", "echo s3cret");
+    install_program(&env, "docker-credential-none", "echo credentials not found in native keychain; exit 1");
+    install_program(&env, "docker-credential-empty", r#"echo '{"Username":"","Secret":""}'"#);
+    install_program(&env, "docker-credential-flood", "yes s3cret");
     let helper = |name: &str| serde_json::json!({"credHelpers": { &host: name }});
     for (content, mode, says) in [
         (None, here("gcp"), "`gcloud auth print-access-token` failed; run it by hand"),
@@ -252,8 +252,8 @@ fn a_source_that_fails_is_named() {
         (Some(helper("none")), String::new(), "`docker-credential-none` has no login for "),
         (Some(helper("empty")), String::new(), "`docker-credential-empty` has no login for "),
     ] {
-        config(&env, &content.unwrap_or_else(|| serde_json::json!({})));
-        env.bed.registry.clear_log();
+        write_docker_config(&env, &content.unwrap_or_else(|| serde_json::json!({})));
+        env.bed.registry.clear_requests();
         let more: Vec<&str> = if mode.is_empty() { vec![] } else { vec!["--creds", &mode] };
         let run = assemble(&env, &more, &[("PATH", &path)]).exits(3);
         assert!(
@@ -261,20 +261,20 @@ fn a_source_that_fails_is_named() {
             "{says}: {}",
             run.stderr
         );
-        shows_none_of(&run, &["s3cret"]);
+        assert_no_secret_shown(&run, &["s3cret"]);
         assert!(env.bed.registry.writes().is_empty());
     }
 }
 
 #[test]
 fn a_program_that_hangs_is_ended_with_the_run() {
-    let env = start_env(bearer(false));
+    let env = start_env(bearer_auth(false));
     // The helper writes its process ID, and then does nothing.
-    program(&env, "docker-credential-hangs", "echo $$ >pid; exec sleep 600");
-    config(&env, &serde_json::json!({"credHelpers": { env.host(): "hangs" }}));
+    install_program(&env, "docker-credential-hangs", "echo $$ >pid; exec sleep 600");
+    write_docker_config(&env, &serde_json::json!({"credHelpers": { env.host(): "hangs" }}));
     let mut pid = String::new();
     with_rising_timeout(|seconds| {
-        assemble(&env, &["--timeout", &seconds.to_string()], &[("PATH", &path(&env))]).exits(3);
+        assemble(&env, &["--timeout", &seconds.to_string()], &[("PATH", &search_path(&env))]).exits(3);
         pid = fs::read_to_string(env.path("pid")).unwrap_or_default();
         !pid.is_empty()
     });
@@ -288,7 +288,7 @@ fn a_program_that_hangs_is_ended_with_the_run() {
 
 #[test]
 fn malformed_sources_are_refused_before_any_request() {
-    let env = start_env(bearer(false));
+    let env = start_env(bearer_auth(false));
     for (arguments, says) in [
         (["--creds-env", "NOT_SET"], "the variable `NOT_SET` is not set"),
         (["--creds-env", "BARE"], "the variable `BARE` contains neither `user:password` nor `:TOKEN`"),
@@ -299,35 +299,35 @@ fn malformed_sources_are_refused_before_any_request() {
         let environment = [("BARE", "s3cret-in-bare"), ("EMPTY", "user:"), ("LOGIN", "u:p")];
         let run = assemble(&env, &arguments, &environment).exits(2);
         assert!(run.stderr.contains(says), "{says}: {}", run.stderr);
-        shows_none_of(&run, &["s3cret-in-bare"]);
+        assert_no_secret_shown(&run, &["s3cret-in-bare"]);
     }
-    assert!(env.bed.registry.log().is_empty());
+    assert!(env.bed.registry.requests().is_empty());
 }
 
 #[test]
 fn credentials_of_one_registry_do_not_go_to_another() {
-    let env = start_env(bearer(false));
+    let env = start_env(bearer_auth(false));
     let login = format!("{USER}:{PASSWORD}");
     let environment = [("LOGIN", login.as_str())];
-    assemble(&env, &["--creds-env", "other.example=LOGIN"], &environment).denied();
-    assert!(env.bed.registry.log().iter().all(|r| !r.authorization));
+    assemble(&env, &["--creds-env", "other.example=LOGIN"], &environment).assert_denied();
+    assert!(env.bed.registry.requests().iter().all(|r| !r.authorization));
     assert!(env.bed.registry.writes().is_empty());
     // `GITHUB_TOKEN` is only for ghcr.io.
     let github = [("GITHUB_TOKEN", PASSWORD), ("GITHUB_ACTOR", USER)];
-    assemble(&env, &[], &github).denied();
-    assert!(env.bed.registry.log().iter().all(|r| !r.authorization));
+    assemble(&env, &[], &github).assert_denied();
+    assert!(env.bed.registry.requests().iter().all(|r| !r.authorization));
     assemble(&env, &["--creds-env", "LOGIN"], &environment).exits(0);
 }
 
 #[test]
 fn tokens_are_requested_as_the_registry_demands() {
     // Anyone may read, but only a login may write.
-    let env = start_env(bearer(true));
-    let [amd64, arm64] = ["amd64", "arm64"].map(|tag| env.at(tag));
-    env.quorate(&["assemble", &env.at("all"), &amd64, &arm64, "--dry-run"]).exits(0);
-    assert_eq!(tokens(&env), ["GET 200"]);
-    assemble(&env, &[], &[]).denied();
-    assert_eq!(env.named("all"), None);
+    let env = start_env(bearer_auth(true));
+    let [amd64, arm64] = ["amd64", "arm64"].map(|tag| env.reference(tag));
+    env.quorate(&["assemble", &env.reference("all"), &amd64, &arm64, "--dry-run"]).exits(0);
+    assert_eq!(token_requests(&env), ["GET 200"]);
+    assemble(&env, &[], &[]).assert_denied();
+    assert_eq!(env.tag_digest("all"), None);
     let login = format!("{USER}:{PASSWORD}");
     let environment = [("LOGIN", login.as_str())];
 
@@ -338,39 +338,40 @@ fn tokens_are_requested_as_the_registry_demands() {
         vec!["Basic realm=\"x\"", &realm],
         vec![&*realm, "Basic realm=\"x\"", "Digest nonce=\"y\""],
     ] {
-        let answer = challenges.iter().fold(Answer::status(401), |a, c| a.header("WWW-Authenticate", c));
-        env.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("/v2/").times(1));
-        env.bed.registry.clear_log();
+        let answer =
+            challenges.iter().fold(CannedResponse::status(401), |a, c| a.header("WWW-Authenticate", c));
+        env.bed.registry.add_fault(Fault::new(FaultAction::Status(answer)).path("/v2/").times(1));
+        env.bed.registry.clear_requests();
         assemble(&env, &["--creds-env", "LOGIN"], &environment).exits(0);
-        assert_eq!(tokens(&env), ["GET 200"], "{challenges:?}");
+        assert_eq!(token_requests(&env), ["GET 200"], "{challenges:?}");
         env.bed.registry.clear_faults();
     }
 
     // If a token service refuses the wider scope, a token for the current request is fetched.
-    let deny = Fault::new(FaultAction::Status(Answer::status(403))).path("/token").times(1);
-    env.bed.registry.fault(deny);
-    env.bed.registry.clear_log();
+    let deny = Fault::new(FaultAction::Status(CannedResponse::status(403))).path("/token").times(1);
+    env.bed.registry.add_fault(deny);
+    env.bed.registry.clear_requests();
     assemble(&env, &["--creds-env", "LOGIN"], &environment).exits(0);
-    assert_eq!(tokens(&env).len(), 3);
+    assert_eq!(token_requests(&env).len(), 3);
 }
 
 #[test]
 fn an_expired_token_is_renewed_and_a_wrong_one_is_refused() {
-    let env = start_env(bearer(false));
+    let env = start_env(bearer_auth(false));
     let token = format!(":{}", env.bed.registry.identity_token());
     let environment = [("TOKEN", token.as_str()), ("WRONG", ":not-the-token")];
     // The token expires once during the run.
-    let expired = Answer::status(401).header(
+    let expired = CannedResponse::status(401).header(
         "WWW-Authenticate",
         &format!("Bearer realm=\"http://{}/token\",service=\"s\",error=\"invalid_token\"", env.host()),
     );
-    env.bed.registry.fault(Fault::new(FaultAction::Status(expired)).path("/blobs/").times(1));
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(expired)).path("/blobs/").times(1));
     assemble(&env, &["--creds-env", "TOKEN"], &environment).exits(0);
-    assert_eq!(tokens(&env), ["POST 200", "POST 200"]);
+    assert_eq!(token_requests(&env), ["POST 200", "POST 200"]);
     env.bed.registry.clear_faults();
-    env.bed.registry.clear_log();
-    let run = assemble(&env, &["--creds-env", "WRONG"], &environment).denied();
-    shows_none_of(&run, &["not-the-token"]);
+    env.bed.registry.clear_requests();
+    let run = assemble(&env, &["--creds-env", "WRONG"], &environment).assert_denied();
+    assert_no_secret_shown(&run, &["not-the-token"]);
     assert!(run.stderr.contains("these credentials were rejected"), "{}", run.stderr);
     assert!(env.bed.registry.writes().iter().all(|r| r.path == "/token"));
 }

@@ -12,7 +12,7 @@ use quorate::policy::{Glob, Policy};
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Bed, Fulcio, Issuer, RegistryOptions, Witness, keyless_root};
-use quorate_support::git;
+use quorate_support::run_git;
 use serde_json::Value;
 
 const README: &str = "README.md";
@@ -513,10 +513,10 @@ fn the_release_commands_of_the_readme_give_the_shown_result() {
     let other_builders = &whole_policy[whole_policy.find("[[builder]]\nname = \"garnix\"").unwrap()..];
     let policy = format!("{}\n{other_builders}", blocks(&section, "toml")[0]);
     fs::write(folder.join("quorate.toml"), walk.real(&policy)).unwrap();
-    git(&folder, &["init", "--quiet"]);
-    git(&folder, &["add", "quorate.toml"]);
-    git(&folder, &["commit", "--quiet", "--message", "Add the policy"]);
-    let candidate = format!("git-{}", &git(&folder, &["rev-parse", "HEAD"])[..7]);
+    run_git(&folder, &["init", "--quiet"]);
+    run_git(&folder, &["add", "quorate.toml"]);
+    run_git(&folder, &["commit", "--quiet", "--message", "Add the policy"]);
+    let candidate = format!("git-{}", &run_git(&folder, &["rev-parse", "HEAD"])[..7]);
     for (architecture, system) in [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")] {
         let image = walk.build("result", architecture, system, b"hello");
         fs::write(folder.join(format!("{architecture}.tar")), image.docker_archive()).unwrap();
@@ -605,7 +605,7 @@ fn the_chapter_about_release_logs_is_correct() {
         let line = String::from_utf8(line.stdout).unwrap();
         let mut log = blocks(&release_log, "text").remove(0).replace("log ghcr.io/acme/app+…", line.trim());
         for (name, witness) in ["one", "two", "three"].iter().zip(&witnesses) {
-            witness.know(line.trim().strip_prefix("log ").unwrap());
+            witness.add_log(line.trim().strip_prefix("log ").unwrap());
             log = log
                 .replace(&format!("witness-{name}.example+…"), &witness.key())
                 .replace(&format!("https://witness-{name}.example/"), &witness.url());

@@ -6,9 +6,10 @@ use std::path::Path;
 use std::process::Stdio;
 
 use quorate_bed::issuer::{github_job, gitlab_job};
-use quorate_bed::{Fulcio, Issuer, Log, RegistryOptions, keyless_root};
+use quorate_bed::{Fulcio, Issuer, RegistryOptions, RekorV2, keyless_root};
 use quorate_support::{
-    AMD64, ARM64, COMMIT, GITHUB, GITLAB, MAIN, NAR_HASH, Release, Run, SOURCE, TestEnv, cell,
+    AMD64, ARM64, COMMIT, GITHUB_ISSUER, GITLAB_ISSUER, MAIN_REF, NAR_HASH, ProgramOutput, Release, SOURCE,
+    TestEnv, describe_cell,
 };
 use serde_json::{Value, json};
 
@@ -18,7 +19,7 @@ struct Example {
     github: Issuer,
     gitlab: Issuer,
     fulcio: Fulcio,
-    second_log: Log,
+    second_log: RekorV2,
 }
 
 /// The signer of a vote.
@@ -38,9 +39,9 @@ use Signer::{GitHub, GitHubOwner, GitLab, Key};
 impl Example {
     fn new(example: &str) -> Self {
         let env = TestEnv::new(RegistryOptions::default());
-        let (github, gitlab) = (Issuer::start(GITHUB), Issuer::start(GITLAB));
+        let (github, gitlab) = (Issuer::start(GITHUB_ISSUER), Issuer::start(GITLAB_ISSUER));
         let fulcio = Fulcio::start(&[&github, &gitlab]);
-        let second_log = Log::start();
+        let second_log = RekorV2::start();
         let root = keyless_root(&[&env.bed.log, &second_log], &[], &[&env.bed.tsa], &[&fulcio]);
         env.write("root.json", root.to_string());
         fs::create_dir(env.path("keys")).unwrap();
@@ -59,16 +60,16 @@ impl Example {
     }
 
     /// A candidate without votes. It has no other tag, because the policy may have rules for every tag.
-    fn release(&self, name: &str) -> Release {
-        self.env.release_by_digest(name)
+    fn new_candidate(&self, name: &str) -> Release {
+        self.env.assemble_untagged(name)
     }
 
-    fn votes(&self, release: &Release, builder: &str, by: &Signer) -> Run {
-        self.votes_with(release, builder, by, &[])
+    fn vote(&self, release: &Release, builder: &str, by: &Signer) -> ProgramOutput {
+        self.vote_with(release, builder, by, &[])
     }
 
     /// Attests both platforms, with further arguments.
-    fn votes_with(&self, release: &Release, builder: &str, by: &Signer, more: &[&str]) -> Run {
+    fn vote_with(&self, release: &Release, builder: &str, by: &Signer, more: &[&str]) -> ProgramOutput {
         let mut arguments: Vec<String> =
             ["attest", &release.reference, "--builder", builder].map(str::to_owned).to_vec();
         for ((_, system), image) in [AMD64, ARM64].iter().zip(&release.images) {
@@ -76,7 +77,7 @@ impl Example {
             arguments.extend(["--nar-hash".to_owned(), format!("{system}={NAR_HASH}")]);
         }
         let rest =
-            ["--commit", COMMIT, "--sequence", "1", "--source-uri", SOURCE, "--ref", MAIN, "--no-infer"];
+            ["--commit", COMMIT, "--sequence", "1", "--source-uri", SOURCE, "--ref", MAIN_REF, "--no-infer"];
         arguments.extend(rest.map(str::to_owned));
         let mut command = self.env.command(&[]);
         let token = match by {
@@ -84,9 +85,11 @@ impl Example {
                 arguments.extend(["--key".to_owned(), format!("{key}.key")]);
                 None
             }
-            GitHub(repository) => Some(self.github.token(&github_job(repository, "build.yml", MAIN, COMMIT))),
+            GitHub(repository) => {
+                Some(self.github.token(&github_job(repository, "build.yml", MAIN_REF, COMMIT)))
+            }
             GitHubOwner(repository) => {
-                let mut job = github_job(repository, "build.yml", MAIN, COMMIT);
+                let mut job = github_job(repository, "build.yml", MAIN_REF, COMMIT);
                 job["repository_owner_id"] = json!("999999");
                 Some(self.github.token(&job))
             }
@@ -108,7 +111,7 @@ impl Example {
             .stdin(Stdio::null())
             .output()
             .unwrap();
-        let run = Run {
+        let run = ProgramOutput {
             code: output.status.code().unwrap(),
             stdout: String::from_utf8(output.stdout).unwrap(),
             stderr: String::from_utf8(output.stderr).unwrap(),
@@ -117,7 +120,7 @@ impl Example {
     }
 
     #[track_caller]
-    fn met(&self, release: &Release) -> Value {
+    fn assert_approved(&self, release: &Release) -> Value {
         let verdict = self.env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
         assert_eq!(verdict["verdict"], "met");
         verdict
@@ -125,7 +128,7 @@ impl Example {
 
     /// Asserts that a release is refused with this verdict, and that the output contains this text.
     #[track_caller]
-    fn refused(&self, release: &Release, verdict: &str, says: &str) -> Value {
+    fn assert_refused(&self, release: &Release, verdict: &str, says: &str) -> Value {
         let run = self.env.quorate(&["verify", &release.reference]).exits(1);
         let text = run.stdout + &run.stderr;
         assert!(text.contains(says), "{says:?} is not in: {text}");
@@ -135,8 +138,8 @@ impl Example {
     }
 
     #[track_caller]
-    fn promote(&self, release: &Release, tag: &str, code: i32) -> Run {
-        self.env.bed.registry.clear_log();
+    fn promote(&self, release: &Release, tag: &str, code: i32) -> ProgramOutput {
+        self.env.bed.registry.clear_requests();
         let run = self.env.quorate(&["promote", &release.reference, "--tag", tag]).exits(code);
         assert!(code == 0 || self.env.bed.registry.writes().is_empty(), "nothing is written");
         run
@@ -144,48 +147,48 @@ impl Example {
 }
 
 #[track_caller]
-fn cells(verdict: &Value, builder: &str, expected: &str) {
+fn assert_cells(verdict: &Value, builder: &str, expected: &str) {
     for platform in ["linux/amd64", "linux/arm64"] {
-        assert_eq!(cell(verdict, platform, builder), expected, "{platform} {builder}");
+        assert_eq!(describe_cell(verdict, platform, builder), expected, "{platform} {builder}");
     }
 }
 
 #[test]
 fn two_ci_providers_must_agree() {
     let example = Example::new("two-ci-providers.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "github", &GitHub("acme/app"));
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "github", &GitHub("acme/app"));
     // None of these adds an operator: a second run of the same job, and jobs of other repositories.
-    example.votes_with(&release, "github", &GitHub("acme/app"), &["--again"]);
-    example.votes(&release, "gitlab", &GitLab("mallory/app"));
-    example.votes(&release, "gitlab", &GitHub("mallory/app"));
-    let short = example.refused(&release, "short", "1 vote is missing on each platform: gitlab");
-    cells(&short, "github", "counted");
-    cells(&short, "gitlab", "missing");
-    example.votes(&release, "gitlab", &GitLab("acme/app"));
-    example.met(&release);
+    example.vote_with(&release, "github", &GitHub("acme/app"), &["--again"]);
+    example.vote(&release, "gitlab", &GitLab("mallory/app"));
+    example.vote(&release, "gitlab", &GitHub("mallory/app"));
+    let short = example.assert_refused(&release, "short", "1 vote is missing on each platform: gitlab");
+    assert_cells(&short, "github", "counted");
+    assert_cells(&short, "gitlab", "missing");
+    example.vote(&release, "gitlab", &GitLab("acme/app"));
+    example.assert_approved(&release);
 
-    let stolen = example.release("git-2");
-    example.votes(&stolen, "github", &GitHubOwner("acme/app"));
-    example.votes(&stolen, "gitlab", &GitLab("acme/app"));
-    let short = example.refused(&stolen, "short", "1 vote is missing on each platform: github");
-    cells(&short, "gitlab", "counted");
+    let stolen = example.new_candidate("git-2");
+    example.vote(&stolen, "github", &GitHubOwner("acme/app"));
+    example.vote(&stolen, "gitlab", &GitLab("acme/app"));
+    let short = example.assert_refused(&stolen, "short", "1 vote is missing on each platform: github");
+    assert_cells(&short, "gitlab", "counted");
 }
 
 #[test]
 fn ci_and_a_rebuilder_must_agree() {
     let example = Example::new("ci-and-rebuilder.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "basement", &Key("basement"));
-    example.votes(&release, "github", &Key("github"));
-    let short = example.refused(&release, "short", "1 vote is missing on each platform: github");
-    cells(&short, "basement", "counted");
-    example.votes(&release, "github", &GitHub("acme/app"));
-    example.met(&release);
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "basement", &Key("basement"));
+    example.vote(&release, "github", &Key("github"));
+    let short = example.assert_refused(&release, "short", "1 vote is missing on each platform: github");
+    assert_cells(&short, "basement", "counted");
+    example.vote(&release, "github", &GitHub("acme/app"));
+    example.assert_approved(&release);
     // The rebuilder has another result.
     let other = format!("sha256:{}", "1".repeat(64));
-    let again = example.release("git-2");
-    example.votes(&again, "github", &GitHub("acme/app"));
+    let again = example.new_candidate("git-2");
+    example.vote(&again, "github", &GitHub("acme/app"));
     example.env.attest_as(
         &again.reference,
         "basement",
@@ -193,65 +196,65 @@ fn ci_and_a_rebuilder_must_agree() {
         &other,
         &["--record-dissent", "--sequence", "1", "--source-uri", SOURCE],
     );
-    let dissent = example.refused(&again, "dissent", "signed-dissent");
-    assert_eq!(cell(&dissent, "linux/amd64", "basement"), "dissent signed-dissent");
+    let dissent = example.assert_refused(&again, "dissent", "signed-dissent");
+    assert_eq!(describe_cell(&dissent, "linux/amd64", "basement"), "dissent signed-dissent");
 }
 
 #[test]
 fn two_jurisdictions_must_agree() {
     let example = Example::new("jurisdictions.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "github", &Key("github"));
-    example.votes(&release, "garnix", &Key("garnix"));
-    let short = example.refused(
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "github", &Key("github"));
+    example.vote(&release, "garnix", &Key("garnix"));
+    let short = example.assert_refused(
         &release,
         "short",
         "1 vote is missing on each platform, from another jurisdiction: basement",
     );
-    cells(&short, "garnix", "counted");
-    example.votes(&release, "basement", &Key("basement"));
-    example.met(&release);
+    assert_cells(&short, "garnix", "counted");
+    example.vote(&release, "basement", &Key("basement"));
+    example.assert_approved(&release);
 }
 
 #[test]
 fn production_needs_more_votes_than_staging() {
     let example = Example::new("environments.toml");
-    let release = example.release("git-1");
+    let release = example.new_candidate("git-1");
     example.promote(&release, "staging", 1);
-    example.votes(&release, "garnix", &Key("garnix"));
+    example.vote(&release, "garnix", &Key("garnix"));
     example.promote(&release, "latest", 1);
     example.promote(&release, "v1", 1);
-    example.promote(&release, "other", 2).says("no rule for the tag");
+    example.promote(&release, "other", 2).fails_with("no rule for the tag");
     example.promote(&release, "staging", 0);
-    example.refused(&release, "short", "1 vote is missing on each platform: github");
-    example.votes(&release, "github", &Key("github"));
+    example.assert_refused(&release, "short", "1 vote is missing on each platform: github");
+    example.vote(&release, "github", &Key("github"));
     example.promote(&release, "latest,v1", 0);
-    assert_eq!(example.met(&release)["environment"], "production");
+    assert_eq!(example.assert_approved(&release)["environment"], "production");
 }
 
 #[test]
 fn innocent_needs_one_builder() {
     let example = Example::new("tier-innocent.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "github", &GitHub("mallory/app"));
-    example.votes(&release, "github", &Key("github"));
-    example.refused(&release, "short", "1 vote is missing on each platform: github");
-    example.votes(&release, "github", &GitHub("acme/app"));
-    example.met(&release);
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "github", &GitHub("mallory/app"));
+    example.vote(&release, "github", &Key("github"));
+    example.assert_refused(&release, "short", "1 vote is missing on each platform: github");
+    example.vote(&release, "github", &GitHub("acme/app"));
+    example.assert_approved(&release);
 }
 
 #[test]
 fn credulous_needs_two_builders_and_one_log() {
     let example = Example::new("tier-credulous.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "github", &GitHub("acme/app"));
-    example.refused(
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "github", &GitHub("acme/app"));
+    example.assert_refused(
         &release,
         "short",
         "missing on each platform, from another organisation: garnix or basement",
     );
-    example.votes(&release, "basement", &Key("basement"));
-    example.met(&release);
+    example.vote(&release, "basement", &Key("basement"));
+    example.assert_approved(&release);
 }
 
 #[test]
@@ -279,15 +282,15 @@ fn suspicious_believes_no_log_alone() {
     });
     example.env.write("both.json", config.to_string());
     let both = ["--signing-config", "both.json"];
-    let release = example.release("git-1");
-    example.votes_with(&release, "github", &GitHub("acme/app"), &both);
-    example.votes(&release, "garnix", &Key("garnix"));
-    let short = example.refused(&release, "short", "log-too-few");
-    cells(&short, "github", "counted");
-    cells(&short, "garnix", "rejected log-too-few");
-    example.votes_with(&release, "basement", &Key("basement"), &both);
-    let met = example.met(&release);
-    cells(&met, "garnix", "rejected log-too-few");
+    let release = example.new_candidate("git-1");
+    example.vote_with(&release, "github", &GitHub("acme/app"), &both);
+    example.vote(&release, "garnix", &Key("garnix"));
+    let short = example.assert_refused(&release, "short", "log-too-few");
+    assert_cells(&short, "github", "counted");
+    assert_cells(&short, "garnix", "rejected log-too-few");
+    example.vote_with(&release, "basement", &Key("basement"), &both);
+    let met = example.assert_approved(&release);
+    assert_cells(&met, "garnix", "rejected log-too-few");
 }
 
 #[test]
@@ -312,55 +315,56 @@ fn a_log_must_be_witnessed() {
     let one = example.env.quorate(&["policy", "check", "one.toml"]).exits(0);
     assert!(one.stdout.contains("! witnesses-apart: "), "{}", one.stdout);
 
-    let release = example.release("git-1");
+    let release = example.new_candidate("git-1");
     cosigns("witness.example/one");
-    example.votes(&release, "github", &Key("github"));
-    example.votes(&release, "garnix", &Key("garnix"));
-    let short = example.refused(&release, "short", "log-unwitnessed");
-    cells(&short, "github", "rejected log-unwitnessed");
+    example.vote(&release, "github", &Key("github"));
+    example.vote(&release, "garnix", &Key("garnix"));
+    let short = example.assert_refused(&release, "short", "log-unwitnessed");
+    assert_cells(&short, "github", "rejected log-unwitnessed");
     cosigns("witness.example/two");
-    example.votes(&release, "basement", &Key("basement"));
-    example.refused(
+    example.vote(&release, "basement", &Key("basement"));
+    example.assert_refused(
         &release,
         "short",
         "missing on each platform; rejected: github (log-unwitnessed), garnix",
     );
     // The vote is logged again, now with enough witnesses.
-    example.votes_with(&release, "github", &Key("github"), &["--again"]);
-    let met = example.met(&release);
-    cells(&met, "garnix", "rejected log-unwitnessed");
+    example.vote_with(&release, "github", &Key("github"), &["--again"]);
+    let met = example.assert_approved(&release);
+    assert_cells(&met, "garnix", "rejected log-unwitnessed");
 }
 
 #[test]
 fn certificates_and_a_key_are_two_of_three() {
     let example = Example::new("keyless.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "rebuilder", &GitLab("rebuilders/acme"));
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "rebuilder", &GitLab("rebuilders/acme"));
     // A repository with the right name, but another owner.
-    example.votes(&release, "github", &GitHubOwner("acme/app"));
-    let short = example.refused(&release, "short", "1 vote is missing on each platform: github or basement");
-    cells(&short, "rebuilder", "counted");
-    example.votes(&release, "github", &GitHub("acme/app"));
-    example.met(&release);
+    example.vote(&release, "github", &GitHubOwner("acme/app"));
+    let short =
+        example.assert_refused(&release, "short", "1 vote is missing on each platform: github or basement");
+    assert_cells(&short, "rebuilder", "counted");
+    example.vote(&release, "github", &GitHub("acme/app"));
+    example.assert_approved(&release);
 }
 
 #[test]
 fn one_policy_covers_an_organisation() {
     let example = Example::new("organisation.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "garnix-ci", &Key("garnix"));
-    example.refused(&release, "short", "1 vote is missing on each platform: github or basement");
-    example.votes(&release, "basement", &Key("basement"));
-    let met = example.met(&release);
-    cells(&met, "garnix", "counted");
-    example.promote(&release, "1.0.0", 2).says("no rule for the tag");
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "garnix-ci", &Key("garnix"));
+    example.assert_refused(&release, "short", "1 vote is missing on each platform: github or basement");
+    example.vote(&release, "basement", &Key("basement"));
+    let met = example.assert_approved(&release);
+    assert_cells(&met, "garnix", "counted");
+    example.promote(&release, "1.0.0", 2).fails_with("no rule for the tag");
     example.promote(&release, "v1.0.0,stable-1", 0);
     // The vault has its own rule, so these are votes on another image.
     let vault = format!("{}/acme/vault", example.env.host());
     let to = ["promote", &release.reference, "--to", &vault, "--tag", "latest", "-o", "json"];
-    example.env.bed.registry.clear_log();
+    example.env.bed.registry.clear_requests();
     let short = example.env.quorate(&to).exits(1).json();
-    cells(&short, "garnix", "rejected name-mismatch");
+    assert_cells(&short, "garnix", "rejected name-mismatch");
     assert!(example.env.bed.registry.writes().is_empty());
 }
 
@@ -368,35 +372,35 @@ fn one_policy_covers_an_organisation() {
 fn a_mirror_accepts_votes_on_the_original() {
     let example = Example::new("mirror.toml");
     let mirror = format!("{}/mirror/app", example.env.host());
-    let release = example.release("git-1");
-    example.votes(&release, "github", &Key("github"));
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "github", &Key("github"));
     let to = ["promote", &release.reference, "--to", &mirror, "--tag", "v1"];
-    example.env.bed.registry.clear_log();
+    example.env.bed.registry.clear_requests();
     example.env.quorate(&to).exits(1);
     assert!(example.env.bed.registry.writes().is_empty());
-    example.votes(&release, "garnix", &Key("garnix"));
+    example.vote(&release, "garnix", &Key("garnix"));
     example.env.quorate(&to).exits(0);
     example.env.quorate(&["verify", &format!("{mirror}:v1")]).exits(0);
     // The policy has no rule for the original image.
-    example.refused(&release, "refused", "no-rule");
+    example.assert_refused(&release, "refused", "no-rule");
 }
 
 #[test]
 fn strict_needs_every_operator_with_a_current_key() {
     let example = Example::new("strict.toml");
-    let release = example.release("git-1");
-    example.votes(&release, "github", &Key("github"));
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "github", &Key("github"));
     example.promote(&release, "staging", 1);
-    example.votes(&release, "basement", &Key("basement"));
+    example.vote(&release, "basement", &Key("basement"));
     // Two jurisdictions agree, but `garnix` has not voted.
-    example.refused(&release, "short", "garnix");
-    example.votes(&release, "garnix", &Key("garnix"));
-    example.met(&release);
+    example.assert_refused(&release, "short", "garnix");
+    example.vote(&release, "garnix", &Key("garnix"));
+    example.assert_approved(&release);
     example.promote(&release, "staging,latest,v1", 0);
     // A vote with the former key does not count.
-    let other = example.release("git-2");
-    example.votes(&other, "garnix", &Key("gitlab"));
-    example.votes(&other, "basement", &Key("basement"));
-    let short = example.refused(&other, "short", "github");
-    cells(&short, "garnix", "rejected key-outside-window");
+    let other = example.new_candidate("git-2");
+    example.vote(&other, "garnix", &Key("gitlab"));
+    example.vote(&other, "basement", &Key("basement"));
+    let short = example.assert_refused(&other, "short", "github");
+    assert_cells(&short, "garnix", "rejected key-outside-window");
 }

@@ -8,27 +8,27 @@ use std::path::{Path, PathBuf};
 
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
-use quorate_support::{AMD64, ARM64, COMMIT, Run, TestEnv, build};
+use quorate_support::{AMD64, ARM64, COMMIT, ProgramOutput, TestEnv, build_image};
 
-fn example(name: &str) -> PathBuf {
+fn example_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("examples").join(name)
 }
 
 /// The lines of an example that are neither empty nor a comment.
-fn lines(file: &Path) -> usize {
+fn count_code_lines(file: &Path) -> usize {
     let text = fs::read_to_string(file).unwrap();
     text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).count()
 }
 
 #[test]
 fn the_page_has_the_right_numbers_of_lines() {
-    let page = fs::read_to_string(example("README.md")).unwrap();
+    let page = fs::read_to_string(example_path("README.md")).unwrap();
     let mut rows = 0;
     for row in page.lines().filter(|line| line.starts_with("| [")) {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
         let name = cells[1].split(['[', ']']).nth(1).unwrap();
         let files: Vec<&str> = cells[4].split('`').skip(1).step_by(2).collect();
-        let counted: usize = files.iter().map(|file| lines(&example(name).join(file))).sum();
+        let counted: usize = files.iter().map(|file| count_code_lines(&example_path(name).join(file))).sum();
         assert_eq!(cells[3].parse(), Ok(counted), "{row}");
         rows += 1;
     }
@@ -36,7 +36,7 @@ fn the_page_has_the_right_numbers_of_lines() {
 }
 
 /// The values under `with:` of the step or job that uses an action or workflow.
-fn with(workflow: &str, uses: &str) -> BTreeMap<String, String> {
+fn with_values(workflow: &str, uses: &str) -> BTreeMap<String, String> {
     let mut lines = workflow.lines().skip_while(|line| !(line.contains("uses: ") && line.contains(uses)));
     lines.next().unwrap_or_else(|| panic!("nothing uses {uses}"));
     let head = lines.next().unwrap();
@@ -48,7 +48,7 @@ fn with(workflow: &str, uses: &str) -> BTreeMap<String, String> {
 }
 
 /// The inputs of a workflow or action in this repository, and whether each is required.
-fn inputs(file: &str) -> BTreeMap<String, bool> {
+fn declared_inputs(file: &str) -> BTreeMap<String, bool> {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap();
     let mut lines = text.lines().skip_while(|line| line.trim() != "inputs:");
     let depth = |line: &str| line.len() - line.trim_start().len();
@@ -75,8 +75,8 @@ fn examples_give_the_required_inputs() {
         ("forgejo/build.yml", ".forgejo/actions/build", ".forgejo/actions/build/action.yml"),
         ("forgejo/build.yml", ".forgejo/actions/image", ".forgejo/actions/image/action.yml"),
     ] {
-        let given = with(&fs::read_to_string(example(page)).unwrap(), uses);
-        let known = inputs(file);
+        let given = with_values(&fs::read_to_string(example_path(page)).unwrap(), uses);
+        let known = declared_inputs(file);
         for name in given.keys() {
             assert!(known.contains_key(name), "{page}: {file} has no input `{name}`");
         }
@@ -98,12 +98,12 @@ impl Project {
     /// Loads the policy of the example, with the test environment's registry instead of `registry`. Each builder
     /// with a key gets one from the test environment.
     fn new(name: &str, registry: &str) -> Self {
-        let env = TestEnv::open();
+        let env = TestEnv::start();
         let github = Issuer::start("https://token.actions.githubusercontent.com");
         let fulcio = Fulcio::start(&[&github]);
         let root = keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]);
         env.write("root.json", root.to_string());
-        let policy = fs::read_to_string(example(name).join("quorate.toml")).unwrap();
+        let policy = fs::read_to_string(example_path(name).join("quorate.toml")).unwrap();
         for key in policy.lines().filter_map(|line| line.strip_prefix("key = \"")?.strip_suffix(".pub\"")) {
             if !env.path(&format!("{key}.key")).exists() {
                 env.quorate(&["key", "generate", &format!("{key}.key")]).exits(0);
@@ -122,7 +122,7 @@ impl Project {
         line.split('"').nth(1).unwrap()
     }
 
-    fn run(&self, words: &[&str], more: &[(&str, &str)]) -> Run {
+    fn run(&self, words: &[&str], more: &[(&str, &str)]) -> ProgramOutput {
         let mut command = self.env.command(words);
         command
             .env("QUORATE_FULCIO_URL", self.fulcio.url())
@@ -134,25 +134,30 @@ impl Project {
         if words[0] == "attest" {
             command.args(["--commit", COMMIT]);
         }
-        Run::of(&mut command)
+        ProgramOutput::from_command(&mut command)
     }
 
     /// Writes the builds for both systems.
     fn build(&self) {
         for (architecture, system) in [AMD64, ARM64] {
-            let built = build(architecture, "hello").docker_archive();
+            let built = build_image(architecture, "hello").docker_archive();
             self.env.write(&format!("result-{system}"), built);
         }
     }
 
-    fn named(&self, reference: &str) -> Option<String> {
+    fn resolve(&self, reference: &str) -> Option<String> {
         let run = self.env.quorate(&["resolve", reference]);
         (run.code == 0).then(|| run.stdout.trim().to_owned())
     }
 
     /// Does what `images.yml` and `release.yml` do with these inputs. The release is refused
     /// until the second builder has voted.
-    fn releases(&self, images: &BTreeMap<String, String>, release: &BTreeMap<String, String>, other: &str) {
+    fn run_release(
+        &self,
+        images: &BTreeMap<String, String>,
+        release: &BTreeMap<String, String>,
+        other: &str,
+    ) {
         let repository = format!("{}/{}/{}", self.env.host(), images["namespace"], images["image-name"]);
         assert_eq!(
             (&images["namespace"], &images["image-name"]),
@@ -179,14 +184,14 @@ impl Project {
         }
         let words = ["assemble", &candidate, "--descriptor", &descriptors, "--policy", policy];
         self.run(&words, &[]).exits(0);
-        let index = self.named(&candidate).unwrap();
+        let index = self.resolve(&candidate).unwrap();
         let promote = ["promote", &candidate, "--tag", &release["tags"], "--expect-commit", COMMIT];
 
         // One operator is not enough, however many platforms it built.
-        self.env.bed.registry.clear_log();
-        self.run(&promote, &[]).exits(1).says("missing on");
+        self.env.bed.registry.clear_requests();
+        self.run(&promote, &[]).exits(1).fails_with("missing on");
         assert!(self.env.bed.registry.writes().is_empty());
-        assert_eq!(self.named(&format!("{repository}:{}", release["tags"])), None);
+        assert_eq!(self.resolve(&format!("{repository}:{}", release["tags"])), None);
 
         for (_, system) in [AMD64, ARM64] {
             let (key, result) = (format!("{other}.key"), format!("result-{system}"));
@@ -195,37 +200,41 @@ impl Project {
             self.run(&[&words[..], &more].concat(), &[]).exits(0);
         }
         self.run(&promote, &[]).exits(0);
-        assert_eq!(self.named(&format!("{repository}:{}", release["tags"])), Some(index));
+        assert_eq!(self.resolve(&format!("{repository}:{}", release["tags"])), Some(index));
     }
 }
 
 #[test]
 fn web_portfolio_needs_the_vote_of_a_machine_at_home() {
-    let workflow = fs::read_to_string(example("web-portfolio/main.yml")).unwrap();
+    let workflow = fs::read_to_string(example_path("web-portfolio/main.yml")).unwrap();
     let project = Project::new("web-portfolio", "ghcr.io");
-    project.releases(&with(&workflow, "images.yml"), &with(&workflow, "release.yml"), "home");
+    project.run_release(
+        &with_values(&workflow, "images.yml"),
+        &with_values(&workflow, "release.yml"),
+        "home",
+    );
 }
 
 #[test]
 fn each_image_of_toolbox_is_released_separately() {
-    let workflow = fs::read_to_string(example("toolbox/nix.yml")).unwrap();
+    let workflow = fs::read_to_string(example_path("toolbox/nix.yml")).unwrap();
     let project = Project::new("toolbox", "ghcr.io");
     for image in ["zeus", "ci"] {
         let workflow = workflow.replace("${{ matrix.image }}", image);
-        let mut images = with(&workflow, "images.yml");
+        let mut images = with_values(&workflow, "images.yml");
         assert!(!images.contains_key("package-name"), "the flake says which there are");
         images.insert("package-name".to_owned(), format!("{image}-image"));
         images.insert("image-name".to_owned(), image.to_owned());
-        project.releases(&images, &with(&workflow, "release.yml"), "office");
+        project.run_release(&images, &with_values(&workflow, "release.yml"), "office");
     }
 }
 
 #[test]
 fn the_forgejo_example_needs_the_vote_of_a_friend() {
     let project = Project::new("forgejo", "git.toph.so");
-    let workflow = fs::read_to_string(example("forgejo/build.yml")).unwrap();
+    let workflow = fs::read_to_string(example_path("forgejo/build.yml")).unwrap();
     let workflow = workflow.replace("git.toph.so", &project.env.host()).replace("${{ github.sha }}", COMMIT);
-    let image = with(&workflow, ".forgejo/actions/image");
+    let image = with_values(&workflow, ".forgejo/actions/image");
     let repository = format!("{}/{}", project.env.host(), image["image-name"]);
     // The steps of the action.
     project.build();
@@ -250,17 +259,17 @@ fn the_forgejo_example_needs_the_vote_of_a_friend() {
     let lines: Vec<&str> = workflow.lines().filter_map(|line| line.trim().strip_prefix("- run: ")).collect();
     let [assemble, promote] = lines[..] else { panic!("{lines:?}") };
     let shell = |line: &str| {
-        let mut command = project.env.script("/bin/sh".as_ref(), &["-euc", line]);
+        let mut command = project.env.script_command("/bin/sh".as_ref(), &["-euc", line]);
         command.env("CANDIDATE", &candidate).env("COMMIT", COMMIT);
-        Run::of(&mut command)
+        ProgramOutput::from_command(&mut command)
     };
     shell(assemble).exits(0);
     let at_once = promote.strip_suffix(" --wait 1h").unwrap();
-    shell(at_once).exits(1).says("missing on");
-    assert_eq!(project.named(&format!("{repository}:main")), None);
+    shell(at_once).exits(1).fails_with("missing on");
+    assert_eq!(project.resolve(&format!("{repository}:main")), None);
     attest("friend");
     shell(promote).exits(0);
-    assert_eq!(project.named(&format!("{repository}:main")), project.named(&candidate));
+    assert_eq!(project.resolve(&format!("{repository}:main")), project.resolve(&candidate));
 }
 
 #[test]
@@ -269,7 +278,7 @@ fn nix_seed_needs_two_jurisdictions() {
     let image = format!("{}/0compute/nix-seed", project.env.host());
     project.build();
     let script = |name: &str, words: &[&str], builder: &str| {
-        let mut command = project.env.script(&example("nix-seed").join(name), words);
+        let mut command = project.env.script_command(&example_path("nix-seed").join(name), words);
         command
             .env("REGISTRY_USER", "user")
             .env("REGISTRY_PASS", "password")
@@ -280,7 +289,7 @@ fn nix_seed_needs_two_jurisdictions() {
             .env("QUORATE_BUILDER", builder)
             .env("QUORATE_KEY", format!("{builder}.key"))
             .env_remove("QUORATE_POLICY");
-        Run::of(&mut command)
+        ProgramOutput::from_command(&mut command)
     };
     let publish = |builder: &str| {
         for (_, system) in [AMD64, ARM64] {
@@ -292,10 +301,13 @@ fn nix_seed_needs_two_jurisdictions() {
     publish("gitlab");
     let run = script("promote", &[&image, COMMIT], "").exits(1);
     assert!(run.stderr.contains("from another jurisdiction: scaleway"), "{}", run.stderr);
-    assert_eq!(project.named(&format!("{image}:latest")), None);
+    assert_eq!(project.resolve(&format!("{image}:latest")), None);
     publish("scaleway");
     script("promote", &[&image, COMMIT], "").exits(0);
-    assert_eq!(project.named(&format!("{image}:latest")), project.named(&format!("{image}:git-{COMMIT}")));
+    assert_eq!(
+        project.resolve(&format!("{image}:latest")),
+        project.resolve(&format!("{image}:git-{COMMIT}"))
+    );
 }
 
 /// `tests/peers/nix.rs` evaluates the flake of this example.
@@ -310,7 +322,7 @@ fn the_policy_of_jackpkgs_loads() {
 #[test]
 fn links_in_the_pages_are_valid() {
     for page in ["", "web-portfolio", "toolbox", "jackpkgs", "nix-seed", "forgejo"] {
-        let folder = example(page);
+        let folder = example_path(page);
         let text = fs::read_to_string(folder.join("README.md")).unwrap();
         let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
         let links: Vec<&str> = links.collect();

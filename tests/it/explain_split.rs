@@ -7,15 +7,15 @@ use quorate_support::{AMD64, Release, TestEnv};
 use serde_json::Value;
 
 /// A release that two builders approve.
-fn agreed() -> (TestEnv, Release) {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+fn start_with_approved_release() -> (TestEnv, Release) {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     (env, release)
 }
 
 /// `basement` has built `other` for amd64, and signs a dissent. It pushes its image if `push` is set.
-fn dissents(env: &TestEnv, release: &Release, other: &Image, push: bool) {
+fn sign_dissent(env: &TestEnv, release: &Release, other: &Image, push: bool) {
     if push {
         other.push(&env.host(), "acme/app", "rebuild").unwrap();
     }
@@ -23,7 +23,7 @@ fn dissents(env: &TestEnv, release: &Release, other: &Image, push: bool) {
         .exits(0);
 }
 
-fn explained(env: &TestEnv, release: &Release, more: &[&str]) -> Value {
+fn verify_explaining_split(env: &TestEnv, release: &Release, more: &[&str]) -> Value {
     let arguments = [&["verify", &release.reference, "--explain-split", "-o", "json"], more].concat();
     let run = env.quorate(&arguments);
     let document = run.json();
@@ -36,7 +36,7 @@ fn text(value: &Value) -> &str {
 }
 
 /// The cause of the only split, and the cause and place of each difference.
-fn the_split(document: &Value) -> (&str, Vec<(&str, &str)>) {
+fn only_split(document: &Value) -> (&str, Vec<(&str, &str)>) {
     let splits = document["split"].as_array().unwrap();
     assert_eq!(splits.len(), 1, "{splits:?}");
     let differences = splits[0]["differences"].as_array().unwrap();
@@ -46,13 +46,13 @@ fn the_split(document: &Value) -> (&str, Vec<(&str, &str)>) {
 
 #[test]
 fn the_first_file_that_differs_is_named() {
-    let (env, release) = agreed();
-    assert_eq!(explained(&env, &release, &[])["split"], serde_json::json!([]));
-    let other = quorate_support::build("amd64", "something else");
-    dissents(&env, &release, &other, true);
-    let document = explained(&env, &release, &[]);
+    let (env, release) = start_with_approved_release();
+    assert_eq!(verify_explaining_split(&env, &release, &[])["split"], serde_json::json!([]));
+    let other = quorate_support::build_image("amd64", "something else");
+    sign_dissent(&env, &release, &other, true);
+    let document = verify_explaining_split(&env, &release, &[]);
     assert_eq!(document["verdict"], "dissent");
-    let (cause, found) = the_split(&document);
+    let (cause, found) = only_split(&document);
     assert_eq!(cause, "split-files");
     assert_eq!(found, [("split-files", "layer 1 of 1"), ("split-files", "layer 1 of 1: message")]);
     let split = &document["split"][0];
@@ -78,7 +78,7 @@ fn the_first_file_that_differs_is_named() {
 fn each_kind_of_difference_has_its_cause() {
     let image = |files: &[(&str, &[u8], u32)]| Image::build("linux", "amd64", None, files);
     let program = minimal_elf("amd64");
-    let same = quorate_support::build("amd64", "hello");
+    let same = quorate_support::build_image("amd64", "hello");
     let mut later: Value = serde_json::from_slice(&same.config).unwrap();
     later["created"] = "2026-01-01T00:00:00Z".into();
     let mut run_as: Value = serde_json::from_slice(&same.config).unwrap();
@@ -95,10 +95,10 @@ fn each_kind_of_difference_has_its_cause() {
         (image(&[("bin/app", &program, 0o755)]), "split-files", "layer 1 of 1"),
     ];
     for (other, cause, at) in cases {
-        let (env, release) = agreed();
-        dissents(&env, &release, &other, true);
-        let document = explained(&env, &release, &[]);
-        let (found, differences) = the_split(&document);
+        let (env, release) = start_with_approved_release();
+        sign_dissent(&env, &release, &other, true);
+        let document = verify_explaining_split(&env, &release, &[]);
+        let (found, differences) = only_split(&document);
         assert_eq!(found, cause);
         assert_eq!(differences[0], (cause, at));
         let said = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stdout;
@@ -108,35 +108,36 @@ fn each_kind_of_difference_has_its_cause() {
 
 #[test]
 fn another_compression_is_reported_and_is_no_dissent() {
-    for compress in [|image: &Image| image.gzip(6), quorate_support::zstd] {
-        let (env, release) = agreed();
+    for compress in [|image: &Image| image.gzip(6), quorate_support::with_zstd_layer] {
+        let (env, release) = start_with_approved_release();
         let packed = compress(&release.images[0]);
         packed.push(&env.host(), "acme/app", "packed").unwrap();
         let arguments = ["--bundle-out", "basement.json", "--no-attach"];
-        env.attest_as(&env.at("packed"), "basement", AMD64.1, &packed.config_digest, &arguments).exits(0);
-        let document = explained(&env, &release, &["--bundle", "basement.json"]);
+        env.attest_as(&env.reference("packed"), "basement", AMD64.1, &packed.config_digest, &arguments)
+            .exits(0);
+        let document = verify_explaining_split(&env, &release, &["--bundle", "basement.json"]);
         assert_eq!(document["verdict"], "met", "another compression is no dissent");
-        assert_eq!(the_split(&document), ("split-compression", vec![("split-compression", "layer 1 of 1")]));
+        assert_eq!(only_split(&document), ("split-compression", vec![("split-compression", "layer 1 of 1")]));
     }
 }
 
 #[test]
 fn missing_images_are_reported_as_unknown() {
-    let (env, release) = agreed();
-    let other = quorate_support::build("amd64", "something else");
-    dissents(&env, &release, &other, false);
-    let document = explained(&env, &release, &[]);
+    let (env, release) = start_with_approved_release();
+    let other = quorate_support::build_image("amd64", "something else");
+    sign_dissent(&env, &release, &other, false);
+    let document = verify_explaining_split(&env, &release, &[]);
     assert_eq!(document["verdict"], "dissent");
-    assert_eq!(the_split(&document), ("split-unknown", vec![("split-unknown", "configuration")]));
+    assert_eq!(only_split(&document), ("split-unknown", vec![("split-unknown", "configuration")]));
     let theirs = document["split"][0]["differences"][0]["theirs"].as_str().unwrap();
     assert!(theirs.contains(&other.config_digest) && theirs.contains("let the builder push"), "{theirs}");
 
     // A registry error explains nothing, and does not change the verdict.
     other.push(&env.host(), "acme/app", "rebuild").unwrap();
-    assert_eq!(the_split(&explained(&env, &release, &[])).0, "split-files");
-    env.bed.registry.fault(Fault::status(403).method("GET").path(&other.layer_digest));
-    let document = explained(&env, &release, &[]);
-    assert_eq!((document["verdict"].as_str(), the_split(&document).0), (Some("dissent"), "split-unknown"));
+    assert_eq!(only_split(&verify_explaining_split(&env, &release, &[])).0, "split-files");
+    env.bed.registry.add_fault(Fault::status(403).method("GET").path(&other.layer_digest));
+    let document = verify_explaining_split(&env, &release, &[]);
+    assert_eq!((document["verdict"].as_str(), only_split(&document).0), (Some("dissent"), "split-unknown"));
     let arguments = ["verify", &release.reference, "--explain-split", "--pack", "absent.json"];
-    env.quorate(&arguments).exits(2).says("cannot be used with");
+    env.quorate(&arguments).exits(2).fails_with("cannot be used with");
 }

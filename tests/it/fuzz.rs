@@ -69,7 +69,7 @@ fn targets_survive_their_corpora() {
         let archive = fs::File::open(corpus.join(format!("{name}.tar.gz"))).unwrap();
         let mut tar = Vec::new();
         GzDecoder::new(archive).read_to_end(&mut tar).unwrap();
-        let inputs = files(&tar);
+        let inputs = tar_file_contents(&tar);
         assert!(inputs.len() >= 50, "{name} has a corpus of {}", inputs.len());
         for input in inputs {
             target(input);
@@ -78,7 +78,7 @@ fn targets_survive_their_corpora() {
 }
 
 /// The contents of the regular files of a tar archive.
-fn files(mut tar: &[u8]) -> Vec<&[u8]> {
+fn tar_file_contents(mut tar: &[u8]) -> Vec<&[u8]> {
     let mut files = Vec::new();
     while let Some((header, rest)) = tar.split_at_checked(512).filter(|(header, _)| header[0] != 0) {
         let size = std::str::from_utf8(&header[124..135]).unwrap();

@@ -6,7 +6,7 @@ use quorate_support::{AMD64, ARM64, TestEnv};
 
 /// The text of a page without its tags. The tags must be known and balanced.
 fn text_of(page: &str) -> String {
-    const OURS: [&str; 36] = [
+    const KNOWN_TAGS: [&str; 36] = [
         "!doctype", "html", "head", "meta", "title", "style", "body", "main", "footer", "section", "h1",
         "h2", "h3", "p", "br", "ul", "li", "code", "pre", "strong", "span", "div", "table", "thead", "tbody",
         "tr", "th", "td", "details", "summary", "del", "ins", "dl", "dt", "dd", "small",
@@ -17,7 +17,7 @@ fn text_of(page: &str) -> String {
         text.push_str(before);
         let (tag, after) = after.split_once('>').unwrap();
         let name = tag.trim_start_matches('/').split([' ', '\n']).next().unwrap();
-        assert!(OURS.contains(&name), "<{tag}>");
+        assert!(KNOWN_TAGS.contains(&name), "<{tag}>");
         if tag.starts_with('/') {
             assert_eq!(open.pop(), Some(name), "</{name}>");
         } else if !["!doctype", "meta", "br"].contains(&name) {
@@ -36,8 +36,8 @@ fn text_of(page: &str) -> String {
 
 #[test]
 fn the_page_shows_missing_and_disagreeing_builders() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
     let run = |code: i32| {
         env.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(code);
@@ -55,7 +55,7 @@ fn the_page_shows_missing_and_disagreeing_builders() {
     let met = run(0);
     assert!(met.contains("✓ approved") && met.contains("(tag git-1)") && !met.contains("Next:"), "{met}");
 
-    let other = quorate_support::build("amd64", "something else");
+    let other = quorate_support::build_image("amd64", "something else");
     env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &["--record-dissent"])
         .exits(0);
     let dissent = run(1);
@@ -73,7 +73,7 @@ fn the_page_shows_missing_and_disagreeing_builders() {
 
 /// Asserts that the text, the JSON, the Markdown and the page show both results in full.
 #[track_caller]
-fn shows_all(env: &TestEnv, arguments: &[&str], said: &[&str]) -> String {
+fn assert_all_formats_show(env: &TestEnv, arguments: &[&str], said: &[&str]) -> String {
     let summary = env.path("summary.md");
     let _ = fs::remove_file(&summary);
     let job = [("GITHUB_ACTIONS", "true"), ("GITHUB_STEP_SUMMARY", summary.to_str().unwrap())];
@@ -94,13 +94,14 @@ fn shows_all(env: &TestEnv, arguments: &[&str], said: &[&str]) -> String {
 
 #[test]
 fn both_sides_of_a_contradiction_are_shown_in_every_form() {
-    const OTHER: &str = "sha256-47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=";
-    let env = TestEnv::open();
+    const OTHER_NAR_HASH: &str = "sha256-47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=";
+    let env = TestEnv::start();
     // One builder against the others, two builders against each other, and one builder against itself.
-    let against = env.release("git-1", "one");
+    let against = env.assemble_candidate("git-1", "one");
     env.attest_all(&against, &["github", "garnix"]);
-    env.attest(&against, "basement", AMD64.1, &["--nar-hash", OTHER]).exits(0);
-    let text = shows_all(&env, &[&against.reference], &[OTHER, quorate_support::NAR_HASH]);
+    env.attest(&against, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    let text =
+        assert_all_formats_show(&env, &[&against.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
     assert!(
         text.contains("≠ narHash of basement\n    sha256-47D")
             && text.contains("≠ narHash of the others\n    sha256-pQp"),
@@ -108,23 +109,26 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
     );
     assert!(text.contains("= configuration\n    sha256:"), "the configuration is the same: {text}");
 
-    let tie = env.release("git-2", "two");
+    let tie = env.assemble_candidate("git-2", "two");
     env.attest(&tie, "github", AMD64.1, &[]).exits(0);
-    env.attest(&tie, "garnix", AMD64.1, &["--nar-hash", OTHER]).exits(0);
-    let text = shows_all(&env, &[&tie.reference], &[OTHER, quorate_support::NAR_HASH]);
+    env.attest(&tie, "garnix", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    let text = assert_all_formats_show(&env, &[&tie.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
     assert!(
         text.contains("≠ narHash of github\n    sha256-pQp")
             && text.contains("≠ narHash of garnix\n    sha256-47D"),
         "{text}"
     );
 
-    let itself = env.release("git-3", "three");
-    let apart = ["--nar-hash", OTHER, "--no-attach", "--bundle-out", "bundle.json"];
+    let itself = env.assemble_candidate("git-3", "three");
+    let apart = ["--nar-hash", OTHER_NAR_HASH, "--no-attach", "--bundle-out", "bundle.json"];
     env.attest(&itself, "garnix", AMD64.1, &apart).exits(0);
     env.attest_all(&itself, &["github", "garnix"]);
     env.quorate(&["verify", &itself.reference]).exits(0);
-    let text =
-        shows_all(&env, &[&itself.reference, "--bundle", "bundle.json"], &[OTHER, quorate_support::NAR_HASH]);
+    let text = assert_all_formats_show(
+        &env,
+        &[&itself.reference, "--bundle", "bundle.json"],
+        &[OTHER_NAR_HASH, quorate_support::NAR_HASH],
+    );
     for side in ["≠ narHash of statement 1\n", "≠ narHash of statement 2\n", "= configuration\n"] {
         assert!(text.contains(side), "{side}: {text}");
     }
@@ -132,8 +136,8 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
 
 #[test]
 fn the_next_step_names_only_builders_that_can_help() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let whole = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let verify = |policy: &str| {
         env.write("quorate.toml", policy);
@@ -169,27 +173,27 @@ fn the_next_step_names_only_builders_that_can_help() {
 
 #[test]
 fn a_page_never_shows_an_earlier_result() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let page = || text_of(&fs::read_to_string(env.path("report.html")).unwrap());
     env.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(0);
     assert!(page().contains("✓ approved"));
-    env.quorate(&["verify", &env.at("absent"), "--report", "report.html"]).exits(2);
+    env.quorate(&["verify", &env.reference("absent"), "--report", "report.html"]).exits(2);
     assert!(page().contains("✗ undecided") && page().contains("there is no image") && !page().contains("✓"));
     // A page that cannot be written is an error before any request.
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     for verb in [&["verify", &release.reference][..], &["promote", &release.reference, "--tag", "latest"]] {
         let run = env.quorate(&[verb, &["--report", "absent/report.html"]].concat()).exits(3);
-        assert!(run.stdout.is_empty() && env.bed.registry.log().is_empty(), "{}", run.stdout);
-        run.says("cannot write the report");
+        assert!(run.stdout.is_empty() && env.bed.registry.requests().is_empty(), "{}", run.stdout);
+        run.fails_with("cannot write the report");
     }
 }
 
 #[test]
 fn a_promotion_and_several_images_are_one_page() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let page = || text_of(&fs::read_to_string(env.path("report.html")).unwrap());
     let promote = ["promote", &release.reference, "--tag", "latest,1.0.0", "--report", "report.html"];
@@ -197,18 +201,19 @@ fn a_promotion_and_several_images_are_one_page() {
     for said in ["Tags: moved", "latest", "1.0.0", "created", &release.digest] {
         assert!(page().contains(said), "{said}");
     }
-    env.quorate(&["verify", &env.at("latest"), &env.at("absent"), "--report", "report.html"]).exits(2);
+    env.quorate(&["verify", &env.reference("latest"), &env.reference("absent"), "--report", "report.html"])
+        .exits(2);
     assert!(page().contains("✓ approved") && page().contains("✗ undecided"));
 }
 
 #[test]
 fn untrusted_text_is_escaped() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let evil = "<img src=x onerror=alert(1)>&\\\"'";
-    let policy = env.policy(2).replace("operator = \"Acme\"", &format!("operator = \"{evil}\""));
+    let policy = env.policy_text(2).replace("operator = \"Acme\"", &format!("operator = \"{evil}\""));
     let policy = policy.replace("name = \"basement\"", &format!("name = \"{evil}\"\nslots = [\"evil\"]"));
     env.write("quorate.toml", policy);
-    let release = env.release("git-1", "hello");
+    let release = env.assemble_candidate("git-1", "hello");
     for (_, system) in [AMD64, ARM64] {
         for builder in ["github", "garnix"] {
             let target = "</code><script>alert(2)</script>";

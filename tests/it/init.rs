@@ -8,10 +8,10 @@ use std::process::Command;
 
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
-use quorate_support::{AMD64, ARM64, COMMIT, GITHUB, NAR_HASH, Run, TestEnv};
+use quorate_support::{AMD64, ARM64, COMMIT, GITHUB_ISSUER, NAR_HASH, ProgramOutput, TestEnv};
 
 const PIECES: &str = "github.com/OWNER/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
-const GITHUB_JOBS: &str = ".github/workflows/release-images.yml";
+const GITHUB_WORKFLOW: &str = ".github/workflows/release-images.yml";
 
 fn git(folder: &Path, words: &[&str]) {
     let mut git = Command::new("git");
@@ -23,55 +23,55 @@ fn git(folder: &Path, words: &[&str]) {
 struct Checkout(tempfile::TempDir);
 
 impl Checkout {
-    fn of(origin: &str) -> Self {
+    fn with_origin(origin: &str) -> Self {
         let checkout = Self(tempfile::tempdir().unwrap());
-        fs::create_dir(checkout.top()).unwrap();
-        git(&checkout.top(), &["init", "--quiet"]);
-        git(&checkout.top(), &["config", "remote.origin.url", origin]);
+        fs::create_dir(checkout.root()).unwrap();
+        git(&checkout.root(), &["init", "--quiet"]);
+        git(&checkout.root(), &["config", "remote.origin.url", origin]);
         checkout
     }
 
-    fn top(&self) -> PathBuf {
+    fn root(&self) -> PathBuf {
         self.0.path().join("project")
     }
 
-    fn run_in(&self, folder: &str, words: &[&str]) -> Run {
+    fn run_in(&self, folder: &str, words: &[&str]) -> ProgramOutput {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        command.args(words).current_dir(self.top().join(folder)).env_clear();
+        command.args(words).current_dir(self.root().join(folder)).env_clear();
         command.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", self.0.path());
         // Images on public registries are only names here.
         command.env("QUORATE_INIT_OFFLINE", "true");
-        Run::of(command.env("GIT_CONFIG_NOSYSTEM", "1"))
+        ProgramOutput::from_command(command.env("GIT_CONFIG_NOSYSTEM", "1"))
     }
 
-    fn run(&self, words: &[&str]) -> Run {
+    fn run(&self, words: &[&str]) -> ProgramOutput {
         self.run_in("", words)
     }
 
     fn write(&self, name: &str, text: &str) {
-        let file = self.top().join(name);
+        let file = self.root().join(name);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, text).unwrap();
     }
 
     fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.top().join(name)).unwrap()
+        fs::read_to_string(self.root().join(name)).unwrap()
     }
 
     /// All files except those of git.
     fn files(&self) -> BTreeSet<String> {
-        fn below(folder: &Path, top: &Path, found: &mut BTreeSet<String>) {
+        fn collect_files(folder: &Path, top: &Path, found: &mut BTreeSet<String>) {
             for entry in fs::read_dir(folder).unwrap() {
                 let path = entry.unwrap().path();
                 if path.is_dir() && !path.is_symlink() {
-                    below(&path, top, found);
+                    collect_files(&path, top, found);
                 } else {
                     found.insert(path.strip_prefix(top).unwrap().to_str().unwrap().to_owned());
                 }
             }
         }
         let mut found = BTreeSet::new();
-        below(&self.top(), &self.top(), &mut found);
+        collect_files(&self.root(), &self.root(), &mut found);
         found.retain(|name| !name.starts_with(".git/"));
         found
     }
@@ -82,9 +82,9 @@ const INIT: [&str; 5] = ["init", "--package", "app-image", "--pieces", PIECES];
 #[test]
 fn github_gets_a_workflow_and_a_policy_for_its_jobs() {
     // GitHub keeps capital letters in names, registries do not allow them.
-    let checkout = Checkout::of("git@github.com:Acme/My-App.git");
+    let checkout = Checkout::with_origin("git@github.com:Acme/My-App.git");
     let run = checkout.run(&INIT).exits(0);
-    assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_JOBS}\n"));
+    assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_WORKFLOW}\n"));
     for step in [
         "1. if ghcr.io/acme/my-app:latest exists already, add `adopt: DIGEST`",
         "2. commit",
@@ -93,7 +93,7 @@ fn github_gets_a_workflow_and_a_policy_for_its_jobs() {
     ] {
         assert!(run.stderr.contains(step), "{step}: {}", run.stderr);
     }
-    assert_eq!(checkout.files(), [GITHUB_JOBS, "quorate.toml"].map(str::to_owned).into());
+    assert_eq!(checkout.files(), [GITHUB_WORKFLOW, "quorate.toml"].map(str::to_owned).into());
     let expected = "\
 # A git tag `v*` is built, signed, and released if quorate.toml approves it.
 name: release images
@@ -130,12 +130,12 @@ jobs:
       release: ${{ inputs.release }}
       quorate: '${{ needs.images.outputs.quorate }}'
 ";
-    assert_eq!(checkout.read(GITHUB_JOBS), expected);
+    assert_eq!(checkout.read(GITHUB_WORKFLOW), expected);
     let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     let [image, builder] = [&policy["images"][0], &policy["builders"][0]];
     assert_eq!(image["repository"], "ghcr.io/acme/my-app");
     assert_eq!(image["quorum"], 1);
-    assert_eq!(builder["certificates"][0]["issuer"], GITHUB);
+    assert_eq!(builder["certificates"][0]["issuer"], GITHUB_ISSUER);
     let signs = "https://github.com/OWNER/quorate/.github/workflows/images.yml@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
     assert_eq!(builder["certificates"][0]["san"], signs);
     let said = checkout.run(&["policy", "check", "quorate.toml"]).exits(0).stdout;
@@ -151,17 +151,17 @@ jobs:
     assert_eq!(image["sources"], serde_json::json!(["git+https://github.com/Acme/My-App"]));
     assert!(!said.contains("set `targets`") && !checkout.read("quorate.toml").contains("rekor-v2"), "{said}");
     let any_target = checkout.read("quorate.toml").replace("\ntargets =", "\n# targets =");
-    fs::write(checkout.top().join("quorate.toml"), any_target).unwrap();
+    fs::write(checkout.root().join("quorate.toml"), any_target).unwrap();
     assert!(checkout.run(&["policy", "check", "quorate.toml"]).exits(0).stdout.contains("set `targets`"));
 }
 
 #[test]
 fn gitlab_gets_a_file_to_include() {
-    let checkout = Checkout::of("https://gitlab.com/Acme/tools/app.git");
-    fs::write(checkout.top().join("flake.nix"), "packages.x86_64-linux.app-image = 1;").unwrap();
+    let checkout = Checkout::with_origin("https://gitlab.com/Acme/tools/app.git");
+    fs::write(checkout.root().join("flake.nix"), "packages.x86_64-linux.app-image = 1;").unwrap();
     let pieces = PIECES.replace("github", "gitlab");
     let words = ["init", "--pieces", &pieces, "--platform", "amd64"];
-    checkout.run(&words).exits(2).says("`--job-image` is missing").says("COPY quorate");
+    checkout.run(&words).exits(2).fails_with("`--job-image` is missing").fails_with("COPY quorate");
     let run = checkout.run(&[&words[..], &["--job-image", "registry.example/nix:1"]].concat()).exits(0);
     assert!(run.stderr.contains("1. add `include: .gitlab/release-images.yml` to .gitlab-ci.yml"));
     let expected = "\
@@ -191,15 +191,18 @@ fn forgejo_and_gitea_sign_with_a_key() {
         ("https://codeberg.org/acme/app", None, ".forgejo/workflows/release-images.yml"),
         ("ssh://git@git.acme.example/acme/app.git", Some("gitea"), ".gitea/workflows/release-images.yml"),
     ] {
-        let checkout = Checkout::of(origin);
+        let checkout = Checkout::with_origin(origin);
         let mut words = INIT.to_vec();
         if let Some(forge) = forge {
-            checkout.run(&words).exits(2).says("`--forge` is missing");
+            checkout.run(&words).exits(2).fails_with("`--forge` is missing");
             words.extend(["--forge", forge]);
         }
         let public = checkout.run(&["key", "generate", "../forge.key", "-o", "json"]).exits(0).json();
         // The private key is refused, and gets into no file.
-        checkout.run(&[&words[..], &["--public-key", "../forge.key"]].concat()).exits(2).says("private key");
+        checkout
+            .run(&[&words[..], &["--public-key", "../forge.key"]].concat())
+            .exits(2)
+            .fails_with("private key");
         assert!(checkout.files().is_empty());
         words.extend(["--public-key", "../forge.key.pub"]);
         assert!(
@@ -241,7 +244,7 @@ fn jobs_use_only_existing_inputs() {
         (
             "https://github.com/acme/app",
             &["--image", "quay.io/acme/app", "--platform", "arm64"][..],
-            GITHUB_JOBS,
+            GITHUB_WORKFLOW,
         ),
         ("https://gitlab.com/acme/app", &["--job-image", "a.example/b:1"], ".gitlab/release-images.yml"),
         (
@@ -257,7 +260,7 @@ fn jobs_use_only_existing_inputs() {
         ),
     ];
     for (origin, more, jobs) in cases {
-        let checkout = Checkout::of(origin);
+        let checkout = Checkout::with_origin(origin);
         checkout.run(&["key", "generate", "../ci.key"]).exits(0);
         let pieces = PIECES.replace("github.com", origin.split('/').nth(2).unwrap());
         let words = ["init", "--package", "app-image", "--pieces", &pieces, "--public-key", "../ci.key.pub"];
@@ -297,28 +300,28 @@ fn jobs_use_only_existing_inputs() {
 
 #[test]
 fn existing_files_stay() {
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     checkout.run(&INIT).exits(0);
-    let before = (checkout.read("quorate.toml"), checkout.read(GITHUB_JOBS));
+    let before = (checkout.read("quorate.toml"), checkout.read(GITHUB_WORKFLOW));
     checkout
         .run(&[&INIT[..], &["--platform", "amd64"]].concat())
         .exits(2)
-        .says("`quorate.toml` exists already");
-    assert_eq!((checkout.read("quorate.toml"), checkout.read(GITHUB_JOBS)), before);
+        .fails_with("`quorate.toml` exists already");
+    assert_eq!((checkout.read("quorate.toml"), checkout.read(GITHUB_WORKFLOW)), before);
     // If one of the two files exists, the other is not written either.
-    fs::remove_file(checkout.top().join("quorate.toml")).unwrap();
+    fs::remove_file(checkout.root().join("quorate.toml")).unwrap();
     let refused = checkout.run(&[&INIT[..], &["-o", "json"]].concat()).exits(2);
     let said = refused.json()["error"]["message"].to_string();
-    assert!(said.contains(GITHUB_JOBS), "{said}");
-    assert_eq!(checkout.files(), [GITHUB_JOBS.to_owned()].into());
-    assert_eq!(checkout.read(GITHUB_JOBS), before.1);
+    assert!(said.contains(GITHUB_WORKFLOW), "{said}");
+    assert_eq!(checkout.files(), [GITHUB_WORKFLOW.to_owned()].into());
+    assert_eq!(checkout.read(GITHUB_WORKFLOW), before.1);
     let dry = checkout.run(&[&INIT[..], &["--dry-run"]].concat()).exits(0);
     assert!(dry.stderr.contains("exists already; without `--dry-run` this is an error"), "{}", dry.stderr);
 }
 
 #[test]
 fn a_dry_run_shows_and_writes_nothing() {
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     let run = checkout.run(&[&INIT[..], &["--dry-run", "-o", "json"]].concat()).exits(0);
     assert!(run.stderr.contains("    repository = \"ghcr.io/acme/app\"\n"), "{}", run.stderr);
     let planned = run.json();
@@ -331,18 +334,18 @@ fn a_dry_run_shows_and_writes_nothing() {
 
 #[test]
 fn files_are_written_to_the_top_of_the_checkout() {
-    let checkout = Checkout::of("https://github.com/acme/app");
-    fs::create_dir_all(checkout.top().join("src/deep")).unwrap();
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
+    fs::create_dir_all(checkout.root().join("src/deep")).unwrap();
     let run = checkout.run_in("src/deep", &INIT).exits(0);
-    assert_eq!(run.stdout, format!("../../quorate.toml\n../../{GITHUB_JOBS}\n"));
-    assert_eq!(checkout.files(), [GITHUB_JOBS, "quorate.toml"].map(str::to_owned).into());
+    assert_eq!(run.stdout, format!("../../quorate.toml\n../../{GITHUB_WORKFLOW}\n"));
+    assert_eq!(checkout.files(), [GITHUB_WORKFLOW, "quorate.toml"].map(str::to_owned).into());
 
     let outside = tempfile::tempdir().unwrap();
     let mut init = Command::new(env!("CARGO_BIN_EXE_quorate"));
     init.args(INIT)
         .current_dir(outside.path())
         .env("GIT_CEILING_DIRECTORIES", outside.path().parent().unwrap());
-    Run::of(&mut init).exits(2).says("this folder is not in a git checkout");
+    ProgramOutput::from_command(&mut init).exits(2).fails_with("this folder is not in a git checkout");
 }
 
 #[cfg(unix)]
@@ -351,11 +354,11 @@ fn symlinks_are_not_followed() {
     use std::os::unix::fs::symlink;
 
     for (link, to) in [(".github", "../elsewhere"), ("quorate.toml", "../elsewhere/policy.toml")] {
-        let checkout = Checkout::of("https://github.com/acme/app");
+        let checkout = Checkout::with_origin("https://github.com/acme/app");
         let elsewhere = checkout.0.path().join("elsewhere");
         fs::create_dir(&elsewhere).unwrap();
-        symlink(to, checkout.top().join(link)).unwrap();
-        checkout.run(&INIT).exits(2).says(link);
+        symlink(to, checkout.root().join(link)).unwrap();
+        checkout.run(&INIT).exits(2).fails_with(link);
         assert_eq!(fs::read_dir(&elsewhere).unwrap().count(), 0);
         assert_eq!(checkout.files(), [link.to_owned()].into());
     }
@@ -384,7 +387,7 @@ fn untrusted_text_is_refused() {
         "/srv/git/app.git",
         "",
     ] {
-        let checkout = Checkout::of(origin);
+        let checkout = Checkout::with_origin(origin);
         let run = checkout.run(&INIT).exits(2);
         assert!(
             run.stderr.contains("origin") && run.stderr.contains("--source-uri"),
@@ -394,7 +397,7 @@ fn untrusted_text_is_refused() {
         assert!(checkout.files().is_empty(), "{origin:?}");
     }
     // Options cannot insert text into the files either.
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     for option in [
         ["--package", "a'\nb: c"],
         ["--package", "${{github.token}}"],
@@ -429,8 +432,8 @@ fn unsupported_options_are_refused() {
             "can only use workflows from `gitlab.com`",
         ),
     ] {
-        let checkout = Checkout::of(origin);
-        checkout.run(&[&INIT[..], more].concat()).exits(2).says(says);
+        let checkout = Checkout::with_origin(origin);
+        checkout.run(&[&INIT[..], more].concat()).exits(2).fails_with(says);
         assert!(checkout.files().is_empty(), "{origin}");
     }
 }
@@ -438,8 +441,8 @@ fn unsupported_options_are_refused() {
 /// The policy in use, with certificates for GitHub jobs.
 #[test]
 fn latest_ignores_incomplete_releases_branches_and_older_versions() {
-    let env = TestEnv::open();
-    let github = Issuer::start(GITHUB);
+    let env = TestEnv::start();
+    let github = Issuer::start(GITHUB_ISSUER);
     let fulcio = Fulcio::start(&[&github]);
     env.write("root.json", keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]).to_string());
     fs::remove_file(env.path("quorate.toml")).unwrap();
@@ -450,7 +453,7 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
     env.quorate_with(&words, &[("QUORATE_FULCIO_URL", &fulcio.url())]).exits(0);
 
     let release = |name: &str, git_ref: &str, sequence: &str, systems: &[&str]| {
-        let release = env.release_by_digest(name);
+        let release = env.assemble_untagged(name);
         let mut job = github_job("Acme/App", "release-images.yml", git_ref, COMMIT);
         job["job_workflow_ref"] =
             PIECES.replace("github.com/", "").replace('@', "/.github/workflows/images.yml@").into();
@@ -472,7 +475,8 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
             // Like the jobs of `init`, this one has no policy that would advise against its vote.
             let mut attest = env.command(&[&words[..], &built, &from].concat());
             attest.envs(environment).env("QUORATE_TRUSTED_ROOT", env.path("root.json"));
-            Run::of(attest.env_remove("QUORATE_POLICY").current_dir(env.path(".git"))).exits(0);
+            ProgramOutput::from_command(attest.env_remove("QUORATE_POLICY").current_dir(env.path(".git")))
+                .exits(0);
         }
         (release.digest, env.quorate(&["promote", &release.reference]))
     };
@@ -480,26 +484,26 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
     let (newest, run) = release("one", "refs/tags/v1.5.0", "1", &both);
     run.exits(0);
     for tag in ["1.5.0", "1.5", "1", "latest"] {
-        assert_eq!(env.named(tag).as_ref(), Some(&newest), "{tag}");
+        assert_eq!(env.tag_digest(tag).as_ref(), Some(&newest), "{tag}");
     }
     // A fix for an older line gets its own tags.
     let (fix, run) = release("two", "refs/tags/v1.4.3", "2", &both);
     run.exits(0);
-    assert_eq!([env.named("1.4.3"), env.named("1.4")], [Some(fix.clone()), Some(fix)]);
+    assert_eq!([env.tag_digest("1.4.3"), env.tag_digest("1.4")], [Some(fix.clone()), Some(fix)]);
     // An incomplete release and a build of a branch get no tags.
-    release("three", "refs/tags/v1.6.0", "3", &both[..1]).1.exits(1).says("1 vote is missing");
+    release("three", "refs/tags/v1.6.0", "3", &both[..1]).1.exits(1).fails_with("1 vote is missing");
     let (branch, run) = release("four", "refs/heads/main", "4", &both);
     run.exits(1);
     let branch = format!("{}@{branch}", env.repository());
     let refused = env.quorate(&["verify", &branch, "-o", "json"]).exits(1);
     assert!(refused.stdout.contains("ref-not-allowed"), "{}", refused.stdout);
-    assert_eq!(env.named("1.6.0"), None);
-    assert_eq!([env.named("1"), env.named("latest")], [Some(newest.clone()), Some(newest.clone())]);
+    assert_eq!(env.tag_digest("1.6.0"), None);
+    assert_eq!([env.tag_digest("1"), env.tag_digest("latest")], [Some(newest.clone()), Some(newest.clone())]);
 
     // The next release moves `latest`, and its withdrawal moves it back.
     let (next, run) = release("five", "refs/tags/v1.7.0", "5", &both);
     run.exits(0);
-    assert_eq!(env.named("latest"), Some(next));
+    assert_eq!(env.tag_digest("latest"), Some(next));
     let withdrawn = format!("{repository}:1.7.0");
     let lines = env.quorate(&["policy", "withdraw", &withdrawn]).exits(0).stdout;
     assert!(lines.starts_with("# 1.7.0\n"), "{lines}");
@@ -509,17 +513,17 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
     env.quorate(&["verify", &withdrawn]).exits(1);
     let notes = env.quorate(&["promote", &format!("{repository}:1.5.0")]).exits(0).stderr;
     assert!(notes.contains("withdrawn release, and `verify` refuses them: `1.7`, `1.7.0`\n"), "{notes}");
-    assert_eq!([env.named("1"), env.named("latest")], [Some(newest.clone()), Some(newest)]);
+    assert_eq!([env.tag_digest("1"), env.tag_digest("latest")], [Some(newest.clone()), Some(newest)]);
 }
 
 #[test]
 fn a_project_without_a_flake_names_its_build_command() {
     for (origin, forge) in [
-        ("https://github.com/acme/app", GITHUB_JOBS),
+        ("https://github.com/acme/app", GITHUB_WORKFLOW),
         ("https://gitlab.com/acme/app", ".gitlab/release-images.yml"),
         ("https://codeberg.org/acme/app", ".forgejo/workflows/release-images.yml"),
     ] {
-        let checkout = Checkout::of(origin);
+        let checkout = Checkout::with_origin(origin);
         checkout.run(&["key", "generate", "../ci.key"]).exits(0);
         let pieces = PIECES.replace("github.com", origin.split('/').nth(2).unwrap());
         let given = ["--job-image", "a.example/b:1", "--public-key", "../ci.key.pub", "--pieces", &pieces];
@@ -529,11 +533,14 @@ fn a_project_without_a_flake_names_its_build_command() {
         assert!(checkout.read("quorate.toml").contains("\nagree = \"image\" #"));
         checkout.run(&["policy", "check", "quorate.toml"]).exits(0);
     }
-    Checkout::of("https://github.com/acme/app").run(&["init", "--build", "a\nb"]).exits(2).says("one line");
+    Checkout::with_origin("https://github.com/acme/app")
+        .run(&["init", "--build", "a\nb"])
+        .exits(2)
+        .fails_with("one line");
 }
 
 /// A workflow as it is common for projects with a Dockerfile.
-const DOCKER: &str = "\
+const DOCKER_WORKFLOW: &str = "\
 on: push
 jobs:
   docker:
@@ -548,7 +555,7 @@ jobs:
 #[test]
 fn a_project_with_a_dockerfile_needs_no_options() {
     for (origin, jobs, more) in [
-        ("https://github.com/acme/app", GITHUB_JOBS, &[][..]),
+        ("https://github.com/acme/app", GITHUB_WORKFLOW, &[][..]),
         ("https://gitlab.com/acme/app", ".gitlab/release-images.yml", &["--job-image", "a.example/b:1"]),
         (
             "https://codeberg.org/acme/app",
@@ -556,11 +563,11 @@ fn a_project_with_a_dockerfile_needs_no_options() {
             &["--public-key", "../ci.key.pub"],
         ),
     ] {
-        let checkout = Checkout::of(origin);
+        let checkout = Checkout::with_origin(origin);
         checkout.run(&["key", "generate", "../ci.key"]).exits(0);
-        fs::write(checkout.top().join("Dockerfile"), "FROM scratch\n").unwrap();
-        fs::create_dir_all(checkout.top().join(".github/workflows")).unwrap();
-        fs::write(checkout.top().join(".github/workflows/docker.yml"), DOCKER).unwrap();
+        fs::write(checkout.root().join("Dockerfile"), "FROM scratch\n").unwrap();
+        fs::create_dir_all(checkout.root().join(".github/workflows")).unwrap();
+        fs::write(checkout.root().join(".github/workflows/docker.yml"), DOCKER_WORKFLOW).unwrap();
         let run = checkout.run(&[&["init"], more].concat()).exits(0);
         let line = "\n       .github/workflows/docker.yml:9: tags: ghcr.io/acme/app:latest\n";
         assert!(run.stderr.contains(line), "{}", run.stderr);
@@ -576,7 +583,7 @@ fn a_project_with_a_dockerfile_needs_no_options() {
             } else {
                 "start: `linux-amd64`"
             }),
-            jobs != GITHUB_JOBS,
+            jobs != GITHUB_WORKFLOW,
             "{}",
             run.stderr
         );
@@ -620,7 +627,7 @@ fn a_project_with_a_dockerfile_needs_no_options() {
 
 #[test]
 fn lines_for_the_readme_are_offered() {
-    let offered = Checkout::of("https://github.com/acme/app").run(&INIT).exits(0).stderr;
+    let offered = Checkout::with_origin("https://github.com/acme/app").run(&INIT).exits(0).stderr;
     for text in [
         "(https://github.com/acme/app/releases)",
         "`quorate verify ghcr.io/acme/app:latest --policy quorate.toml`",
@@ -633,10 +640,10 @@ fn lines_for_the_readme_are_offered() {
 
 #[test]
 fn all_missing_options_are_listed_at_once() {
-    let checkout = Checkout::of("https://git.acme.example/acme/app");
-    fs::write(checkout.top().join(".gitlab-ci.yml"), "build: {script: [make]}\n").unwrap();
+    let checkout = Checkout::with_origin("https://git.acme.example/acme/app");
+    fs::write(checkout.root().join(".gitlab-ci.yml"), "build: {script: [make]}\n").unwrap();
     let run = checkout.run(&["init"]).exits(2);
-    let run = run.says("`--image`, `--job-image`, `--build` are missing");
+    let run = run.fails_with("`--image`, `--job-image`, `--build` are missing");
     assert!(run.stderr.contains("\n  --job-image: the container image of the jobs"), "{}", run.stderr);
     checkout.run(&["key", "generate", "../ci.key"]).exits(0);
     let given =
@@ -646,18 +653,18 @@ fn all_missing_options_are_listed_at_once() {
 
 #[test]
 fn the_first_release_replaces_the_current_latest() {
-    let env = TestEnv::open();
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let env = TestEnv::start();
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     let init = |words: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
         command.args(INIT).args(["--image", &env.repository(), "--dry-run"]).args(words);
-        command.current_dir(checkout.top()).env_clear().env("PATH", std::env::var_os("PATH").unwrap());
-        Run::of(command.env("HOME", checkout.0.path())).exits(0).stderr
+        command.current_dir(checkout.root()).env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+        ProgramOutput::from_command(command.env("HOME", checkout.0.path())).exits(0).stderr
     };
     let said = init(&[]);
     assert!(!said.contains("adopt:") && !said.contains("`latest` then moves"), "{said}");
     env.push("latest", "amd64", "from before");
-    let before = env.named("latest").unwrap();
+    let before = env.tag_digest("latest").unwrap();
     let said = init(&[]);
     assert!(said.contains(&format!("\n          adopt: '{before}'\n")), "{said}");
     assert!(said.contains(&format!("`latest` then moves from {before}")), "{said}");
@@ -676,12 +683,12 @@ fn jobs_use_the_repository_that_quorate_was_installed_from() {
     let installed = |source: &str| {
         let list = serde_json::json!({"installs": {format!("quorate 0.1.0 ({source})"): {}}});
         fs::write(folder.path().join(".crates2.json"), list.to_string()).unwrap();
-        let checkout = Checkout::of("https://github.com/acme/app");
+        let checkout = Checkout::with_origin("https://github.com/acme/app");
         let mut init = Command::new(&program);
-        init.args(["init", "--package", "app-image", "--offline"]).current_dir(checkout.top()).env_clear();
+        init.args(["init", "--package", "app-image", "--offline"]).current_dir(checkout.root()).env_clear();
         init.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", checkout.0.path());
-        Run::of(&mut init).exits(0);
-        (checkout.read(GITHUB_JOBS), checkout.files().len())
+        ProgramOutput::from_command(&mut init).exits(0);
+        (checkout.read(GITHUB_WORKFLOW), checkout.files().len())
     };
     let pinned = format!("    uses: OWNER/quorate/.github/workflows/images.yml@{commit}\n");
     let (jobs, files) =
@@ -713,7 +720,7 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
     for (origin, jobs, lines) in [
         (
             "https://github.com/acme/app",
-            GITHUB_JOBS,
+            GITHUB_WORKFLOW,
             ["      trusted-root: 'trusted_root.json'\n", "      signing-config: 'signing_config.json'\n"],
         ),
         (
@@ -730,15 +737,15 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
             ["\nenv:\n  QUORATE_TRUSTED_ROOT: 'trusted_root.json'\n", "  QUORATE_SIGNING_CONFIG: 'signing_"],
         ),
     ] {
-        let checkout = Checkout::of(origin);
+        let checkout = Checkout::with_origin(origin);
         checkout.run(&["key", "generate", "../ci.key"]).exits(0);
         fs::write(checkout.0.path().join("root.json"), "{}").unwrap();
         let init = |variables: &[(&str, &str)], words: &[&str]| {
             let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
             command.args(["init", "--package", "app-image", "--job-image", "a.example/b:1", "--offline"]);
-            command.args(words).current_dir(checkout.top()).env_clear().env("HOME", checkout.0.path());
+            command.args(words).current_dir(checkout.root()).env_clear().env("HOME", checkout.0.path());
             command.env("PATH", std::env::var_os("PATH").unwrap()).envs(variables.iter().copied());
-            Run::of(&mut command)
+            ProgramOutput::from_command(&mut command)
         };
         let services =
             [("QUORATE_REKOR_URL", "https://log.example"), ("QUORATE_TSA_URL", "https://time.example")];
@@ -760,11 +767,11 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
 
 #[test]
 fn names_with_one_part_and_short_logins() {
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     let ecr = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/app";
-    checkout.run(&[&INIT[..], &["--image", ecr]].concat()).exits(2).says("end after 12 hours");
+    checkout.run(&[&INIT[..], &["--image", ecr]].concat()).exits(2).fails_with("end after 12 hours");
     checkout.run(&[&INIT[..], &["--image", "acme.azurecr.io/app"]].concat()).exits(0);
-    let jobs = checkout.read(GITHUB_JOBS);
+    let jobs = checkout.read(GITHUB_WORKFLOW);
     assert!(jobs.contains("      image-name: 'app'\n      namespace: ''\n"), "{jobs}");
 }
 
@@ -776,15 +783,15 @@ fn releases_are_tagged_as_the_project_does_it() {
         ("web-v0.6.0", "'web-v[0-9]*'", "refs/tags/web-v*"),
     ] {
         for (origin, jobs) in [
-            ("https://github.com/acme/app", GITHUB_JOBS),
+            ("https://github.com/acme/app", GITHUB_WORKFLOW),
             ("https://codeberg.org/acme/app", ".forgejo/workflows/release-images.yml"),
         ] {
-            let checkout = Checkout::of(origin);
+            let checkout = Checkout::with_origin(origin);
             let commit =
                 ["-c", "user.name=a", "-c", "user.email=a@a.example", "commit", "--quiet", "--allow-empty"];
-            git(&checkout.top(), &[&commit[..], &["--message", "one"]].concat());
-            git(&checkout.top(), &["tag", "nightly"]);
-            git(&checkout.top(), &["tag", tag]);
+            git(&checkout.root(), &[&commit[..], &["--message", "one"]].concat());
+            git(&checkout.root(), &["tag", "nightly"]);
+            git(&checkout.root(), &["tag", tag]);
             checkout.run(&["key", "generate", "../ci.key"]).exits(0);
             let next =
                 checkout.run(&[&INIT[..], &["--public-key", "../ci.key.pub"]].concat()).exits(0).stderr;
@@ -805,7 +812,7 @@ fn releases_are_tagged_as_the_project_does_it() {
 
 #[test]
 fn a_build_command_that_leaves_no_image_gets_a_warning() {
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     for (build, warns) in [
         ("docker build .", true),
         ("docker build -t app . && docker save -o $RESULT app", false),
@@ -818,9 +825,9 @@ fn a_build_command_that_leaves_no_image_gets_a_warning() {
 
 #[test]
 fn the_script_gets_the_name_of_a_containerfile() {
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     for (file, is_named) in [("Containerfile", true), ("Dockerfile", false)] {
-        fs::write(checkout.top().join(file), "FROM scratch\n").unwrap();
+        fs::write(checkout.root().join(file), "FROM scratch\n").unwrap();
         let stderr = checkout.run(&["init", "--dry-run"]).exits(0).stderr;
         assert_eq!(stderr.contains("dockerfile=Containerfile\n"), is_named, "{stderr}");
     }
@@ -833,25 +840,25 @@ fn a_project_keeps_its_build_script() {
         ("build-image", "#!/bin/bash\nmake \"$RESULT\"\n", "bash ./build-image", false),
         ("build-image", "docker build .\n", "sh ./build-image", true),
     ] {
-        let checkout = Checkout::of("https://github.com/acme/app");
+        let checkout = Checkout::with_origin("https://github.com/acme/app");
         checkout.write("Dockerfile", "FROM scratch\n");
         checkout.write(script, text);
         let run =
             checkout.run(&["init", "--pieces", PIECES]).exits(0).notes(&format!("--build '{command}'\n"));
-        assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_JOBS}\n"));
+        assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_WORKFLOW}\n"));
         assert_eq!(run.stderr.contains("check the build"), is_doubted, "{}", run.stderr);
         assert_eq!(checkout.read(script), text);
-        assert!(checkout.read(GITHUB_JOBS).contains(&format!("build: '{command}'\n")));
+        assert!(checkout.read(GITHUB_WORKFLOW).contains(&format!("build: '{command}'\n")));
     }
 }
 
 #[test]
 fn submodules_and_lfs_files_get_their_steps() {
-    let checkout = Checkout::of("https://codeberg.org/acme/app");
+    let checkout = Checkout::with_origin("https://codeberg.org/acme/app");
     checkout.write("Dockerfile", "FROM scratch\n");
     let init = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat()).exits(0);
     let notes = ["the jobs fetch all submodules", "git-lfs", " --git-host git.example ", "fetch neither"];
-    let list_notes = |run: Run| notes.map(|note| run.stderr.contains(note));
+    let list_notes = |run: ProgramOutput| notes.map(|note| run.stderr.contains(note));
     assert_eq!(list_notes(init(&[])), [false; 4]);
     checkout.write(".gitmodules", "[submodule \"theme\"]\n\tpath = theme\n\turl = git@git.example:a/theme\n");
     checkout.write(".gitattributes", "*.bin filter=lfs diff=lfs merge=lfs -text\n");
@@ -866,8 +873,13 @@ fn each_forge_can_read_votes_from_the_repository_of_the_second_builder() {
         ("https://gitlab.com/acme/app", "`QUORATE_EVIDENCE_FROM: REGISTRY/OWNER/votes`"),
         ("https://codeberg.org/acme/app", "`QUORATE_EVIDENCE_FROM: REGISTRY/OWNER/votes`"),
     ] {
-        let run =
-            Checkout::of(origin).run(&["init", "--package", "app-image", "--job-image", "a.example/b:1"]);
+        let run = Checkout::with_origin(origin).run(&[
+            "init",
+            "--package",
+            "app-image",
+            "--job-image",
+            "a.example/b:1",
+        ]);
         let run = run.exits(0).notes(setting).notes("--every 10m --attach-to REGISTRY/OWNER/votes\n");
         run.notes("--policy quorate.toml --evidence-from REGISTRY/OWNER/votes\n");
     }
@@ -875,8 +887,8 @@ fn each_forge_can_read_votes_from_the_repository_of_the_second_builder() {
 
 #[test]
 fn workflows_that_cannot_be_searched_are_named() {
-    let checkout = Checkout::of("https://github.com/acme/app");
-    checkout.write(".github/workflows/a.yml", &format!("{DOCKER}{}", "#\n".repeat(200_000)));
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
+    checkout.write(".github/workflows/a.yml", &format!("{DOCKER_WORKFLOW}{}", "#\n".repeat(200_000)));
     let init = || checkout.run(&[&INIT[..], &["--dry-run"]].concat()).exits(0);
     let run =
         init().notes("check whether .github/workflows/a.yml pushes images").notes("larger than 256 KiB");
@@ -890,7 +902,7 @@ fn workflows_that_cannot_be_searched_are_named() {
 #[test]
 fn gitlab_gets_a_registry_login_that_the_build_cannot_read() {
     for origin in ["https://gitlab.com/acme/app", "https://git.acme.example/acme/app"] {
-        let checkout = Checkout::of(origin);
+        let checkout = Checkout::with_origin(origin);
         checkout.run(&["key", "generate", "../ci.key"]).exits(0);
         let init = ["init", "--forge", "gitlab", "--package", "app-image", "--public-key", "../ci.key.pub"];
         let images = ["--image", "registry.example/acme/app", "--job-image", "a.example/b:1"];
@@ -902,12 +914,12 @@ fn gitlab_gets_a_registry_login_that_the_build_cannot_read() {
 
 #[test]
 fn an_ssh_origin_with_a_port_needs_the_web_address() {
-    let checkout = Checkout::of("ssh://git@git.acme.example:2222/acme/app.git");
+    let checkout = Checkout::with_origin("ssh://git@git.acme.example:2222/acme/app.git");
     checkout
         .run(&INIT)
         .exits(2)
-        .says("SSH URL with a port")
-        .says("`--source-uri https://git.acme.example/acme/app`");
+        .fails_with("SSH URL with a port")
+        .fails_with("`--source-uri https://git.acme.example/acme/app`");
 }
 
 #[test]
@@ -922,13 +934,13 @@ fn an_old_build_can_stay() {
         ("run: ko build ./$(id)", &[], "--oci-layout-path \"$RESULT\" .'\n"),
         ("run: mvn compile jib:build", &["--build", "make"], "build-metadata: target/jib-image.id"),
     ] {
-        let checkout = Checkout::of("https://github.com/acme/app");
+        let checkout = Checkout::with_origin("https://github.com/acme/app");
         checkout.write(
             ".github/workflows/old.yml",
             &format!("on: push\njobs:\n  old:\n    steps:\n      - {step}\n"),
         );
         if step.contains("jib") {
-            checkout.run(&["init"]).exits(2).says("jib:buildTar");
+            checkout.run(&["init"]).exits(2).fails_with("jib:buildTar");
         }
         let next = checkout.run(&[&["init", "--dry-run"], build].concat()).exits(0).stderr;
         for text in [
@@ -957,16 +969,16 @@ fn copies_download_the_program_that_wrote_them() {
         let line = format!("released_archives='{archives}'\n");
         fs::write(source.join(".github/actions/setup/setup.sh"), &line).unwrap();
         git(&source, &["add", "--all"]);
-        quorate_support::git(&source, &["commit", "--quiet", "--message", "pin"]);
-        let commit = quorate_support::git(&source, &["rev-parse", "HEAD"]);
+        quorate_support::run_git(&source, &["commit", "--quiet", "--message", "pin"]);
+        let commit = quorate_support::run_git(&source, &["rev-parse", "HEAD"]);
         let name = format!("quorate 0.1.0 (git+https://git.example/acme/quorate#{commit})");
         fs::write(
             folder.path().join(".crates2.json"),
             serde_json::json!({"installs": {name: {}}}).to_string(),
         )
         .unwrap();
-        let checkout = Checkout::of("https://gitlab.com/acme/app");
-        let env = TestEnv::open();
+        let checkout = Checkout::with_origin("https://gitlab.com/acme/app");
+        let env = TestEnv::start();
         let mut init = Command::new(&program);
         init.args([
             "init",
@@ -977,8 +989,8 @@ fn copies_download_the_program_that_wrote_them() {
             "--image",
             &env.repository(),
         ]);
-        init.current_dir(checkout.top()).env_clear().env("HOME", folder.path());
-        Run::of(init.env("PATH", std::env::var_os("PATH").unwrap())).exits(0);
+        init.current_dir(checkout.root()).env_clear().env("HOME", folder.path());
+        ProgramOutput::from_command(init.env("PATH", std::env::var_os("PATH").unwrap())).exits(0);
         let copy = checkout.read(".gitlab/quorate.yml");
         assert!(copy.contains(if is_copied { &line } else { "released_archives=''\n" }), "{archives}");
         let jobs = checkout.read(".gitlab/release-images.yml");
@@ -988,7 +1000,7 @@ fn copies_download_the_program_that_wrote_them() {
 
 #[test]
 fn each_derived_setting_is_shown_with_its_source() {
-    let checkout = Checkout::of("https://github.com/acme/site.io");
+    let checkout = Checkout::with_origin("https://github.com/acme/site.io");
     checkout.write("Dockerfile", "FROM scratch\n");
     checkout.write("flake.nix", "{ imports = [ ./nix/part.nix ]; }");
     checkout.write("nix/part.nix", "{ perSystem = _: { packages.oci = dockerTools.buildImage { }; }; }");
@@ -1004,7 +1016,7 @@ jobs:
 ";
     // PowerShell writes UTF-16.
     let utf_16 = format!("\u{feff}{old}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
-    fs::write(checkout.top().join(".github/workflows/old.yml"), utf_16).unwrap();
+    fs::write(checkout.root().join(".github/workflows/old.yml"), utf_16).unwrap();
     let advice = checkout.run(&["init"]).exits(0).stderr;
     let words = advice.split_whitespace().collect::<Vec<_>>().join(" ");
     let positions = [
@@ -1030,31 +1042,36 @@ jobs:
 
 #[test]
 fn unclear_platforms_name_the_option() {
-    let checkout = Checkout::of("https://github.com/acme/app");
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
     checkout.write("Dockerfile", "FROM scratch\n");
     let init = |platforms: &str| {
-        checkout
-            .write(".github/workflows/docker.yml", &format!("{DOCKER}          platforms: {platforms}\n"));
+        checkout.write(
+            ".github/workflows/docker.yml",
+            &format!("{DOCKER_WORKFLOW}          platforms: {platforms}\n"),
+        );
         checkout.run(&["init", "--dry-run"])
     };
     let unclear =
         init("${{ vars.PLATFORMS }}").exits(0).notes("platforms = [\"linux/amd64\", \"linux/arm64\"]");
     unclear.notes("1. check the platforms (`--platform`)");
     assert!(!init("linux/amd64").exits(0).stderr.contains("check the platforms"));
-    init("linux/amd64,linux/arm/v7").exits(2).says("docker.yml:10").says("`--platform amd64,arm64`");
+    init("linux/amd64,linux/arm/v7")
+        .exits(2)
+        .fails_with("docker.yml:10")
+        .fails_with("`--platform amd64,arm64`");
 }
 
 #[test]
 fn the_platforms_of_the_current_latest_stay() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
-    let checkout = Checkout::of("https://github.com/acme/app");
-    checkout.write(".github/workflows/docker.yml", DOCKER);
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
+    checkout.write(".github/workflows/docker.yml", DOCKER_WORKFLOW);
     let mut init = Command::new(env!("CARGO_BIN_EXE_quorate"));
     init.args(INIT).args(["--image", &env.repository(), "--dry-run"]).env_clear();
     init.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", checkout.0.path());
-    let run = Run::of(init.current_dir(checkout.top())).exits(0);
+    let run = ProgramOutput::from_command(init.current_dir(checkout.root())).exits(0);
     run.notes("platforms = [\"linux/amd64\", \"linux/arm64\"]").notes("the current `latest`");
 }
 
@@ -1063,11 +1080,11 @@ fn the_platforms_of_the_current_latest_stay() {
 fn a_key_is_created_outside_the_checkout() {
     use std::os::unix::fs::PermissionsExt as _;
 
-    let checkout = Checkout::of("https://codeberg.org/acme/app");
+    let checkout = Checkout::with_origin("https://codeberg.org/acme/app");
     let key = checkout.0.path().join(".local/state/quorate/keys/codeberg.org/acme/app/builder.key");
     checkout.run(&[&INIT[..], &["--dry-run"]].concat()).exits(0);
     assert!(!key.exists());
-    checkout.run(&[&INIT[..], &["--forge-login-env", "UNSET"]].concat()).exits(2).says("is not set");
+    checkout.run(&[&INIT[..], &["--forge-login-env", "UNSET"]].concat()).exits(2).fails_with("is not set");
     assert!(!key.exists() && checkout.files().is_empty());
 
     let run = checkout.run(&INIT).exits(0).notes(key.to_str().unwrap());
@@ -1077,7 +1094,7 @@ fn a_key_is_created_outside_the_checkout() {
     let policy = checkout.read("quorate.toml");
     assert!(policy.contains(public.trim()), "{policy}");
     // A second run keeps the key, which the forge may have already.
-    checkout.files().iter().for_each(|file| fs::remove_file(checkout.top().join(file)).unwrap());
+    checkout.files().iter().for_each(|file| fs::remove_file(checkout.root().join(file)).unwrap());
     checkout.run(&INIT).exits(0);
     assert_eq!(checkout.read("quorate.toml"), policy);
 }

@@ -39,11 +39,11 @@ fn platform<'a>(document: &'a Value, name: &str) -> &'a Value {
 
 #[test]
 fn the_tree_shows_platforms_and_verified_votes() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
     let sbom = attach_foreign(&env, &release.images[0].manifest);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
 
     let run = env.quorate(&["inspect", &release.reference]).exits(0);
     assert_eq!(run.stderr, "");
@@ -75,8 +75,8 @@ fn the_tree_shows_platforms_and_verified_votes() {
 
 #[test]
 fn statements_are_unverified_without_a_policy() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
     let mut command = env.command(&["inspect", &release.reference, "-o", "json"]);
     let output = command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT").output().unwrap();
@@ -91,8 +91,8 @@ fn statements_are_unverified_without_a_policy() {
 
 #[test]
 fn an_unknown_signer_is_shown_as_rejected() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.quorate(&["key", "generate", "stranger.key"]).exits(0);
     // The unknown signer claims to be a builder of the policy.
     let digest = &release.images[0].config_digest;
@@ -119,7 +119,7 @@ fn an_unknown_signer_is_shown_as_rejected() {
 #[test]
 fn votes_under_tags_are_found_with_and_without_a_policy() {
     let env = TestEnv::new(RegistryOptions { referrers: false, ..RegistryOptions::default() });
-    let release = env.release("git-1", "hello");
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let document = env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
     for name in ["linux/amd64", "linux/arm64"] {
@@ -147,9 +147,9 @@ fn votes_under_tags_are_found_with_and_without_a_policy() {
 
 #[test]
 fn a_single_image_has_no_children() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = env.push("git-1-amd64", "amd64", "hello");
-    let document = env.quorate(&["inspect", &env.at("git-1-amd64"), "-o", "json"]).exits(0).json();
+    let document = env.quorate(&["inspect", &env.reference("git-1-amd64"), "-o", "json"]).exits(0).json();
     assert_eq!(document["root"]["digest"], image.manifest_digest.as_str());
     assert_eq!(document["root"]["image"]["platform"], "linux/amd64");
     assert_eq!(document["root"]["manifests"], json!([]));
@@ -157,11 +157,11 @@ fn a_single_image_has_no_children() {
 
 #[test]
 fn a_registry_error_does_not_look_like_an_image_without_votes() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.registry.fault(Fault::status(500).method("GET").path("/referrers/"));
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.registry.add_fault(Fault::status(500).method("GET").path("/referrers/"));
     let run = env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(3);
-    let run = run.says("registry-server-error");
+    let run = run.fails_with("registry-server-error");
     assert_eq!(run.json()["root"], Value::Null);
     env.bed.registry.clear_faults();
     env.quorate(&["inspect", &release.reference]).exits(0);
@@ -169,25 +169,25 @@ fn a_registry_error_does_not_look_like_an_image_without_votes() {
 
 #[test]
 fn resolve_prints_the_digest_that_was_computed() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let run = env.quorate(&["resolve", &release.reference]).exits(0);
     assert_eq!(run.stdout, format!("{}\n", release.digest));
     let document = env.quorate(&["resolve", &release.reference, "-o", "json"]).exits(0).json();
     assert_eq!(document["image"]["digest"], release.digest.as_str());
     assert_eq!(document["descriptor"]["mediaType"], "application/vnd.oci.image.index.v1+json");
-    env.quorate(&["resolve", &env.at("absent")]).exits(2).says("there is no image");
+    env.quorate(&["resolve", &env.reference("absent")]).exits(2).fails_with("there is no image");
 }
 
 /// `docker buildx imagetools create` lists an SBOM of `oras attach` like this.
 #[test]
 fn an_index_may_list_an_sbom() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let sbom = attach_foreign(&env, &release.images[0].manifest);
-    let sbom_size = client::manifest(&env.host(), "acme/app", &sbom).unwrap().body.len();
-    let index = client::manifest(&env.host(), "acme/app", "git-1").unwrap().body;
+    let sbom_size = client::get_manifest(&env.host(), "acme/app", &sbom).unwrap().body.len();
+    let index = client::get_manifest(&env.host(), "acme/app", "git-1").unwrap().body;
     let with = |platform: Value| {
         let mut index: Value = serde_json::from_slice(&index).unwrap();
         let mut entry = json!({"mediaType": image::MANIFEST, "digest": sbom, "size": sbom_size});
@@ -199,7 +199,7 @@ fn an_index_may_list_an_sbom() {
         let bytes = index.to_string().into_bytes();
         assert_eq!(client::put_manifest(&env.host(), "acme/app", "mixed", kind, &bytes).unwrap(), 201);
     };
-    let mixed = env.at("mixed");
+    let mixed = env.reference("mixed");
     for platform in [
         json!({"os": "linux", "architecture": ""}),
         json!({"os": "", "architecture": ""}),
@@ -209,7 +209,7 @@ fn an_index_may_list_an_sbom() {
         with(platform.clone());
         let tree = env.quorate(&["inspect", &mixed]).exits(0).stdout;
         assert!(tree.contains("─ linux/arm64\n") && tree.contains(&sbom[..19]), "{platform}: {tree}");
-        let whole = env.quorate(&["assemble", &env.at("whole"), &mixed, "-o", "json"]).exits(0).json();
+        let whole = env.quorate(&["assemble", &env.reference("whole"), &mixed, "-o", "json"]).exits(0).json();
         assert_eq!(whole["image"]["digest"], release.digest.as_str(), "{platform}");
         assert_eq!(whole["leftOut"], json!([sbom]), "{platform}");
         env.quorate(&["compare", &mixed, &release.reference]).exits(0);
@@ -217,21 +217,24 @@ fn an_index_may_list_an_sbom() {
         let refused = env.quorate(&["verify", &mixed, "-o", "json"]).exits(1).json();
         assert!(refused["refusals"].to_string().contains(&sbom), "{platform}: {refused}");
     }
-    env.quorate(&["verify", &mixed]).exits(1).says("index-nested").says("quorate assemble NEW_TAG IMAGE");
+    env.quorate(&["verify", &mixed])
+        .exits(1)
+        .fails_with("index-nested")
+        .fails_with("quorate assemble NEW_TAG IMAGE");
     // An entry with a platform is never left out.
     with(json!({"os": "linux", "architecture": "riscv64"}));
-    let refused = env.quorate(&["assemble", &env.at("whole"), &mixed, "-o", "json"]).exits(1).json();
+    let refused = env.quorate(&["assemble", &env.reference("whole"), &mixed, "-o", "json"]).exits(1).json();
     assert_eq!(refused["reason"], "source-not-an-image");
     assert!(refused["detail"].as_str().unwrap().contains(&sbom), "{refused}");
 }
 
 #[test]
 fn verbose_prints_one_line_for_each_request() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.registry.clear_log();
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.registry.clear_requests();
     let run = env.quorate(&["resolve", &release.reference, "-v"]).exits(0);
     let lines: Vec<&str> = run.stderr.lines().collect();
-    assert_eq!(lines.len(), env.bed.registry.log().len(), "{lines:?}");
+    assert_eq!(lines.len(), env.bed.registry.requests().len(), "{lines:?}");
     assert_eq!(lines.last(), Some(&&*format!("GET http://{}/v2/acme/app/manifests/git-1 200", env.host())));
 }

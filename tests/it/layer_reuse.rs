@@ -7,7 +7,7 @@ use std::process::Command;
 
 use quorate_bed::image::{self, Image, MANIFEST, layered_archive, numbers_layer};
 use quorate_bed::{Fault, FaultAction, client};
-use quorate_support::{AMD64, LAYER_ZSTD, Run, TestEnv};
+use quorate_support::{AMD64, LAYER_ZSTD, ProgramOutput, TestEnv};
 use serde_json::Value;
 
 const GZIP: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
@@ -21,9 +21,9 @@ struct Builds {
 
 impl Builds {
     fn new() -> Self {
-        let (env, shared) = (TestEnv::open(), numbers_layer(1, 5));
+        let (env, shared) = (TestEnv::start(), numbers_layer(1, 5));
         for name in ["old", "new"] {
-            let own = image::archive(&[("name", name.as_bytes(), 0o644)]);
+            let own = image::build_archive(&[("name", name.as_bytes(), 0o644)]);
             env.write(&format!("{name}.tar"), layered_archive(&[shared.clone(), own]).0);
         }
         // Only a push that does not read the shared layer to its end accepts this copy.
@@ -33,34 +33,34 @@ impl Builds {
         Self { env, shared }
     }
 
-    fn push(&self, build: &str, tag: &str, more: &[&str]) -> Run {
-        self.env.quorate(&[&["push", build, &self.env.at(tag), "-o", "json"], more].concat())
+    fn push(&self, build: &str, tag: &str, more: &[&str]) -> ProgramOutput {
+        self.env.quorate(&[&["push", build, &self.env.reference(tag), "-o", "json"], more].concat())
     }
 
     /// The digest of `new.tar` if every layer is compressed.
-    fn expected(&self, more: &[&str]) -> String {
+    fn expected_digest(&self, more: &[&str]) -> String {
         let report = self.push("new.tar", "any", &[more, &["--dry-run"]].concat()).exits(0).json();
         report["image"]["digest"].as_str().unwrap().to_owned()
     }
 
-    fn attest(&self, tag: &str, builder: &str, more: &[&str]) -> Run {
+    fn attest(&self, tag: &str, builder: &str, more: &[&str]) -> ProgramOutput {
         let config = self.manifest(tag)["config"]["digest"].as_str().unwrap().to_owned();
-        self.env.attest_as(&self.env.at(tag), builder, AMD64.1, &config, more)
+        self.env.attest_as(&self.env.reference(tag), builder, AMD64.1, &config, more)
     }
 
-    fn text(&self, tag: &str) -> String {
-        String::from_utf8(client::manifest(&self.env.host(), "acme/app", tag).unwrap().body).unwrap()
+    fn manifest_text(&self, tag: &str) -> String {
+        String::from_utf8(client::get_manifest(&self.env.host(), "acme/app", tag).unwrap().body).unwrap()
     }
 
     fn manifest(&self, tag: &str) -> Value {
-        serde_json::from_str(&self.text(tag)).unwrap()
+        serde_json::from_str(&self.manifest_text(tag)).unwrap()
     }
 
     fn shared_blob(&self, tag: &str) -> String {
         format!("/v2/acme/app/blobs/{}", self.manifest(tag)["layers"][0]["digest"].as_str().unwrap())
     }
 
-    fn put(&self, tag: &str, manifest: &str) {
+    fn put_manifest(&self, tag: &str, manifest: &str) {
         let status = client::put_manifest(&self.env.host(), "acme/app", tag, MANIFEST, manifest.as_bytes());
         assert_eq!(status.unwrap(), 201);
     }
@@ -83,21 +83,22 @@ impl Builds {
     }
 
     /// Stores a copy of the image `from` under `tag`, with another blob as its shared layer.
-    fn forge(&self, from: &str, tag: &str, blob: Vec<u8>) {
+    fn put_forged_copy(&self, from: &str, tag: &str, blob: Vec<u8>) {
         let carrier = Image::build("linux", "amd64", None, &[]).with_layer(blob, GZIP);
         carrier.push(&self.env.host(), "acme/app", "carrier").unwrap();
         let layer = &self.manifest(from)["layers"][0];
-        let forged = self.text(from).replace(layer["digest"].as_str().unwrap(), &carrier.layer_digest);
+        let forged =
+            self.manifest_text(from).replace(layer["digest"].as_str().unwrap(), &carrier.layer_digest);
         let size = |size: &dyn std::fmt::Display| format!("\"size\":{size}");
-        self.put(tag, &forged.replace(&size(&layer["size"]), &size(&carrier.layer.len())));
+        self.put_manifest(tag, &forged.replace(&size(&layer["size"]), &size(&carrier.layer.len())));
     }
 
     /// How often a successful `attest` downloads the shared layer.
     fn count_downloads(&self, tag: &str, builder: &str, more: &[&str]) -> usize {
         let (registry, blob) = (&self.env.bed.registry, self.shared_blob(tag));
-        registry.clear_log();
+        registry.clear_requests();
         self.attest(tag, builder, more).exits(0);
-        registry.log().iter().filter(|request| request.method == "GET" && request.path == blob).count()
+        registry.requests().iter().filter(|request| request.method == "GET" && request.path == blob).count()
     }
 }
 
@@ -105,11 +106,11 @@ impl Builds {
 fn push_skips_only_layers_that_this_machine_has_compressed() {
     let builds = Builds::new();
     builds.push("old.tar", "old", &[]).exits(0);
-    builds.put("latest", &builds.text("old"));
+    builds.put_manifest("latest", &builds.manifest_text("old"));
     builds.push("damaged.tar", "new", &["--no-reuse"]).exits(2);
     builds.push("damaged.tar", "new", &["--dry-run"]).exits(2);
     builds.push("damaged.tar", "new", &[]).exits(0);
-    assert_eq!(builds.env.named("new").unwrap(), builds.expected(&[]));
+    assert_eq!(builds.env.tag_digest("new").unwrap(), builds.expected_digest(&[]));
     // No image of the repository replaces the cache.
     builds.clear_cache();
     for tag in ["next", "old"] {
@@ -122,19 +123,19 @@ fn zstd_layers_are_reused_and_attested() {
     let (builds, zstd) = (Builds::new(), ["--compress", "zstd"]);
     builds.push("old.tar", "old", &zstd).exits(0);
     builds.push("damaged.tar", "new", &zstd).exits(0);
-    assert_eq!(builds.env.named("new").unwrap(), builds.expected(&zstd));
+    assert_eq!(builds.env.tag_digest("new").unwrap(), builds.expected_digest(&zstd));
     assert_eq!(builds.manifest("new")["layers"][0]["mediaType"], LAYER_ZSTD);
     builds.attest("new", "github", &[]).exits(0);
     builds.push("new.tar", "gzip", &[]).exits(0);
-    assert_eq!(builds.env.named("gzip").unwrap(), builds.expected(&[]));
+    assert_eq!(builds.env.tag_digest("gzip").unwrap(), builds.expected_digest(&[]));
 }
 
 #[test]
 fn a_reused_layer_is_compressed_for_a_registry_that_lacks_it() {
-    let (builds, other) = (Builds::new(), TestEnv::open());
+    let (builds, other) = (Builds::new(), TestEnv::start());
     builds.push("old.tar", "old", &[]).exits(0);
-    builds.push("new.tar", "new", &[&other.at("new")]).exits(0);
-    assert_eq!(other.named("new").unwrap(), builds.expected(&[]));
+    builds.push("new.tar", "new", &[&other.reference("new")]).exits(0);
+    assert_eq!(other.tag_digest("new").unwrap(), builds.expected_digest(&[]));
     assert_eq!(client::get(&other.host(), &builds.shared_blob("new"), None).unwrap().status, 200);
 }
 
@@ -143,7 +144,7 @@ fn the_blob_of_another_compressor_is_not_reused() {
     let builds = Builds::new();
     builds.push("old.tar", "old", &[]).exits(0);
     let plain = Image::build("linux", "amd64", None, &[]);
-    builds.forge(
+    builds.put_forged_copy(
         "old",
         "latest",
         plain.with_layer(builds.shared.clone(), plain.layer_media_type).gzip(3).layer,
@@ -151,15 +152,15 @@ fn the_blob_of_another_compressor_is_not_reused() {
     builds.clear_cache();
     builds.attest("latest", "github", &[]).exits(0);
     builds.push("new.tar", "new", &[]).exits(0);
-    assert_eq!(builds.env.named("new").unwrap(), builds.expected(&[]));
+    assert_eq!(builds.env.tag_digest("new").unwrap(), builds.expected_digest(&[]));
 }
 
 #[test]
 fn push_never_returns_the_digest_of_a_forged_layer() {
     let builds = Builds::new();
-    let (expected, forged) = (builds.expected(&[]), builds.push_other());
+    let (expected, forged) = (builds.expected_digest(&[]), builds.push_other());
     builds.push("old.tar", "old", &[]).exits(0);
-    builds.forge("old", "latest", forged.clone());
+    builds.put_forged_copy("old", "latest", forged.clone());
     builds.clear_cache();
     let pushed_digest =
         |more: &[&str]| builds.push("new.tar", "new", more).exits(0).json()["image"]["digest"].clone();
@@ -167,9 +168,9 @@ fn push_never_returns_the_digest_of_a_forged_layer() {
     // The cache has the forged blob too, but as another layer.
     builds.attest("other", "github", &[]).exits(0);
     for more in [&[][..], &["--compress", "gzip"], &["--no-reuse"]] {
-        builds.forge("new", "new", forged.clone());
+        builds.put_forged_copy("new", "new", forged.clone());
         assert_eq!(pushed_digest(more), expected, "{more:?}");
-        assert_eq!(builds.env.named("new").unwrap(), expected, "{more:?}");
+        assert_eq!(builds.env.tag_digest("new").unwrap(), expected, "{more:?}");
     }
 }
 
@@ -179,10 +180,10 @@ fn a_forged_blob_is_never_signed() {
     let forged = builds.push_other();
     builds.push("old.tar", "old", &[]).exits(0);
     builds.attest("old", "github", &[]).exits(0);
-    builds.forge("old", "forged", forged);
+    builds.put_forged_copy("old", "forged", forged);
     // A check that fails leaves no entry in the cache.
     for _ in 0..2 {
-        builds.attest("forged", "github", &[]).exits(1).says("(layer-differs)");
+        builds.attest("forged", "github", &[]).exits(1).fails_with("(layer-differs)");
     }
 }
 
@@ -193,7 +194,7 @@ fn attest_skips_only_layers_that_this_machine_has_compressed_or_checked() {
         builds.push(&format!("{name}.tar"), name, &[]).exits(0);
     }
     assert_eq!(builds.count_downloads("old", "github", &[]), 0);
-    builds.put("latest", &builds.text("old"));
+    builds.put_manifest("latest", &builds.manifest_text("old"));
     // A vote of the same key replaces no download, neither on an earlier image nor on this one.
     for _ in 0..2 {
         builds.clear_cache();
@@ -201,8 +202,8 @@ fn attest_skips_only_layers_that_this_machine_has_compressed_or_checked() {
     }
     assert_eq!(builds.count_downloads("old", "garnix", &[]), 0);
     assert_eq!(builds.count_downloads("new", "garnix", &["--no-reuse"]), 1);
-    builds.env.bed.registry.fault(Fault::status(404).path(&builds.shared_blob("new")));
-    builds.attest("new", "github", &[]).exits(1).says("(layer-absent)");
+    builds.env.bed.registry.add_fault(Fault::status(404).path(&builds.shared_blob("new")));
+    builds.attest("new", "github", &[]).exits(1).fails_with("(layer-absent)");
 }
 
 #[test]
@@ -214,16 +215,19 @@ fn other_bytes_for_a_digest_are_not_recorded_and_move_no_tag() {
     // The blob of the image is forged. The registry returns the real blob, or half of it.
     let mut forged = real.clone();
     *forged.last_mut().unwrap() ^= 1;
-    builds.forge("old", "forged", forged);
-    let (path, before) = (builds.shared_blob("forged"), builds.env.named("forged"));
+    builds.put_forged_copy("old", "forged", forged);
+    let (path, before) = (builds.shared_blob("forged"), builds.env.tag_digest("forged"));
     for action in [FaultAction::Replace(real), FaultAction::Truncate] {
-        registry.fault(Fault::new(action).method("GET").path(&path));
-        builds.attest("forged", "github", &["--record-dissent"]).exits(3).says("returned other content");
-        builds.push("old.tar", "forged", &[]).exits(3).says("returned other content");
-        assert_eq!(builds.env.named("forged"), before);
+        registry.add_fault(Fault::new(action).method("GET").path(&path));
+        builds
+            .attest("forged", "github", &["--record-dissent"])
+            .exits(3)
+            .fails_with("returned other content");
+        builds.push("old.tar", "forged", &[]).exits(3).fails_with("returned other content");
+        assert_eq!(builds.env.tag_digest("forged"), before);
         registry.clear_faults();
     }
-    builds.attest("forged", "github", &[]).exits(1).says("(layer-malformed)");
+    builds.attest("forged", "github", &[]).exits(1).fails_with("(layer-malformed)");
 }
 
 /// Changes a file.
@@ -263,6 +267,6 @@ fn a_cache_that_cannot_be_written_changes_no_result() {
     let builds = Builds::new();
     builds.env.write(".cache", "a file instead of a folder");
     builds.push("new.tar", "new", &[]).exits(0);
-    assert_eq!(builds.env.named("new").unwrap(), builds.expected(&[]));
+    assert_eq!(builds.env.tag_digest("new").unwrap(), builds.expected_digest(&[]));
     assert_eq!(builds.count_downloads("new", "github", &[]), 1);
 }

@@ -21,20 +21,23 @@ fn push_changed(env: &TestEnv, image: &Image, layer: &[u8], change: impl Fn(&mut
     let bytes = serde_json::to_vec(&manifest).unwrap();
     let put = client::put_manifest(&env.host(), "acme/app", "changed", image::MANIFEST, &bytes);
     assert_eq!(put.unwrap(), 201);
-    env.at("changed")
+    env.reference("changed")
 }
 
-fn attest(env: &TestEnv, reference: &str, image: &Image) -> quorate_support::Run {
-    env.bed.registry.clear_log();
+fn attest(env: &TestEnv, reference: &str, image: &Image) -> quorate_support::ProgramOutput {
+    env.bed.registry.clear_requests();
     env.attest_as(reference, "github", AMD64.1, &image.config_digest, &["-o", "json"])
 }
 
 #[track_caller]
-fn refused(env: &TestEnv, reference: &str, image: &Image, reason: &str) {
+fn assert_refused(env: &TestEnv, reference: &str, image: &Image, reason: &str) {
     let logged = env.bed.log.size();
     let hint = if reason.contains("differ") { "do not release this image" } else { "push the image again" };
-    let refused =
-        attest(env, reference, image).exits(1).says("differs from the pushed image").says(hint).json();
+    let refused = attest(env, reference, image)
+        .exits(1)
+        .fails_with("differs from the pushed image")
+        .fails_with(hint)
+        .json();
     assert_eq!(refused["reason"], reason, "{refused}");
     assert!(env.bed.registry.writes().is_empty());
     assert_eq!(env.bed.log.size(), logged);
@@ -42,29 +45,29 @@ fn refused(env: &TestEnv, reference: &str, image: &Image, reason: &str) {
 
 #[test]
 fn plain_and_compressed_layers_are_accepted() {
-    let env = TestEnv::open();
-    let plain = quorate_support::build("amd64", "hello");
+    let env = TestEnv::start();
+    let plain = quorate_support::build_image("amd64", "hello");
     plain.push(&env.host(), "acme/app", "plain").unwrap();
-    attest(&env, &env.at("plain"), &plain).exits(0);
+    attest(&env, &env.reference("plain"), &plain).exits(0);
     for level in [1, 9] {
         let gzip = plain.gzip(level);
         assert_eq!(gzip.config_digest, plain.config_digest);
         gzip.push(&env.host(), "acme/app", "gzip").unwrap();
-        attest(&env, &env.at("gzip"), &plain).exits(0);
+        attest(&env, &env.reference("gzip"), &plain).exits(0);
     }
-    let zstd = quorate_support::zstd(&plain);
+    let zstd = quorate_support::with_zstd_layer(&plain);
     assert_ne!(zstd.layer, plain.layer);
     assert_eq!(zstd.config_digest, plain.config_digest);
     zstd.push(&env.host(), "acme/app", "zstd").unwrap();
-    attest(&env, &env.at("zstd"), &plain).exits(0);
+    attest(&env, &env.reference("zstd"), &plain).exits(0);
 }
 
 /// skopeo labels a plain layer as gzip if the registry had the layer already.
 #[test]
 fn a_layer_may_have_the_media_type_of_another_compression() {
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
-    let other = quorate_support::build("amd64", "something else");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
+    let other = quorate_support::build_image("amd64", "something else");
     for label in [
         "application/vnd.oci.image.layer.v1.tar+gzip",
         "application/vnd.oci.image.layer.v1.tar+zstd",
@@ -74,34 +77,34 @@ fn a_layer_may_have_the_media_type_of_another_compression() {
         let reference = push_changed(&env, &image, &image.layer, labelled);
         attest(&env, &reference, &image).exits(0);
         let read = ["--platforms", "linux/amd64", "--check-content"];
-        env.quorate(&[&["assemble", &env.at("read"), &reference], &read[..]].concat()).exits(0);
+        env.quorate(&[&["assemble", &env.reference("read"), &reference], &read[..]].concat()).exits(0);
         let reference = push_changed(&env, &image, &other.layer, labelled);
-        refused(&env, &reference, &image, "layer-malformed");
+        assert_refused(&env, &reference, &image, "layer-malformed");
     }
     let reference = push_changed(&env, &image, &image.layer, |m| {
         m["layers"][0]["mediaType"] = "application/vnd.oci.image.layer.v1.tar+encrypted".into();
     });
-    refused(&env, &reference, &image, "layer-type");
+    assert_refused(&env, &reference, &image, "layer-type");
 }
 
 #[test]
 fn other_layers_under_the_same_configuration_are_refused() {
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
-    let other = quorate_support::build("amd64", "something else");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
+    let other = quorate_support::build_image("amd64", "something else");
     let reference = push_changed(&env, &image, &other.layer, |_| {});
-    refused(&env, &reference, &image, "layer-differs");
+    assert_refused(&env, &reference, &image, "layer-differs");
 
     let (gzip, other) = (image.gzip(6), other.gzip(6));
     let reference = push_changed(&env, &gzip, &other.layer, |_| {});
-    refused(&env, &reference, &image, "layer-differs");
+    assert_refused(&env, &reference, &image, "layer-differs");
     let reference = push_changed(&env, &gzip, &[&gzip.layer[..], &other.layer[..]].concat(), |_| {});
-    refused(&env, &reference, &image, "layer-differs");
+    assert_refused(&env, &reference, &image, "layer-differs");
     // Decoders differ on bytes that belong to no member.
     let reference = push_changed(&env, &gzip, &[&gzip.layer[..], &[0; 20]].concat(), |_| {});
-    refused(&env, &reference, &image, "layer-malformed");
+    assert_refused(&env, &reference, &image, "layer-malformed");
     let reference = push_changed(&env, &gzip, &gzip.layer[..gzip.layer.len() - 4], |_| {});
-    refused(&env, &reference, &image, "layer-malformed");
+    assert_refused(&env, &reference, &image, "layer-malformed");
 
     let reference = push_changed(&env, &gzip, &gzip.layer, |_| {});
     attest(&env, &reference, &image).exits(0);
@@ -109,11 +112,11 @@ fn other_layers_under_the_same_configuration_are_refused() {
 
 #[test]
 fn invalid_zstd_layers_are_refused() {
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
     let (zstd, other) = (
-        quorate_support::zstd(&image),
-        quorate_support::zstd(&quorate_support::build("amd64", "something else")),
+        quorate_support::with_zstd_layer(&image),
+        quorate_support::with_zstd_layer(&quorate_support::build_image("amd64", "something else")),
     );
     let skippable = [&0x184d_2a50_u32.to_le_bytes()[..], &[0; 4]].concat();
     for (what, layer, reason) in [
@@ -126,12 +129,12 @@ fn invalid_zstd_layers_are_refused() {
     ] {
         println!("{what}");
         let reference = push_changed(&env, &zstd, &layer, |_| {});
-        refused(&env, &reference, &image, reason);
+        assert_refused(&env, &reference, &image, reason);
     }
     // Docker has no media type for zstd.
     let docker = "application/vnd.docker.image.rootfs.diff.tar.zstd";
     let reference = push_changed(&env, &zstd, &zstd.layer, |m| m["layers"][0]["mediaType"] = docker.into());
-    let refused = attest(&env, &reference, &image).exits(1).says("oci-mediatypes=true").json();
+    let refused = attest(&env, &reference, &image).exits(1).fails_with("oci-mediatypes=true").json();
     assert_eq!(refused["reason"], "layer-type");
 
     let reference = push_changed(&env, &zstd, &zstd.layer, |_| {});
@@ -141,29 +144,33 @@ fn invalid_zstd_layers_are_refused() {
 /// As `mgzip`, `bgzip`, `pigz` and `pzstd` write them, and Chainguard's base images have them.
 #[test]
 fn a_layer_may_have_several_members_or_frames() {
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
     let (one, other) = image.layer.split_at(700);
     let part = |bytes: &[u8]| image.with_layer(bytes.to_vec(), image.layer_media_type);
     let gzip = |bytes: &[u8]| part(bytes).gzip(6).layer;
-    let zstd = |bytes: &[u8]| quorate_support::zstd(&part(bytes)).layer;
+    let zstd = |bytes: &[u8]| quorate_support::with_zstd_layer(&part(bytes)).layer;
     let skippable = [&0x184d_2a50_u32.to_le_bytes()[..], &4_u32.to_le_bytes(), b"size"].concat();
     for (whole, layer) in [
         (image.gzip(6), [gzip(one), gzip(other), gzip(b"")].concat()),
-        (quorate_support::zstd(&image), [zstd(one), zstd(other)].concat()),
-        (quorate_support::zstd(&image), [&skippable[..], &zstd(one), &skippable, &zstd(other)].concat()),
+        (quorate_support::with_zstd_layer(&image), [zstd(one), zstd(other)].concat()),
+        (
+            quorate_support::with_zstd_layer(&image),
+            [&skippable[..], &zstd(one), &skippable, &zstd(other)].concat(),
+        ),
     ] {
         let reference = push_changed(&env, &whole, &layer, |_| {});
         attest(&env, &reference, &image).exits(0);
-        let read = ["assemble", &env.at("read"), &reference, "--platforms", "linux/amd64", "--check-content"];
+        let read =
+            ["assemble", &env.reference("read"), &reference, "--platforms", "linux/amd64", "--check-content"];
         env.quorate(&read).exits(0);
     }
 }
 
 #[test]
 fn layer_metadata_for_lazy_pulling_is_refused() {
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
     let gzip = image.gzip(6);
     let digest = image::digest(b"a table");
     for (change, reason) in [
@@ -195,30 +202,31 @@ fn layer_metadata_for_lazy_pulling_is_refused() {
         ),
     ] {
         let reference = push_changed(&env, &gzip, &gzip.layer, change);
-        refused(&env, &reference, &image, reason);
+        assert_refused(&env, &reference, &image, reason);
     }
 }
 
 #[test]
 fn a_layer_that_cannot_be_read_decides_nothing() {
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
     let gzip = image.gzip(6);
     gzip.push(&env.host(), "acme/app", "gzip").unwrap();
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let blob = format!("/blobs/{}", gzip.layer_digest);
     for action in [
-        FaultAction::Status(quorate_bed::Answer::status(403)),
+        FaultAction::Status(quorate_bed::CannedResponse::status(403)),
         FaultAction::HalfBody,
         FaultAction::Replace(b"other bytes".to_vec()),
     ] {
-        env.bed.registry.fault(Fault::new(action).method("GET").path(&blob));
-        let run = env.attest_as(&env.at("gzip"), "github", AMD64.1, &image.config_digest, &["-o", "json"]);
+        env.bed.registry.add_fault(Fault::new(action).method("GET").path(&blob));
+        let run =
+            env.attest_as(&env.reference("gzip"), "github", AMD64.1, &image.config_digest, &["-o", "json"]);
         assert_eq!(run.code, 3, "{}", run.stderr);
         assert!(env.bed.registry.writes().is_empty());
         env.bed.registry.clear_faults();
     }
     // A download that breaks off is repeated.
-    env.bed.registry.fault(Fault::new(FaultAction::HalfBody).method("GET").path(&blob).times(1));
-    attest(&env, &env.at("gzip"), &image).exits(0);
+    env.bed.registry.add_fault(Fault::new(FaultAction::HalfBody).method("GET").path(&blob).times(1));
+    attest(&env, &env.reference("gzip"), &image).exits(0);
 }

@@ -10,19 +10,19 @@ use std::time::Duration;
 
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Registry, RegistryOptions};
-use quorate_support::{AMD64, Run, TestEnv};
+use quorate_support::{AMD64, ProgramOutput, TestEnv};
 use serde_json::json;
 
 /// The limit in kB: 100 MB less the largest size of a published program (`.ci/dist`). The file of this
 /// unoptimised program does not count, because it is larger and the kernel can drop its pages.
-const LIMIT: u64 = 78_000;
+const MAX_MEMORY_KB: u64 = 78_000;
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const MIB: usize = 1024 * 1024;
 
-type Answer = Box<dyn Fn(&mut dyn Write) -> std::io::Result<()> + Send + Sync>;
+type Responder = Box<dyn Fn(&mut dyn Write) -> std::io::Result<()> + Send + Sync>;
 
 /// Runs the program. Returns the run, and its peak memory without its own file, in kB.
-fn measure(env: &TestEnv, arguments: &[&str]) -> (Run, u64) {
+fn measure(env: &TestEnv, arguments: &[&str]) -> (ProgramOutput, u64) {
     let child = env
         .command(arguments)
         .stdin(Stdio::null())
@@ -32,7 +32,7 @@ fn measure(env: &TestEnv, arguments: &[&str]) -> (Run, u64) {
         .unwrap();
     let status = format!("/proc/{}/status", child.id());
     // The output is read while the program runs, because a pipe holds little.
-    let run = std::thread::spawn(move || Run::finished(child));
+    let run = std::thread::spawn(move || ProgramOutput::wait_for(child));
     let mut peak = 0;
     while !run.is_finished() {
         // This is a high-water mark, so nothing between two reads is missed.
@@ -60,7 +60,7 @@ fn assert_bounded(env: &TestEnv, name: &str, arguments: &[&str], code: i32, reas
         .map(|_| measure(env, arguments))
         .find(|(_, peak)| *peak > 1_000)
         .unwrap_or_else(|| panic!("{name}: nothing was measured"));
-    assert!(peak < LIMIT, "{name}: {peak} kB");
+    assert!(peak < MAX_MEMORY_KB, "{name}: {peak} kB");
     assert_eq!(run.code, code, "{name}: {}", run.stderr);
     assert!(
         run.stderr.contains(reason) || run.stdout.contains(reason),
@@ -71,11 +71,11 @@ fn assert_bounded(env: &TestEnv, name: &str, arguments: &[&str], code: i32, reas
 }
 
 /// A policy for another host than the test environment's.
-fn policy_for(env: &TestEnv, host: &str) {
-    env.write("quorate.toml", env.policy(2).replace(&env.host(), host));
+fn write_policy_for(env: &TestEnv, host: &str) {
+    env.write("quorate.toml", env.policy_text(2).replace(&env.host(), host));
 }
 
-fn reply(out: &mut dyn Write, media_type: &str, more: &str, body: &[u8]) -> std::io::Result<()> {
+fn write_response(out: &mut dyn Write, media_type: &str, more: &str, body: &[u8]) -> std::io::Result<()> {
     write!(
         out,
         "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: {media_type}\r\n{more}Content-Length: {}\r\n\r\n",
@@ -84,7 +84,7 @@ fn reply(out: &mut dyn Write, media_type: &str, more: &str, body: &[u8]) -> std:
     out.write_all(body)
 }
 
-fn endless(out: &mut dyn Write, head: &str) -> std::io::Result<()> {
+fn write_endless_response(out: &mut dyn Write, head: &str) -> std::io::Result<()> {
     write!(out, "{head}\r\nTransfer-Encoding: chunked\r\n\r\n")?;
     let chunk = [b"10000\r\n".as_slice(), &vec![b' '; 65536], b"\r\n"].concat();
     for _ in 0..600 * MIB / 65536 {
@@ -95,16 +95,28 @@ fn endless(out: &mut dyn Write, head: &str) -> std::io::Result<()> {
 
 #[test]
 fn bodies_without_measure() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let ok = format!("HTTP/1.1 200 OK\r\nContent-Type: {INDEX}");
     let announced = format!("{ok}\r\nContent-Length: 629145600\r\n\r\n");
     let gzip = format!("{ok}\r\nContent-Encoding: gzip");
     let trickle = format!("{ok}\r\nContent-Length: 1000\r\n\r\n");
-    let cases: [(&str, &str, Answer); 5] = [
-        ("600 MiB without a length", "registry-too-large", Box::new(move |out| endless(out, &ok))),
+    let cases: [(&str, &str, Responder); 5] = [
+        (
+            "600 MiB without a length",
+            "registry-too-large",
+            Box::new(move |out| write_endless_response(out, &ok)),
+        ),
         ("600 MiB announced", "registry-too-large", Box::new(move |out| out.write_all(announced.as_bytes()))),
-        ("600 MiB said to be compressed", "registry-malformed", Box::new(move |out| endless(out, &gzip))),
-        ("600 MiB of an error", "registry-refused", Box::new(|out| endless(out, "HTTP/1.1 418 No"))),
+        (
+            "600 MiB said to be compressed",
+            "registry-malformed",
+            Box::new(move |out| write_endless_response(out, &gzip)),
+        ),
+        (
+            "600 MiB of an error",
+            "registry-refused",
+            Box::new(|out| write_endless_response(out, "HTTP/1.1 418 No")),
+        ),
         (
             "a byte now and then",
             "registry-timeout",
@@ -118,8 +130,8 @@ fn bodies_without_measure() {
         ),
     ];
     for (name, reason, answer) in cases {
-        let (host, _) = crate::registry_support::raw(answer);
-        policy_for(&env, &host);
+        let (host, _) = crate::registry_support::start_raw_server(answer);
+        write_policy_for(&env, &host);
         let image = format!("{host}/acme/app:v1");
         let seconds = if reason == "registry-timeout" { "3" } else { "300" };
         assert_bounded(&env, name, &["verify", &image, "--timeout", seconds], 3, reason);
@@ -128,15 +140,15 @@ fn bodies_without_measure() {
 
 #[test]
 fn an_approved_release() {
-    let env = TestEnv::open();
-    let release = env.release("candidate", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("candidate", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     assert_bounded(&env, "an approved release", &["verify", &release.reference], 0, "approved");
 }
 
 #[test]
 fn json_that_grows_when_it_is_read() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let fill = |piece: &str| vec![piece; 4 * MIB / (piece.len() + 1) - 200].join(",");
     for (name, reason, filling) in [
         ("empty lists", "more than 250000 values", format!(r#""x":[{}]"#, fill("[]"))),
@@ -154,15 +166,16 @@ fn json_that_grows_when_it_is_read() {
     ] {
         let body = format!(r#"{{"schemaVersion":2,"mediaType":"{INDEX}",{filling}}}"#).into_bytes();
         assert!(body.len() <= 4 * MIB, "{name}");
-        let (host, _) = crate::registry_support::raw(move |out| reply(out, INDEX, "", &body));
-        policy_for(&env, &host);
+        let (host, _) =
+            crate::registry_support::start_raw_server(move |out| write_response(out, INDEX, "", &body));
+        write_policy_for(&env, &host);
         assert_bounded(&env, name, &["verify", &format!("{host}/acme/app:v1")], 1, reason);
     }
 }
 
 #[test]
 fn many_large_children() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     // 32 images whose manifests and configurations have the maximum size.
     let digest = |bytes: &[u8]| quorate::oci::Digest::of(bytes).to_string();
     let padding = "a".repeat(4 * MIB - 20_000);
@@ -187,18 +200,20 @@ fn many_large_children() {
                    "platform": {"os": "linux", "architecture": "amd64"}})
         })
         .collect();
-    let index = list(&entries);
-    let (host, _) = crate::registry_support::raw_for(move |target, out| {
+    let index = index_bytes(&entries);
+    let (host, _) = crate::registry_support::start_raw_server_by_path(move |target, out| {
         if target.contains("/referrers/") {
-            return reply(out, INDEX, "", &list(&[]));
+            return write_response(out, INDEX, "", &index_bytes(&[]));
         }
         match pieces.iter().find(|(digest, _)| target.ends_with(digest)) {
-            Some((_, bytes)) if target.contains("/manifests/") => reply(out, image::MANIFEST, "", bytes),
-            Some((_, bytes)) => reply(out, "application/octet-stream", "", bytes),
-            None => reply(out, INDEX, "", &index),
+            Some((_, bytes)) if target.contains("/manifests/") => {
+                write_response(out, image::MANIFEST, "", bytes)
+            }
+            Some((_, bytes)) => write_response(out, "application/octet-stream", "", bytes),
+            None => write_response(out, INDEX, "", &index),
         }
     });
-    policy_for(&env, &host);
+    write_policy_for(&env, &host);
     assert_bounded(
         &env,
         "many large children",
@@ -212,8 +227,8 @@ fn many_large_children() {
 fn serve_release(
     referrers: impl Fn(&str, &mut dyn Write) -> std::io::Result<()> + Send + Sync + 'static,
 ) -> String {
-    let images =
-        ["amd64", "arm64"].map(|architecture| (architecture, quorate_support::build(architecture, "hello")));
+    let images = ["amd64", "arm64"]
+        .map(|architecture| (architecture, quorate_support::build_image(architecture, "hello")));
     let entries: Vec<_> = images
         .iter()
         .map(|(architecture, image)| {
@@ -222,40 +237,40 @@ fn serve_release(
         })
         .collect();
     let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": entries}).to_string();
-    crate::registry_support::raw_for(move |target, out| {
+    crate::registry_support::start_raw_server_by_path(move |target, out| {
         if target.contains("/referrers/") {
             return referrers(target, out);
         }
         for (_, image) in &images {
             if target.contains(&image.manifest_digest) {
-                return reply(out, image::MANIFEST, "", &image.manifest);
+                return write_response(out, image::MANIFEST, "", &image.manifest);
             }
             if target.contains(&image.config_digest) {
-                return reply(out, "application/octet-stream", "", &image.config);
+                return write_response(out, "application/octet-stream", "", &image.config);
             }
         }
-        reply(out, INDEX, "", index.as_bytes())
+        write_response(out, INDEX, "", index.as_bytes())
     })
     .0
 }
 
-fn list(entries: &[serde_json::Value]) -> Vec<u8> {
+fn index_bytes(entries: &[serde_json::Value]) -> Vec<u8> {
     json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": entries}).to_string().into_bytes()
 }
 
 #[test]
 fn pages_without_end() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     // Few entries of the maximum size: pages must not add up in memory.
     let entry = json!({"mediaType": image::MANIFEST, "digest": image::digest(b"x"), "size": 1,
                        "annotations": {"a": "a".repeat(80_000)}});
-    let page = list(&vec![entry; 49]);
+    let page = index_bytes(&vec![entry; 49]);
     let asked = AtomicUsize::new(0);
     let host = serve_release(move |_, out| {
         let n = asked.fetch_add(1, Ordering::Relaxed);
-        reply(out, INDEX, &format!("Link: <?n={n}>; rel=\"next\"\r\n"), &page)
+        write_response(out, INDEX, &format!("Link: <?n={n}>; rel=\"next\"\r\n"), &page)
     });
-    policy_for(&env, &host);
+    write_policy_for(&env, &host);
     assert_bounded(
         &env,
         "pages without end",
@@ -267,9 +282,9 @@ fn pages_without_end() {
 
 #[test]
 fn a_flood_of_evidence() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     // Different bundles of the maximum size.
-    let release = env.release("candidate", "hello");
+    let release = env.assemble_candidate("candidate", "hello");
     let subject = &release.images[0];
     let repository: quorate::oci::Repository = env.repository().parse().unwrap();
     let descriptor = quorate::oci::Descriptor::from_content(image::MANIFEST, &subject.manifest);
@@ -279,14 +294,14 @@ fn a_flood_of_evidence() {
             let bundle = [n.to_string().as_bytes(), &vec![b'0'; 1_000_000]].concat();
             let slot = crate::registry_support::slot("a");
             // Each upload has a time limit of its own, because machines may be slow.
-            crate::registry_support::anonymous()
+            crate::registry_support::anonymous_client()
                 .attach_bundle(
                     true,
                     &repository,
                     &descriptor,
                     &slot,
                     &bundle,
-                    crate::registry_support::annotations(crate::registry_support::TYPE),
+                    crate::registry_support::annotations(crate::registry_support::BUILD_PREDICATE),
                 )
                 .await
                 .unwrap();
@@ -299,8 +314,8 @@ fn a_flood_of_evidence() {
 
 #[test]
 fn folders_of_bundles() {
-    let env = TestEnv::open();
-    let release = env.release("candidate", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("candidate", "hello");
     fs::create_dir(env.path("bundles")).unwrap();
     // All bundles are different.
     let bundle = |n: usize, bytes: usize| format!("{{\"messageSignature\":[{n},\"{}\"]}}", "0".repeat(bytes));
@@ -333,7 +348,7 @@ fn folders_of_bundles() {
 
 #[test]
 fn copied_layers() {
-    let (env, other) = (TestEnv::open(), Registry::start(RegistryOptions::default()));
+    let (env, other) = (TestEnv::start(), Registry::start(RegistryOptions::default()));
     let large = vec![7; 64 * MIB];
     for (tag, architecture) in [("amd64", "amd64"), ("arm64", "arm64")] {
         let files: [(&str, &[u8], u32); 2] = [("data", &large, 0o644), ("name", tag.as_bytes(), 0o644)];
@@ -341,9 +356,9 @@ fn copied_layers() {
         image.push(&other.host(), "builds/app", tag).unwrap();
     }
     let [amd64, arm64] = ["amd64", "arm64"].map(|tag| format!("{}/builds/app:{tag}", other.host()));
-    let target = env.at("git-1");
+    let target = env.reference("git-1");
     assert_bounded(&env, "to a registry", &["assemble", &target, &amd64, &arm64], 0, "git-1");
-    assert!(env.named("git-1").is_some());
+    assert!(env.tag_digest("git-1").is_some());
     let layout = format!("oci:{}:git-1", env.path("disk").display());
     assert_bounded(
         &env,
@@ -355,7 +370,7 @@ fn copied_layers() {
 }
 
 /// A zstd frame with a window of 8 MiB, which decompresses to `blocks` times 128 KiB of this byte.
-fn repeated(byte: u8, blocks: usize) -> Vec<u8> {
+fn zstd_bomb(byte: u8, blocks: usize) -> Vec<u8> {
     // RFC 8878, section 3.1.1: the window, and for each block its size, its type and one byte.
     let block = |last: u32| [&(last | 1 << 1 | (128 << 10) << 3).to_le_bytes()[..3], &[byte]].concat();
     [&[0x28, 0xb5, 0x2f, 0xfd, 0, 13 << 3], &block(0).repeat(blocks - 1)[..], &block(1)].concat()
@@ -364,14 +379,14 @@ fn repeated(byte: u8, blocks: usize) -> Vec<u8> {
 #[test]
 fn a_layer_that_is_a_bomb() {
     use std::io::Read as _;
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
     let mut gzip = Vec::new();
     let zeros = std::io::repeat(0).take(600 * MIB as u64);
     flate2::read::GzEncoder::new(zeros, flate2::Compression::best()).read_to_end(&mut gzip).unwrap();
     let gzip = image.with_layer(gzip, "application/vnd.oci.image.layer.v1.tar+gzip");
     // 600 MiB, and 1 MiB that decompresses to 32 GiB.
-    let zstd = |blocks| image.with_layer(repeated(0, blocks), quorate_support::LAYER_ZSTD);
+    let zstd = |blocks| image.with_layer(zstd_bomb(0, blocks), quorate_support::LAYER_ZSTD);
     for (tag, image, code, reason) in [
         ("gzip", gzip, 1, "layer-differs"),
         ("zstd", zstd(600 * 8), 1, "layer-differs"),
@@ -379,11 +394,17 @@ fn a_layer_that_is_a_bomb() {
         ("plain", image.clone(), 0, ""),
     ] {
         image.push(&env.host(), "acme/app", tag).unwrap();
-        assert_bounded(&env, tag, &attesting(&env.at(tag), &image.config_digest, &[]), code, reason);
+        assert_bounded(
+            &env,
+            tag,
+            &attest_arguments(&env.reference(tag), &image.config_digest, &[]),
+            code,
+            reason,
+        );
     }
 }
 
-fn attesting<'a>(reference: &'a str, config_digest: &'a str, more: &[&'a str]) -> Vec<&'a str> {
+fn attest_arguments<'a>(reference: &'a str, config_digest: &'a str, more: &[&'a str]) -> Vec<&'a str> {
     let mut arguments = vec!["attest", reference, "--builder", "github", "--key", "github.key"];
     arguments.extend([
         "--system",
@@ -400,10 +421,10 @@ fn attesting<'a>(reference: &'a str, config_digest: &'a str, more: &[&'a str]) -
 
 #[test]
 fn many_layers_that_look_back_far() {
-    let env = TestEnv::open();
-    let image = quorate_support::build("amd64", "hello");
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
     // 16 MiB each. The registry sends the last bytes of each layer late, so that many are open at once.
-    let layers: Vec<Vec<u8>> = (0..24).map(|byte| repeated(byte, 128)).collect();
+    let layers: Vec<Vec<u8>> = (0..24).map(|byte| zstd_bomb(byte, 128)).collect();
     let mut diff_ids: Vec<_> = (0..24).map(|byte| image::digest(&vec![byte; 16 * MIB])).collect();
     let mut config: serde_json::Value = serde_json::from_slice(&image.config).unwrap();
     config.as_object_mut().unwrap().remove("history");
@@ -418,15 +439,15 @@ fn many_layers_that_look_back_far() {
         manifest["layers"] = named.collect();
         let (manifest, config, layers) = (manifest.to_string(), image.config.clone(), layers.clone());
         let config_digest = image.config_digest.clone();
-        let (host, _) = crate::registry_support::raw_for(move |target, out| {
+        let (host, _) = crate::registry_support::start_raw_server_by_path(move |target, out| {
             if target == "/v2/" {
-                return reply(out, "application/json", "", b"{}");
+                return write_response(out, "application/json", "", b"{}");
             }
             if target.contains("/manifests/") {
-                return reply(out, image::MANIFEST, "", manifest.as_bytes());
+                return write_response(out, image::MANIFEST, "", manifest.as_bytes());
             }
             if target.contains(&image.config_digest) {
-                return reply(out, "application/octet-stream", "", &config);
+                return write_response(out, "application/octet-stream", "", &config);
             }
             // Requests that follow the comparison of the layers are refused.
             let Some(layer) = layers.iter().find(|layer| target.contains(&image::digest(layer))) else {
@@ -439,7 +460,7 @@ fn many_layers_that_look_back_far() {
             out.write_all(end)
         });
         let reference = format!("{host}/acme/app:v1");
-        let arguments = attesting(&reference, &config_digest, &["--timeout", "30"]);
+        let arguments = attest_arguments(&reference, &config_digest, &["--timeout", "30"]);
         assert_bounded(&env, reason, &arguments, code, reason);
         diff_ids[23] = image::digest(b"another");
     }
@@ -447,7 +468,7 @@ fn many_layers_that_look_back_far() {
 
 #[test]
 fn pushed_images_are_not_held_in_memory() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let large = vec![b'x'; 200 * MIB];
     let image = Image::build("linux", "amd64", None, &[("bin/app", &large, 0o755)]);
     env.write("image.tar", image.docker_archive());
@@ -458,7 +479,7 @@ fn pushed_images_are_not_held_in_memory() {
         let target = format!("{}/{}", env.host(), source.replace('.', "-"));
         assert_bounded(&env, source, &["push", source, &target], 0, "configuration");
     }
-    let compressed = ["push", "image.tar", &env.at("compressed-amd64"), "--compress", "gzip"];
+    let compressed = ["push", "image.tar", &env.reference("compressed-amd64"), "--compress", "gzip"];
     assert_bounded(&env, "compressed", &compressed, 0, "configuration");
 
     // These store paths are read completely before the digest of their layer is known.
@@ -473,20 +494,20 @@ fn pushed_images_are_not_held_in_memory() {
         }],
     });
     env.write("result", image.to_string());
-    let paths = ["push", "result", &env.at("paths-amd64"), "--store-root", "root"];
+    let paths = ["push", "result", &env.reference("paths-amd64"), "--store-root", "root"];
     assert_bounded(&env, "store paths", &paths, 1, "layer-differs");
 }
 
 #[test]
 #[ignore = "slow"]
 fn slow_large_layers_are_compared_in_bounded_memory() {
-    let (env, large) = (TestEnv::open(), vec![7; 100 * MIB]);
+    let (env, large) = (TestEnv::start(), vec![7; 100 * MIB]);
     let paths: Vec<String> = (0..160_000).map(|number| format!("node_modules/package/{number}.js")).collect();
     for (name, content) in [("one.tar", b"1"), ("other.tar", b"2")] {
         let mut files: Vec<(&str, &[u8], u32)> =
             paths.iter().map(|path| (path.as_str(), &b""[..], 0o644)).collect();
         files.extend([("large", &large[..], 0o644), ("usr/bin/last", &content[..], 0o755)]);
-        env.write(name, image::layered_archive(&[image::archive(&files)]).0);
+        env.write(name, image::layered_archive(&[image::build_archive(&files)]).0);
     }
     assert_bounded(&env, "many files", &["compare", "one.tar", "other.tar"], 1, "usr/bin/last (program)");
 }

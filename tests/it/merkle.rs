@@ -8,15 +8,15 @@ use sigstore_merkle::{verify_consistency_proof, verify_inclusion_proof};
 use sigstore_types::Sha256Hash;
 
 /// This covers every shape of a tree up to a depth of five.
-const LARGEST: u64 = 33;
+const MAX_TREE_SIZE: u64 = 33;
 /// A hash that is in no tree here.
-const FOREIGN: Hash = [7; 32];
+const FOREIGN_HASH: Hash = [7; 32];
 
 #[test]
 fn inclusion_proofs_are_valid_only_for_their_leaf() {
     quorate::init().unwrap();
     let (mut tree, mut leaves) = (Tree::default(), Vec::new());
-    for size in 1..=LARGEST {
+    for size in 1..=MAX_TREE_SIZE {
         let before = tree.root();
         leaves.push(leaf_hash(&size.to_be_bytes()));
         tree.add(leaves[leaves.len() - 1]);
@@ -28,12 +28,12 @@ fn inclusion_proofs_are_valid_only_for_their_leaf() {
             let at = format!("leaf {index} of {size}");
             let proof = tree.inclusion_proof(index);
             assert!(is_valid(leaf, index, &proof, &root), "{at}");
-            assert!(!is_valid(&FOREIGN, index, &proof, &root), "{at}: another leaf");
+            assert!(!is_valid(&FOREIGN_HASH, index, &proof, &root), "{at}: another leaf");
             assert!(!is_valid(leaf, index, &proof, &before), "{at}: the root before it grew");
             for other in (0..=size).filter(|other| *other != index) {
                 assert!(!is_valid(leaf, other, &proof, &root), "{at}: as if it were leaf {other}");
             }
-            for (change, proof) in changed(&proof) {
+            for (change, proof) in altered_proofs(&proof) {
                 assert!(!is_valid(leaf, index, &proof, &root), "{at}: {change}");
             }
         }
@@ -44,7 +44,7 @@ fn inclusion_proofs_are_valid_only_for_their_leaf() {
 fn consistency_proofs_are_valid_only_for_their_trees() {
     quorate::init().unwrap();
     let (mut tree, mut roots) = (Tree::default(), vec![Tree::default().root()]);
-    for new in 1..=LARGEST {
+    for new in 1..=MAX_TREE_SIZE {
         tree.add(leaf_hash(&new.to_be_bytes()));
         roots.push(tree.root());
         let root = tree.root();
@@ -55,14 +55,14 @@ fn consistency_proofs_are_valid_only_for_their_trees() {
                 verify_consistency_proof(old, new, &hashes(proof), &hash(from), &hash(to)).is_ok()
             };
             assert!(is_valid(&proof, from, &root), "{at}");
-            assert!(!is_valid(&proof, &FOREIGN, &root), "{at}: another old root");
-            assert!(!is_valid(&proof, from, &FOREIGN), "{at}: another new root");
+            assert!(!is_valid(&proof, &FOREIGN_HASH, &root), "{at}: another old root");
+            assert!(!is_valid(&proof, from, &FOREIGN_HASH), "{at}: another new root");
             if old < new {
                 assert!(!is_valid(&proof, &root, from), "{at}: the roots swapped");
                 let shrunk = verify_consistency_proof(new, old, &hashes(&proof), &hash(&root), &hash(from));
                 assert!(shrunk.is_err(), "{at}: backwards");
             }
-            for (change, proof) in changed(&proof) {
+            for (change, proof) in altered_proofs(&proof) {
                 assert!(!is_valid(&proof, from, &root), "{at}: {change}");
             }
         }
@@ -70,7 +70,7 @@ fn consistency_proofs_are_valid_only_for_their_trees() {
 }
 
 /// Every way to change one thing in a proof, with a description.
-fn changed(proof: &[Hash]) -> Vec<(String, Vec<Hash>)> {
+fn altered_proofs(proof: &[Hash]) -> Vec<(String, Vec<Hash>)> {
     let mut all = Vec::new();
     let mut add = |change: String, edit: &dyn Fn(&mut Vec<Hash>)| {
         let mut proof = proof.to_vec();
@@ -78,7 +78,7 @@ fn changed(proof: &[Hash]) -> Vec<(String, Vec<Hash>)> {
         all.push((change, proof));
     };
     for place in 0..=proof.len() {
-        add(format!("one more hash at {place}"), &|proof| proof.insert(place, FOREIGN));
+        add(format!("one more hash at {place}"), &|proof| proof.insert(place, FOREIGN_HASH));
     }
     for place in 0..proof.len() {
         add(format!("no hash {place}"), &|proof| {

@@ -13,39 +13,41 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::{SignedDuration, Timestamp};
 use quorate::oci::{Digest, media_type};
-use quorate_bed::{Answer, Fault, FaultAction, Log, RegistryOptions, RekorV1, client, image, keyless_root};
+use quorate_bed::{
+    CannedResponse, Fault, FaultAction, RegistryOptions, RekorV1, RekorV2, client, image, keyless_root,
+};
 use quorate_support::waiting::poll_until;
-use quorate_support::{AMD64, Run, TestEnv};
+use quorate_support::{AMD64, ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 
-const BOTH: [&str; 2] = ["github", "garnix"];
+const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
 /// Runs `quorate monitor` with the log of the test environment. Signatures without an image are
 /// searched for twice, one second apart.
-fn monitor(env: &TestEnv, more: &[&str]) -> Run {
+fn monitor(env: &TestEnv, more: &[&str]) -> ProgramOutput {
     let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
     let usual = ["monitor", "--state", "state.json", "--settle", "1s", "--log-url", &log, "-o", "json"];
     env.quorate(&[&usual[..], more].concat())
 }
 
 /// A test environment after its first run.
-fn watched() -> TestEnv {
-    let env = TestEnv::open();
+fn start_monitored_env() -> TestEnv {
+    let env = TestEnv::start();
     let first = monitor(&env, &["--first"]).exits(0).json();
     assert_eq!((&first["outcome"], &first["logs"][0]["state"]), (&"clear".into(), &"begun".into()));
     env
 }
 
-fn findings(document: &Value) -> Vec<(&str, &str)> {
+fn list_findings(document: &Value) -> Vec<(&str, &str)> {
     let findings = document["findings"].as_array().unwrap().iter();
     findings.map(|one| (one["what"].as_str().unwrap(), one["builder"].as_str().unwrap())).collect()
 }
 
 #[test]
 fn releases_are_accounted_for_and_a_theft_is_found() {
-    let env = watched();
-    let release = env.release("git-1", "1");
-    env.attest_all(&release, &BOTH);
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &TWO_BUILDERS);
     let clear = monitor(&env, &[]).exits(0).json();
     assert_eq!((&clear["outcome"], &clear["totals"]["accounted"]), (&"clear".into(), &4.into()));
     assert_eq!((&clear["logs"][0]["from"], &clear["logs"][0]["to"]), (&0.into(), &4.into()));
@@ -53,29 +55,29 @@ fn releases_are_accounted_for_and_a_theft_is_found() {
     // An attacker has the key of `garnix`, and signs a build that is not pushed yet.
     let stolen = ["--sequence", "1763700001", "--no-attach", "--bundle-out", "bundle.json", "-o", "json"];
     let signed = env.attest(&release, "garnix", AMD64.1, &stolen).exits(0).stdout;
-    let found = monitor(&env, &[]).exits(1).says("1 found").json();
-    assert_eq!(findings(&found), [("unknown", "garnix")]);
+    let found = monitor(&env, &[]).exits(1).fails_with("1 found").json();
+    assert_eq!(list_findings(&found), [("unknown", "garnix")]);
     assert_eq!(
         (&found["findings"][0]["index"], &found["findings"][0]["operator"]),
         (&4.into(), &"Garnix".into())
     );
     // The attacker cannot hide the signature behind a tag without an image.
     env.push("zzz", AMD64.0, "junk");
-    env.bed.registry.fault(Fault::status(200).method("GET").path("/v2/acme/app/manifests/zzz"));
+    env.bed.registry.add_fault(Fault::status(200).method("GET").path("/v2/acme/app/manifests/zzz"));
     // The signature stays a finding until it is recorded.
     let state = fs::read_to_string(env.path("state.json")).unwrap();
     env.write("state.json", state.replace("\"looked\": \"20", "\"looked\": \"19"));
-    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
+    assert_eq!(list_findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
     // A finding is reported once, and again only if the report failed.
     env.write("tell", "#!/bin/sh\ncat > told.$(ls told.* 2>/dev/null | wc -l)\ntest -e reached\n");
     fs::set_permissions(env.path("tell"), fs::Permissions::from_mode(0o755)).unwrap();
     let telling = ["--notify-program", "./tell", "--metrics", "quorate.prom"];
-    monitor(&env, &telling).exits(1).says("`./tell` failed");
+    monitor(&env, &telling).exits(1).fails_with("`./tell` failed");
     env.write("reached", "");
     monitor(&env, &telling).exits(1);
     monitor(&env, &telling).exits(1);
     let told: Value = serde_json::from_slice(&fs::read(env.path("told.1")).unwrap()).unwrap();
-    assert_eq!(findings(&told), [("unknown", "garnix")]);
+    assert_eq!(list_findings(&told), [("unknown", "garnix")]);
     assert!(!env.path("told.2").exists());
     let metrics = fs::read_to_string(env.path("quorate.prom")).unwrap();
     assert!(metrics.contains("quorate_monitor_findings{what=\"unknown\"} 1\n"), "{metrics}");
@@ -96,17 +98,17 @@ fn releases_are_accounted_for_and_a_theft_is_found() {
 #[test]
 #[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
 fn slow_a_hundred_releases_are_no_finding() {
-    let env = watched();
+    let env = start_monitored_env();
     let (mut accounted, mut entries) = (0, 0);
     for ten in 0..10 {
         let images: Vec<_> = (0..10)
             .map(|one| {
                 let tag = format!("{ten}.{one}");
-                (env.at(&tag), env.push(&tag, AMD64.0, &tag).config_digest)
+                (env.reference(&tag), env.push(&tag, AMD64.0, &tag).config_digest)
             })
             .collect();
         thread::scope(|scope| {
-            for builder in BOTH {
+            for builder in TWO_BUILDERS {
                 let (env, images) = (&env, &images);
                 scope.spawn(move || {
                     for (image, config) in images {
@@ -125,20 +127,20 @@ fn slow_a_hundred_releases_are_no_finding() {
 
 #[test]
 fn an_uncorroborated_vote_becomes_a_finding_after_a_while() {
-    let env = watched();
-    let release = env.release("git-1", "1");
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
     env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
     let waiting = monitor(&env, &[]).exits(0).json();
     assert_eq!(waiting["totals"]["waiting"], 1);
     assert!(waiting["open"][0]["image"].as_str().unwrap().starts_with(&env.repository()));
     let alone = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
-    assert_eq!(findings(&alone), [("alone", "garnix")]);
+    assert_eq!(list_findings(&alone), [("alone", "garnix")]);
     // A vote on another commit does not corroborate it.
     env.attest(&release, "github", AMD64.1, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
-    assert_eq!(findings(&monitor(&env, &["--agree-within", "1ms"]).exits(1).json()).len(), 2);
+    assert_eq!(list_findings(&monitor(&env, &["--agree-within", "1ms"]).exits(1).json()).len(), 2);
     env.attest(&release, "basement", AMD64.1, &[]).exits(0);
     let left = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
-    assert_eq!(findings(&left), [("alone", "github")]);
+    assert_eq!(list_findings(&left), [("alone", "github")]);
     // A second vote on the other commit corroborates the last finding.
     env.attest(&release, "garnix", AMD64.1, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
     monitor(&env, &["--agree-within", "1ms"]).exits(0);
@@ -147,32 +149,35 @@ fn an_uncorroborated_vote_becomes_a_finding_after_a_while() {
 /// Only a vote on the same build corroborates another one.
 #[test]
 fn a_vote_for_another_build_of_the_same_commit_is_uncorroborated() {
-    let env = watched();
-    let release = env.release("git-1", "1");
-    env.attest_all(&release, &BOTH);
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &TWO_BUILDERS);
     env.attest(&release, "garnix", AMD64.1, &["--sequence", "1999999999"]).exits(0);
     let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
-    assert_eq!((findings(&found), &found["totals"]["accounted"]), (vec![("alone", "garnix")], &4.into()));
+    assert_eq!(
+        (list_findings(&found), &found["totals"]["accounted"]),
+        (vec![("alone", "garnix")], &4.into())
+    );
 }
 
 /// A vote that the policy does not count corroborates no other.
 #[test]
 fn a_vote_of_a_revoked_key_corroborates_no_other() {
-    let env = watched();
-    let release = env.release("git-1", "1");
-    env.attest_all(&release, &BOTH);
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &TWO_BUILDERS);
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let revoked = policy.replace("name = \"github\"\n", "name = \"github\"\nrevoked = \"compromised\"\n");
     assert_ne!(revoked, policy);
     env.write("quorate.toml", revoked);
     let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
-    assert_eq!(findings(&found), [("alone", "garnix"); 2]);
+    assert_eq!(list_findings(&found), [("alone", "garnix"); 2]);
 }
 
 #[test]
 fn builders_agree_on_what_the_policy_requires() {
-    let env = watched();
-    let release = env.release("git-1", "1");
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
     let other = "sha256-5Kmxn6K2Of3Vf0mOI/23MKpcECZAhY2JlgKBj6vwylw=";
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
@@ -183,7 +188,7 @@ fn builders_agree_on_what_the_policy_requires() {
     env.attest(&release, "garnix", AMD64.1, &by_image).exits(0);
     let state = fs::read(env.path("state.json")).unwrap();
     let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
-    assert_eq!(findings(&found).len(), 2);
+    assert_eq!(list_findings(&found).len(), 2);
     env.write("state.json", state);
     // Votes that are too old for `verify` still corroborate each other.
     let image = fs::read_to_string(env.path("image.toml")).unwrap();
@@ -191,7 +196,7 @@ fn builders_agree_on_what_the_policy_requires() {
     poll_until("the votes are too old", || {
         let verdict =
             env.quorate(&["verify", &release.reference, "--policy", "image.toml", "-o", "json"]).json();
-        quorate_support::cell(&verdict, "linux/amd64", "garnix") == "rejected too-old"
+        quorate_support::describe_cell(&verdict, "linux/amd64", "garnix") == "rejected too-old"
     });
     let agreed = monitor(&env, &["--policy", "image.toml", "--agree-within", "1ms"]).exits(0).json();
     assert_eq!(agreed["totals"]["accounted"], 2);
@@ -200,7 +205,7 @@ fn builders_agree_on_what_the_policy_requires() {
 /// An attacker signs more with a stolen key than one run can search for.
 #[test]
 fn no_signature_is_skipped_if_there_are_too_many() {
-    let env = watched();
+    let env = start_monitored_env();
     let key = fs::read_to_string(env.path("garnix.key.pub")).unwrap();
     let key: String = key.lines().filter(|line| !line.starts_with("-----")).collect();
     let digests: Vec<Digest> = (0..1001_u32).map(|number| Digest::of(&number.to_be_bytes())).collect();
@@ -219,7 +224,7 @@ fn no_signature_is_skipped_if_there_are_too_many() {
     fs::rename(env.path("before.json"), env.path("state.json")).unwrap();
     for _ in 0..2 {
         let found = monitor(&env, &[]).exits(1).json();
-        assert_eq!((findings(&found).len(), &found["logs"][0]["from"]), (1000, &0.into()));
+        assert_eq!((list_findings(&found).len(), &found["logs"][0]["from"]), (1000, &0.into()));
         assert_eq!(found["totals"]["unread"], 1);
     }
     let all: Vec<String> = digests.iter().map(Digest::to_string).collect();
@@ -231,33 +236,33 @@ fn no_signature_is_skipped_if_there_are_too_many() {
 /// A registry that lists votes late, or that fails during the second search.
 #[test]
 fn incomplete_answers_of_a_registry_cause_no_findings() {
-    let env = watched();
-    let release = env.release("git-1", "1");
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
     let empty = json!({ "schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": [] });
-    let empty = Answer::status(200).body(media_type::INDEX, empty.to_string());
-    env.bed.registry.fault(Fault::new(FaultAction::Status(empty)).path("/referrers/"));
-    env.attest_all(&release, &BOTH);
+    let empty = CannedResponse::status(200).body(media_type::INDEX, empty.to_string());
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(empty)).path("/referrers/"));
+    env.attest_all(&release, &TWO_BUILDERS);
     assert_eq!(monitor(&env, &[]).exits(0).json()["totals"]["accounted"], 4);
     env.bed.registry.clear_faults();
 
     let stolen = ["--sequence", "1763700001", "--no-attach", "--bundle-out", "bundle.json"];
     env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
     // Each search lists the tags twice.
-    env.bed.registry.fault(Fault::status(503).path("/v2/acme/app/tags/").skip(2));
+    env.bed.registry.add_fault(Fault::status(503).path("/v2/acme/app/tags/").skip(2));
     assert_eq!(monitor(&env, &[]).exits(3).json()["open"][0]["what"], "unread");
     env.bed.registry.clear_faults();
-    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
+    assert_eq!(list_findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
 }
 
 /// Other errors do not hide a finding.
 #[test]
 fn findings_are_reported_despite_other_errors() {
-    let env = watched();
-    let release = env.release("git-1", "1");
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
     let stolen = ["--no-attach", "--bundle-out", "bundle.json", "-o", "json"];
     let signed = env.attest(&release, "garnix", AMD64.1, &stolen).exits(0).json();
-    let run = monitor(&env, &["--metrics", "no/folder/quorate.prom"]).exits(1).says("1 found");
-    assert_eq!(findings(&run.json()), [("unknown", "garnix")]);
+    let run = monitor(&env, &["--metrics", "no/folder/quorate.prom"]).exits(1).fails_with("1 found");
+    assert_eq!(list_findings(&run.json()), [("unknown", "garnix")]);
     assert!(run.stderr.contains("cannot write `no/folder/quorate.prom`"), "{}", run.stderr);
     // A record as text editors and shells save it.
     let message = signed["message"].as_str().unwrap();
@@ -271,33 +276,35 @@ fn findings_are_reported_despite_other_errors() {
 
 #[test]
 fn wrong_options_and_damaged_states_are_refused() {
-    let env = watched();
-    let release = env.release("git-1", "1");
-    env.attest_all(&release, &BOTH);
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &TWO_BUILDERS);
     monitor(&env, &[]).exits(0);
     let checkpoint = env.bed.log.checkpoint();
     env.write("other.txt", checkpoint.replacen("\n4\n", "\n3\n", 1));
-    monitor(&env, &["--checkpoint", "other.txt"]).exits(2).says("no log of the policy signed it");
-    monitor(&env, &["--log-url", "other.test=http://127.0.0.1:1"]).exits(2).says("has no log `other.test`");
-    monitor(&env, &["--timeout", "1"]).exits(2).says("`--timeout` must be longer than `--settle`");
+    monitor(&env, &["--checkpoint", "other.txt"]).exits(2).fails_with("no log of the policy signed it");
+    monitor(&env, &["--log-url", "other.test=http://127.0.0.1:1"])
+        .exits(2)
+        .fails_with("has no log `other.test`");
+    monitor(&env, &["--timeout", "1"]).exits(2).fails_with("`--timeout` must be longer than `--settle`");
     // A damaged state is not used as the history of the log.
     let mut state: Value = serde_json::from_slice(&fs::read(env.path("state.json")).unwrap()).unwrap();
     state["trees"][0]["nodes"][0] = image::digest(b"other").into();
     env.write("state.json", state.to_string());
-    monitor(&env, &[]).exits(2).says("does not match its checkpoint");
+    monitor(&env, &[]).exits(2).fails_with("does not match its checkpoint");
 }
 
 #[test]
 fn a_log_with_two_histories_is_found() {
-    let env = watched();
-    let (one, two) = (env.release("git-1", "1"), env.release("git-2", "2"));
-    env.attest_all(&one, &BOTH);
+    let env = start_monitored_env();
+    let (one, two) = (env.assemble_candidate("git-1", "1"), env.assemble_candidate("git-2", "2"));
+    env.attest_all(&one, &TWO_BUILDERS);
     monitor(&env, &[]).exits(0);
     let state = fs::read(env.path("state.json")).unwrap();
 
     let kept = env.bed.log.entry(1);
     env.bed.log.replace(1, &env.bed.log.entry(2));
-    env.attest_all(&two, &BOTH);
+    env.attest_all(&two, &TWO_BUILDERS);
     let split = monitor(&env, &[]).exits(1).json();
     let log = &split["logs"][0];
     assert_eq!((&log["state"], &log["from"], &log["to"]), (&"split".into(), &4.into(), &8.into()));
@@ -327,23 +334,23 @@ fn a_log_with_two_histories_is_found() {
     env.write("state.json", state);
     assert_eq!(monitor(&env, &[]).json()["logs"][0]["state"], "read");
     fs::remove_file(env.path("state.json")).unwrap();
-    monitor(&env, &[]).exits(3).says("no saved state");
+    monitor(&env, &[]).exits(3).fails_with("no saved state");
 }
 
 #[test]
 fn unread_entries_are_no_finding_and_are_read_later() {
-    let env = watched();
-    let release = env.release("git-1", "1");
-    env.attest_all(&release, &BOTH);
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &TWO_BUILDERS);
     for path in ["/api/v2/checkpoint", "/api/v2/tile/entries/"] {
-        env.bed.log.fault(Fault::status(500).path(path));
+        env.bed.log.add_fault(Fault::status(500).path(path));
         let unread = monitor(&env, &[]).exits(3).json();
         assert_eq!((&unread["outcome"], &unread["logs"][0]["state"]), (&"unread".into(), &"unread".into()));
         env.bed.log.clear_faults();
     }
     // A run that is killed stores no progress.
     let state = fs::read(env.path("state.json")).unwrap();
-    env.bed.log.fault(Fault::new(FaultAction::Hang).path("/api/v2/tile/entries/"));
+    env.bed.log.add_fault(Fault::new(FaultAction::Hang).path("/api/v2/tile/entries/"));
     let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
     let mut killed = env.command(&["monitor", "--state", "state.json", "--log-url", &log]).spawn().unwrap();
     while !env.bed.log.requests().iter().any(|request| request.path.contains("/tile/entries/")) {
@@ -354,22 +361,22 @@ fn unread_entries_are_no_finding_and_are_read_later() {
     env.bed.log.clear_faults();
     assert_eq!(fs::read(env.path("state.json")).unwrap(), state);
 
-    env.bed.registry.fault(Fault::status(503).path("/v2/acme/app/tags/"));
+    env.bed.registry.add_fault(Fault::status(503).path("/v2/acme/app/tags/"));
     let unread = monitor(&env, &[]).exits(3).json();
     assert_eq!((&unread["outcome"], &unread["open"][0]["what"]), (&"unread".into(), &"unread".into()));
     env.bed.registry.clear_faults();
     // One image that cannot be read does not block the others.
     env.push("junk", AMD64.0, "junk");
-    env.bed.registry.fault(Fault::status(503).path("/v2/acme/app/manifests/junk"));
+    env.bed.registry.add_fault(Fault::status(503).path("/v2/acme/app/manifests/junk"));
     assert_eq!(monitor(&env, &[]).exits(0).json()["totals"]["accounted"], 4);
 }
 
 #[test]
 fn a_log_whose_key_ended_while_it_was_down_is_read_once_more() {
-    let env = watched();
-    let release = env.release("git-1", "1");
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
     env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
-    env.bed.log.fault(Fault::status(500).path("/api/v2/checkpoint"));
+    env.bed.log.add_fault(Fault::status(500).path("/api/v2/checkpoint"));
     monitor(&env, &[]).exits(3);
     env.bed.log.clear_faults();
     let read = |name: &str| -> Value { serde_json::from_slice(&fs::read(env.path(name)).unwrap()).unwrap() };
@@ -379,7 +386,10 @@ fn a_log_whose_key_ended_while_it_was_down_is_read_once_more() {
     root["tlogs"][0]["publicKey"]["validFor"]["end"] = end.to_string().into();
     env.write("root.json", root.to_string());
     let found = monitor(&env, &[]).exits(1).json();
-    assert_eq!((findings(&found), &found["logs"][0]["state"]), (vec![("unknown", "garnix")], &"read".into()));
+    assert_eq!(
+        (list_findings(&found), &found["logs"][0]["state"]),
+        (vec![("unknown", "garnix")], &"read".into())
+    );
     // Later signatures of the log are not trusted.
     assert_eq!(monitor(&env, &[]).exits(1).json()["logs"], json!([]));
 }
@@ -387,14 +397,14 @@ fn a_log_whose_key_ended_while_it_was_down_is_read_once_more() {
 /// The vote of a stolen key on one image is attached to another image that the builders approved.
 #[test]
 fn a_vote_counts_only_on_the_image_that_it_is_about() {
-    let env = watched();
+    let env = start_monitored_env();
     let (host, good) = (env.host(), env.push("good", AMD64.0, "good"));
     let evil = env.push("evil", AMD64.0, "evil").config_digest;
-    for builder in BOTH {
-        env.attest_as(&env.at("good"), builder, AMD64.1, &good.config_digest, &[]).exits(0);
+    for builder in TWO_BUILDERS {
+        env.attest_as(&env.reference("good"), builder, AMD64.1, &good.config_digest, &[]).exits(0);
     }
     let stolen = ["--no-attach", "--bundle-out", "stolen.json"];
-    env.attest_as(&env.at("evil"), "garnix", AMD64.1, &evil, &stolen).exits(0);
+    env.attest_as(&env.reference("evil"), "garnix", AMD64.1, &evil, &stolen).exits(0);
     let bundle = fs::read(env.path("stolen.json")).unwrap();
 
     let read = |path: &str| -> Value {
@@ -419,12 +429,15 @@ fn a_vote_counts_only_on_the_image_that_it_is_about() {
     );
     assert_eq!(put.unwrap(), 201);
     let found = monitor(&env, &[]).exits(1).json();
-    assert_eq!((findings(&found), &found["totals"]["accounted"]), (vec![("unknown", "garnix")], &2.into()));
+    assert_eq!(
+        (list_findings(&found), &found["totals"]["accounted"]),
+        (vec![("unknown", "garnix")], &2.into())
+    );
 }
 
 #[test]
 fn it_runs_until_it_is_terminated() {
-    let env = watched();
+    let env = start_monitored_env();
     let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
     let every = ["monitor", "--state", "state.json", "--log-url", &log, "-o", "json", "--every", "1s"];
     let mut command = env.command(&[&every[..], &["--status", "127.0.0.1:0"]].concat());
@@ -441,7 +454,7 @@ fn it_runs_until_it_is_terminated() {
     assert!(metrics.contains("quorate_monitor_findings{what=\"unknown\"} 0\n"), "{metrics}");
     assert!(Command::new("kill").arg(running.id().to_string()).status().unwrap().success());
     lines.extend(printed);
-    Run::finished(running).exits(0);
+    ProgramOutput::wait_for(running).exits(0);
     let (last, runs) = lines.split_last().unwrap();
     assert_eq!(serde_json::from_str::<Value>(last).unwrap()["outcome"], "ended", "{last}");
     for run in runs {
@@ -457,25 +470,25 @@ fn a_log_is_read_from_the_given_entry() {
     for number in 0..700 {
         env.bed.log.add(&format!("{{\"kind\":\"of another\",\"number\":{number}}}"));
     }
-    let release = env.release("git-1", "1");
+    let release = env.assemble_candidate("git-1", "1");
     env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
     for (from, found) in [("0", 1), ("300", 1), ("700", 1), ("701", 0), ("9999", 0)] {
         let _ = fs::remove_file(env.path("state.json"));
         let run = monitor(&env, &["--first", "--from", from]).exits(i32::from(found > 0)).json();
-        assert_eq!(findings(&run).len(), found, "{from}");
+        assert_eq!(list_findings(&run).len(), found, "{from}");
         assert_eq!(run["logs"][0]["from"], from.parse::<u64>().unwrap().min(701), "{from}");
     }
     env.write("state.json", "{}");
-    monitor(&env, &[]).exits(2).says("state.json");
+    monitor(&env, &[]).exits(2).fails_with("state.json");
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     env.write("quorate.toml", policy + "\n[trust.default]\ntransparency = \"timestamp\"\n");
-    monitor(&env, &[]).exits(2).says("requires no log entries");
+    monitor(&env, &[]).exits(2).fails_with("requires no log entries");
 }
 
 /// `cosign trusted-root create` writes no URL if it has only a key.
 #[test]
 fn a_log_without_a_url_is_named_by_its_id() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let mut root = env.bed.trusted_root();
     root["tlogs"][0].as_object_mut().unwrap().remove("baseUrl");
     env.write("root.json", root.to_string());
@@ -484,14 +497,14 @@ fn a_log_without_a_url_is_named_by_its_id() {
 }
 
 /// A test environment whose trusted root has a Rekor v1, and these logs.
-fn with_v1(rekor: &RekorV1, logs: &[&Log]) -> TestEnv {
-    let env = TestEnv::open();
+fn start_env_with_v1(rekor: &RekorV1, logs: &[&RekorV2]) -> TestEnv {
+    let env = TestEnv::start();
     env.write("root.json", keyless_root(logs, &[rekor], &[&env.bed.tsa], &[]).to_string());
     env
 }
 
 /// Runs `monitor` with the URL of a Rekor v1.
-fn monitor_v1(env: &TestEnv, rekor: &RekorV1, more: &[&str]) -> Run {
+fn monitor_v1(env: &TestEnv, rekor: &RekorV1, more: &[&str]) -> ProgramOutput {
     let log = format!("{}={}", rekor.name(), rekor.url());
     let usual = ["monitor", "--state", "state.json", "--settle", "1s", "--log-url", &log, "-o", "json"];
     env.quorate(&[&usual[..], more].concat())
@@ -500,25 +513,25 @@ fn monitor_v1(env: &TestEnv, rekor: &RekorV1, more: &[&str]) -> Run {
 #[test]
 fn a_rekor_v1_with_too_many_new_entries_is_searched() {
     let rekor = RekorV1::start();
-    let env = with_v1(&rekor, &[]);
-    let (release, url) = (env.release("git-1", "1"), rekor.url());
+    let env = start_env_with_v1(&rekor, &[]);
+    let (release, url) = (env.assemble_candidate("git-1", "1"), rekor.url());
     let here = ["--rekor-url", url.as_str(), "--rekor-version", "1"];
     env.attest(&release, "github", AMD64.1, &here).exits(0);
     monitor_v1(&env, &rekor, &["--first"]).exits(0);
     env.attest(&release, "garnix", AMD64.1, &here).exits(0);
-    rekor.add_others(20_001);
+    rekor.add_foreign_entries(20_001);
     let stolen =
         [&here[..], &["--sequence", "1763700001", "--no-attach", "--bundle-out", "bundle.json"]].concat();
     env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
     let found = monitor_v1(&env, &rekor, &[]).exits(1).json();
     assert_eq!(
-        (findings(&found), &found["logs"][0]["state"]),
+        (list_findings(&found), &found["logs"][0]["state"]),
         (vec![("unknown", "garnix")], &"searched".into())
     );
     // The vote of `github` is older than the first run, and that of `garnix` agrees with it.
     assert_eq!((&found["totals"]["accounted"], &found["logs"][0]["from"]), (&1.into(), &1001.into()));
     // Known entries are not reported again.
-    rekor.add_others(20_001);
+    rekor.add_foreign_entries(20_001);
     let again = monitor_v1(&env, &rekor, &[]).exits(1).json();
     assert_eq!(
         (again["totals"]["found"].as_u64(), &again["logs"][0]["state"]),
@@ -528,40 +541,40 @@ fn a_rekor_v1_with_too_many_new_entries_is_searched() {
     let mut state: Value = serde_json::from_slice(&fs::read(env.path("state.json")).unwrap()).unwrap();
     (state["open"], state["searched"]) = (json!([]), STANDARD.encode([0; 16]).into());
     env.write("state.json", state.to_string());
-    rekor.add_others(20_001);
-    assert_eq!(findings(&monitor_v1(&env, &rekor, &[]).exits(1).json()), [("unknown", "garnix")]);
+    rekor.add_foreign_entries(20_001);
+    assert_eq!(list_findings(&monitor_v1(&env, &rekor, &[]).exits(1).json()), [("unknown", "garnix")]);
     // With few new entries, the log is read again.
-    rekor.add_others(5);
+    rekor.add_foreign_entries(5);
     assert_eq!(monitor_v1(&env, &rekor, &[]).exits(1).json()["logs"][0]["state"], "read");
 }
 
 #[test]
 fn large_entries_of_a_rekor_v1_are_read() {
     let rekor = RekorV1::start();
-    let env = with_v1(&rekor, &[]);
+    let env = start_env_with_v1(&rekor, &[]);
     monitor_v1(&env, &rekor, &["--first"]).exits(0);
-    rekor.add_others(3);
+    rekor.add_foreign_entries(3);
     rekor.add(&"x".repeat(3 << 20));
-    rekor.add_others(3);
+    rekor.add_foreign_entries(3);
     let read = monitor_v1(&env, &rekor, &[]).exits(0).json();
     assert_eq!((&read["logs"][0]["state"], &read["totals"]["entries"]), (&"read".into(), &7.into()));
 }
 
 #[test]
 fn a_policy_may_accept_only_rekor_v2() {
-    let (rekor, log) = (RekorV1::start(), Log::start());
-    let env = with_v1(&rekor, &[&log]);
-    let release = env.release("git-1", "1");
+    let (rekor, log) = (RekorV1::start(), RekorV2::start());
+    let env = start_env_with_v1(&rekor, &[&log]);
+    let release = env.assemble_candidate("git-1", "1");
     let (v1, v2) = (rekor.url(), log.url());
     env.attest(&release, "github", AMD64.1, &["--rekor-url", &v1, "--rekor-version", "1"]).exits(0);
     env.attest(&release, "garnix", AMD64.1, &["--rekor-url", &v2]).exits(0);
     let votes = |policy: &str| {
         let verdict = env.quorate(&["verify", &release.reference, "--policy", policy, "-o", "json"]).exits(1);
         let verdict = verdict.json();
-        ["github", "garnix"].map(|builder| quorate_support::cell(&verdict, "linux/amd64", builder))
+        ["github", "garnix"].map(|builder| quorate_support::describe_cell(&verdict, "linux/amd64", builder))
     };
     assert_eq!(votes("quorate.toml"), ["counted", "counted"]);
-    let policy = env.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n";
+    let policy = env.policy_text(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n";
     env.write("v2.toml", policy);
     assert_eq!(votes("v2.toml"), ["rejected log-unknown", "counted"]);
     // `monitor` does not need the Rekor v1 of the trusted root.
@@ -590,8 +603,8 @@ fn a_policy_may_accept_only_rekor_v2() {
 /// The ID of such a log has the form of a Rekor v1.
 #[test]
 fn a_rekor_v2_with_an_ecdsa_key_is_read() {
-    let log = Log::start_ecdsa();
-    let env = TestEnv::open();
+    let log = RekorV2::start_ecdsa();
+    let env = TestEnv::start();
     env.write("root.json", keyless_root(&[&log], &[], &[&env.bed.tsa], &[]).to_string());
     let url = log.url();
     let at = format!("{}={url}", log.origin());
@@ -600,8 +613,8 @@ fn a_rekor_v2_with_an_ecdsa_key_is_read() {
         env.quorate(&[&usual[..], more].concat())
     };
     monitor(&["--first"]).exits(0);
-    let release = env.release("git-1", "1");
-    for builder in BOTH {
+    let release = env.assemble_candidate("git-1", "1");
+    for builder in TWO_BUILDERS {
         env.attest(&release, builder, AMD64.1, &["--rekor-url", &url]).exits(0);
     }
     assert_eq!(monitor(&[]).exits(0).json()["totals"]["accounted"], 2);
@@ -609,31 +622,31 @@ fn a_rekor_v2_with_an_ecdsa_key_is_read() {
 
 #[test]
 fn a_known_rekor_v2_that_returns_404_is_not_skipped_as_a_rekor_v1() {
-    let log = Log::start_ecdsa();
-    let env = TestEnv::open();
+    let log = RekorV2::start_ecdsa();
+    let env = TestEnv::start();
     env.write("root.json", keyless_root(&[&log], &[], &[&env.bed.tsa], &[]).to_string());
-    env.write("quorate.toml", env.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n");
+    env.write("quorate.toml", env.policy_text(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n");
     let at = format!("{}={}", log.origin(), log.url());
     let usual = ["monitor", "--state", "state.json", "--log-url", &at, "-o", "json"];
     let first = [&usual[..], &["--first"]].concat();
-    log.fault(Fault::status(404));
+    log.add_fault(Fault::status(404));
     let unread = env.quorate(&[&usual[..5], &["--first"]].concat()).exits(3).stdout;
     assert!(unread.contains("no log responds as one\n  hint: check the address"), "{unread}");
     log.clear_faults();
     env.quorate(&first).exits(0);
-    log.fault(Fault::status(404));
+    log.add_fault(Fault::status(404));
     assert_eq!(env.quorate(&usual).exits(3).json()["logs"][0]["state"], "unread");
 }
 
 /// Logs are frozen once or twice a year. Witnesses do not cosign the last checkpoint. Later, the log is switched off.
 #[test]
 fn frozen_logs_are_read_to_their_end_and_then_skipped() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let witness = env.bed.log.add_witness("witness.test");
     let trust = format!("\n[trust.default]\nwitnesses = 1\nwitness_keys = [\"{witness}\"]\n");
-    env.write("quorate.toml", env.policy(2) + &trust);
+    env.write("quorate.toml", env.policy_text(2) + &trust);
     monitor(&env, &["--first"]).exits(0);
-    let release = env.release("git-1", "1");
+    let release = env.assemble_candidate("git-1", "1");
     env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
     // No witness has seen the last entries.
     let state = fs::read(env.path("state.json")).unwrap();
@@ -646,8 +659,8 @@ fn frozen_logs_are_read_to_their_end_and_then_skipped() {
     let mut root: Value = serde_json::from_slice(&fs::read(env.path("root.json")).unwrap()).unwrap();
     root["tlogs"][0]["publicKey"]["validFor"]["end"] = Timestamp::now().to_string().into();
     env.write("root.json", root.to_string());
-    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
-    env.bed.log.fault(Fault::status(404));
+    assert_eq!(list_findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
+    env.bed.log.add_fault(Fault::status(404));
     assert_eq!(monitor(&env, &[]).exits(1).json()["logs"], json!([]));
     // A log that does not respond is an error for a week after the end of its key.
     for (days, code) in [(1, 3), (8, 0)] {
@@ -666,10 +679,10 @@ fn frozen_logs_are_read_to_their_end_and_then_skipped() {
 fn a_log_that_cannot_be_read_is_an_error_only_while_its_key_is_valid() {
     const P384: &str = "MHYwEAYHKoZIzj0CAQYFK4EEACIDYgAEreeUXNRm/AkELvGdkyXyRaUGL7utEkj0rJ3jGyuqX9tefop/\
                         uHJzm+28HZKiFjvzsMvtvM790yEPH+nxARrc4GWnN097jwUifSYiyiiUN297UPEn6+7Rn9O/Rs1yC/hQ";
-    let env = watched();
+    let env = start_monitored_env();
     let root: Value = serde_json::from_slice(&fs::read(env.path("root.json")).unwrap()).unwrap();
-    let other = Log::start();
-    other.fault(Fault::status(404));
+    let other = RekorV2::start();
+    other.add_fault(Fault::status(404));
     let mut silent = keyless_root(&[&other], &[], &[], &[])["tlogs"][0].take();
     silent["baseUrl"] = other.url().into();
     let mut unsupported = silent.clone();
@@ -693,20 +706,23 @@ fn a_log_that_cannot_be_read_is_an_error_only_while_its_key_is_valid() {
 
 #[test]
 fn the_state_is_saved_while_a_log_is_read() {
-    let env = watched();
+    let env = start_monitored_env();
     for number in 0..70_000 {
         env.bed.log.add(&format!("{{\"number\":{number}}}"));
     }
-    let release = env.release("git-1", "1");
+    let release = env.assemble_candidate("git-1", "1");
     env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
-    env.bed.log.fault(Fault::status(500).path("/tile/entries/x000/270"));
-    env.bed.log.fault(Fault::status(500).path("/tile/entries/270"));
+    env.bed.log.add_fault(Fault::status(500).path("/tile/entries/x000/270"));
+    env.bed.log.add_fault(Fault::status(500).path("/tile/entries/270"));
     let unread = monitor(&env, &[]).exits(3).json();
     assert_eq!((&unread["logs"][0]["state"], &unread["logs"][0]["to"]), (&"unread".into(), &65_536.into()));
     env.bed.log.clear_faults();
     env.bed.log.clear_requests();
     let rest = monitor(&env, &[]).exits(1).json();
-    assert_eq!((findings(&rest), &rest["logs"][0]["from"]), (vec![("unknown", "garnix")], &65_536.into()));
+    assert_eq!(
+        (list_findings(&rest), &rest["logs"][0]["from"]),
+        (vec![("unknown", "garnix")], &65_536.into())
+    );
     assert!(env.bed.log.request_count() < 40);
     let state = fs::read_to_string(env.path("state.json")).unwrap();
     assert!(state.contains("monitor-state.v1"), "older versions can read it");
@@ -715,26 +731,26 @@ fn the_state_is_saved_while_a_log_is_read() {
 /// A tiled log may use gzip even if the request does not accept it (C2SP `tlog-tiles`).
 #[test]
 fn compressed_files_of_a_log_are_read() {
-    let env = watched();
-    let release = env.release("git-1", "1");
-    env.attest_all(&release, &BOTH);
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &TWO_BUILDERS);
     let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
     gzip.write_all(env.bed.log.checkpoint().as_bytes()).unwrap();
-    let answer = Answer::status(200).header("Content-Encoding", "gzip");
+    let answer = CannedResponse::status(200).header("Content-Encoding", "gzip");
     let answer = answer.body("text/plain", gzip.finish().unwrap());
-    env.bed.log.fault(Fault::new(FaultAction::Status(answer)).path("/checkpoint"));
+    env.bed.log.add_fault(Fault::new(FaultAction::Status(answer)).path("/checkpoint"));
     assert_eq!(monitor(&env, &[]).exits(0).json()["totals"]["accounted"], 4);
 }
 
 /// Like the example in `docs/monitor.md`, but one `attest` fails.
 #[test]
 fn the_output_of_a_failed_attest_is_a_record() {
-    let env = watched();
-    let release = env.release("git-1", "1");
-    env.bed.registry.fault(Fault::status(403).method("PUT"));
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.bed.registry.add_fault(Fault::status(403).method("PUT"));
     let failed = env.attest(&release, "garnix", AMD64.1, &["-o", "json"]).exits(3).stdout;
     env.bed.registry.clear_faults();
-    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
+    assert_eq!(list_findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
     env.write("signed.json", failed);
     monitor(&env, &["--record", "signed.json"]).exits(0);
 }

@@ -16,12 +16,12 @@ enum Node {
     Directory(Vec<(String, Node)>),
 }
 
-fn name() -> impl Strategy<Value = String> {
+fn any_name() -> impl Strategy<Value = String> {
     // Names whose order differs between bytes and letters, and unusual names.
     prop_oneof!["[a-zA-Z0-9._-]{1,12}", "[~äßé ()+]{1,6}"].prop_filter("a name", |n| n != "." && n != "..")
 }
 
-fn node() -> impl Strategy<Value = Node> {
+fn any_node() -> impl Strategy<Value = Node> {
     let leaf = prop_oneof![
         (prop::collection::vec(any::<u8>(), 0..40), any::<bool>())
             .prop_map(|(content, executable)| Node::File { content, executable }),
@@ -29,12 +29,12 @@ fn node() -> impl Strategy<Value = Node> {
         Just(Node::Directory(Vec::new())),
     ];
     leaf.prop_recursive(4, 24, 6, |inner| {
-        prop::collection::btree_map(name(), inner, 0..6)
+        prop::collection::btree_map(any_name(), inner, 0..6)
             .prop_map(|entries| Node::Directory(entries.into_iter().collect()))
     })
 }
 
-fn make(path: &Path, node: &Node) {
+fn write_node(path: &Path, node: &Node) {
     match node {
         Node::File { content, executable } => {
             fs::write(path, content).unwrap();
@@ -45,7 +45,7 @@ fn make(path: &Path, node: &Node) {
         Node::Directory(entries) => {
             fs::create_dir(path).unwrap();
             for (name, node) in entries {
-                make(&path.join(name), node);
+                write_node(&path.join(name), node);
             }
         }
     }
@@ -62,10 +62,10 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn both_implementations_agree(node in node()) {
+    fn both_implementations_agree(node in any_node()) {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("tree");
-        make(&path, &node);
+        write_node(&path, &node);
         prop_assert_eq!(compute_nar_hash(&path).unwrap(), reference_hash(&path));
     }
 }

@@ -11,9 +11,9 @@ use quorate::cluster::kept::KeptVotes;
 use quorate::oci::media_type;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
 use quorate_support::waiting::wait_for_expiry;
-use quorate_support::{AMD64, ARM64, NAR_HASH, Run, TestEnv};
+use quorate_support::{AMD64, ARM64, NAR_HASH, ProgramOutput, TestEnv};
 
-const BOTH: [&str; 2] = ["github", "garnix"];
+const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 const ENFORCE: &str = "version = 1\nnode = \"enforce\"\n[[exempt]]\nrepository = \"registry.k8s.io/*\"\n\
                        reason = \"what every node needs\"\n";
 
@@ -25,8 +25,8 @@ struct Node {
 
 impl Node {
     fn new() -> Self {
-        let env = TestEnv::open();
-        env.settings();
+        let env = TestEnv::start();
+        env.install_node_settings();
         let log = UnixDatagram::bind(env.path("log")).unwrap();
         log.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
         Self { env, log }
@@ -36,21 +36,21 @@ impl Node {
         self.env.write(&format!("etc/{name}"), text);
     }
 
-    fn pull_with(&self, image: &str, digest: &str, more: &[(&str, &str)]) -> Run {
+    fn pull_with(&self, image: &str, digest: &str, more: &[(&str, &str)]) -> ProgramOutput {
         let media_type = "application/vnd.oci.descriptor.v1+json";
         let arguments = ["-name", image, "-digest", digest, "-stdin-media-type", media_type];
         let mut command = self.env.command(&arguments);
         command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT");
         command.env_remove("HOME").env_remove("DOCKER_CONFIG");
         command.envs([("QUORATE_SETTINGS", "etc"), ("QUORATE_KEEP", "var"), ("QUORATE_LOG", "log")]);
-        let run = Run::of(command.envs(more.iter().copied()));
+        let run = ProgramOutput::from_command(command.envs(more.iter().copied()));
         // Kubernetes shows this output in the events of a Pod.
         assert_eq!(run.stdout.lines().count(), 1, "{}", run.stdout);
         run
     }
 
     /// When the registry last returned all votes on the only stored image.
-    fn answered(&self) -> Timestamp {
+    fn last_fetch_time(&self) -> Timestamp {
         let mut files = fs::read_dir(self.env.path("var/heard")).unwrap().map(|entry| entry.unwrap().path());
         let file = files.find(|file| file.extension().is_some_and(|end| end == "kept")).unwrap();
         KeptVotes::parse(&fs::read(file).unwrap()).unwrap().about.answered
@@ -64,7 +64,7 @@ impl Node {
         assert!(run.stdout.contains(why), "{image}: {}", run.stdout);
     }
 
-    fn logged(&self) -> Option<String> {
+    fn next_syslog_line(&self) -> Option<String> {
         let mut line = vec![0; 4096];
         let length = self.log.recv(&mut line).ok()?;
         line.truncate(length);
@@ -75,13 +75,14 @@ impl Node {
 #[test]
 fn a_node_pulls_only_approved_images() {
     let node = Node::new();
-    let (good, short) = (node.env.release("git-1", "1"), node.env.release("git-2", "2"));
-    node.env.attest_all(&good, &BOTH);
+    let (good, short) =
+        (node.env.assemble_candidate("git-1", "1"), node.env.assemble_candidate("git-2", "2"));
+    node.env.attest_all(&good, &TWO_BUILDERS);
     // Without `cluster.toml` nothing is refused. The log shows what would be.
     node.assert_pull(&good.reference, &good.digest, true, "approved");
-    assert_eq!(node.logged(), None);
+    assert_eq!(node.next_syslog_line(), None);
     node.assert_pull(&short.reference, &short.digest, true, "allowed (mode `warn`): 2 votes are missing");
-    let logged = node.logged().unwrap();
+    let logged = node.next_syslog_line().unwrap();
     assert!(logged.starts_with("<28>quorate[") && logged.contains(&short.reference), "{logged}");
 
     node.write("cluster.toml", ENFORCE);
@@ -110,7 +111,7 @@ fn a_node_pulls_only_approved_images() {
 #[test]
 fn unreadable_settings_refuse_images_only_in_enforce_mode() {
     let node = Node::new();
-    let good = node.env.agreed("git-1", "1");
+    let good = node.env.approved_release("git-1", "1");
     let policy = fs::read_to_string(node.env.path("etc/quorate.toml")).unwrap();
     let ask = |allowed, why| node.assert_pull(&good.reference, &good.digest, allowed, why);
     node.write("quorate.toml", "version = 2");
@@ -136,15 +137,15 @@ fn unreadable_settings_refuse_images_only_in_enforce_mode() {
 fn stored_votes_are_used_while_the_registry_is_down() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
-    let (good, new) = (node.env.agreed("git-1", "1"), node.env.agreed("git-2", "2"));
+    let (good, new) = (node.env.approved_release("git-1", "1"), node.env.approved_release("git-2", "2"));
     node.assert_pull(&good.reference, &good.digest, true, "approved");
-    node.env.bed.registry.fault(Fault::status(503));
+    node.env.bed.registry.add_fault(Fault::status(503));
     node.assert_pull(&good.reference, &good.digest, true, "so cached votes decided");
-    assert!(node.logged().unwrap().contains("so cached votes decided"));
+    assert!(node.next_syslog_line().unwrap().contains("so cached votes decided"));
     node.assert_pull(&new.reference, &new.digest, false, "; next: try again");
     node.env.bed.registry.clear_faults();
     // If a registry does not answer, the node answers in time.
-    node.env.bed.registry.fault(Fault::new(FaultAction::Hang));
+    node.env.bed.registry.add_fault(Fault::new(FaultAction::Hang));
     let run = node.pull_with(&new.reference, &new.digest, &[("QUORATE_TIMEOUT", "2")]);
     assert!(run.code == 3 && run.stdout.contains("has not answered in time"), "{}", run.stdout);
 }
@@ -153,13 +154,13 @@ fn stored_votes_are_used_while_the_registry_is_down() {
 fn a_node_remembers_a_dissent() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
-    let good = node.env.agreed("git-1", "1");
+    let good = node.env.approved_release("git-1", "1");
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&node.env.host(), &referrers, None).unwrap().body;
     let other = NAR_HASH.replace("pQpa", "aaaa");
     node.env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
     node.assert_pull(&good.reference, &good.digest, false, "a builder disagrees: basement");
-    node.env.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
+    node.env.bed.registry.add_fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
     node.assert_pull(&good.reference, &good.digest, false, "a builder disagrees: basement");
 }
 
@@ -167,16 +168,16 @@ fn a_node_remembers_a_dissent() {
 fn a_withheld_vote_is_not_an_outage() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
-    let policy = node.env.policy(2).replacen("quorum = 2", "quorum = 2\nhear_all = true", 1);
+    let policy = node.env.policy_text(2).replacen("quorum = 2", "quorum = 2\nhear_all = true", 1);
     node.write("quorate.toml", &policy);
-    let release = node.env.release("git-1", "1");
-    node.env.attest_all(&release, &BOTH);
+    let release = node.env.assemble_candidate("git-1", "1");
+    node.env.attest_all(&release, &TWO_BUILDERS);
     let last = node.env.attest(&release, "basement", AMD64.1, &["-o", "json"]).exits(0).json();
     node.env.attest(&release, "basement", ARM64.1, &[]).exits(0);
     node.assert_pull(&release.reference, &release.digest, true, "approved");
     // Stored votes do not replace the answer of a registry that is up.
     let carrier = format!("/manifests/{}", last["attached"]["manifest"].as_str().unwrap());
-    node.env.bed.registry.fault(Fault::status(404).path(&carrier));
+    node.env.bed.registry.add_fault(Fault::status(404).path(&carrier));
     node.assert_pull(&release.reference, &release.digest, false, "a vote cannot be read");
 }
 
@@ -186,37 +187,37 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
     let env = &node.env;
-    let good = env.agreed("git-1", "1");
+    let good = env.approved_release("git-1", "1");
     let cache = Registry::start(RegistryOptions { referrers: false, ..Default::default() });
     for image in &good.images {
         image.push(&cache.host(), "cache/app", &image.manifest_digest).unwrap();
     }
-    let index = client::manifest(&env.host(), "acme/app", "git-1").unwrap().body;
+    let index = client::get_manifest(&env.host(), "acme/app", "git-1").unwrap().body;
     client::put_manifest(&cache.host(), "cache/app", "git-1", media_type::INDEX, &index).unwrap();
     let (own, cached) = (env.repository(), format!("{}/cache/app", cache.host()));
     let rule = format!("repository = \"{cached}\"\nnames = [\"{own}\"]");
-    node.write("quorate.toml", &env.policy(2).replacen(&format!("repository = \"{own}\""), &rule, 1));
+    node.write("quorate.toml", &env.policy_text(2).replacen(&format!("repository = \"{own}\""), &rule, 1));
     let pull = |allowed, why| node.assert_pull(&format!("{cached}:git-1"), &good.digest, allowed, why);
     pull(true, "approved");
-    env.bed.registry.fault(Fault::status(503));
+    env.bed.registry.add_fault(Fault::status(503));
     pull(true, "so cached votes decided");
     env.bed.registry.clear_faults();
     // The votes of one platform are not a complete read, so `stale` applies.
-    env.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
+    env.bed.registry.add_fault(Fault::status(503).path(&good.images[1].manifest_digest));
     pull(true, "so cached votes decided");
     node.write("cluster.toml", &format!("stale = \"1s\"\n{ENFORCE}"));
-    wait_for_expiry("the kept votes", (node.answered() + Duration::from_secs(2)).into());
+    wait_for_expiry("the kept votes", (node.last_fetch_time() + Duration::from_secs(2)).into());
     pull(false, "registry-server-error");
     // A dissent counts, even if the votes of the other platform cannot be read.
     node.write("cluster.toml", ENFORCE);
     env.bed.registry.clear_faults();
     let other = NAR_HASH.replace("pQpa", "aaaa");
     env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
-    env.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
-    let last_complete_read = node.answered();
+    env.bed.registry.add_fault(Fault::status(503).path(&good.images[1].manifest_digest));
+    let last_complete_read = node.last_fetch_time();
     pull(false, "a builder disagrees: basement");
     // If the dissent is waived later, `stale` still counts from that time.
-    assert_eq!(node.answered(), last_complete_read);
+    assert_eq!(node.last_fetch_time(), last_complete_read);
 }
 
 #[test]
@@ -229,13 +230,13 @@ fn the_check_finds_a_registry_that_only_a_mirror_can_reach() {
          image_pull_with_sync_fs = false\nregistry.config_path = 'certs.d'\n",
     );
     let check = || env.quorate(&["node", "check", "dump.toml", "--settings", "etc", "--output", "json"]);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     assert_eq!(check().exits(0).stderr, "");
-    assert!(env.bed.registry.log().is_empty());
+    assert!(env.bed.registry.requests().is_empty());
 
     fs::create_dir_all(env.path("certs.d/_default")).unwrap();
     env.write("certs.d/_default/hosts.toml", "[host.'https://mirror.example']\n");
     check().exits(0).mentions("not from a mirror in `certs.d/_default/hosts.toml`");
-    env.bed.registry.fault(Fault::new(FaultAction::Reset));
+    env.bed.registry.add_fault(Fault::new(FaultAction::Reset));
     assert_eq!(check().exits(1).json()["problems"][0]["code"], "host-unreachable");
 }

@@ -10,25 +10,25 @@ use quorate_bed::{Fault, RegistryOptions, client};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::{Value, json};
 
-const BOTH: [&str; 2] = ["github", "garnix"];
+const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
 /// A release that two builders attest, its reference by digest, and its offline bundle in `pack.json`.
-fn packed(env: &TestEnv) -> (Release, String) {
-    let release = env.release("git-1", "hello");
-    env.attest_all(&release, &BOTH);
+fn pack_release(env: &TestEnv) -> (Release, String) {
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &TWO_BUILDERS);
     let image = format!("{}@{}", env.repository(), release.digest);
     let document = env.quorate(&["pack", &image, "--out", "pack.json", "-o", "json"]).exits(0).json();
     assert_eq!((&document["outcome"], &document["pack"]["bundles"]), (&"packed".into(), &4.into()));
     (release, image)
 }
 
-fn verify(env: &TestEnv, image: &str, pack: &str, more: &[&str]) -> quorate_support::Run {
-    crate::page::record(env, image, pack, "quorate.toml");
+fn verify(env: &TestEnv, image: &str, pack: &str, more: &[&str]) -> quorate_support::ProgramOutput {
+    crate::page::record_case(env, image, pack, "quorate.toml");
     env.quorate(&[&["verify", image, "--pack", pack, "-o", "json"], more].concat())
 }
 
 /// How good a verdict is. An image that cannot be judged is as bad as the worst verdict.
-fn rank(document: &Value) -> usize {
+fn verdict_rank(document: &Value) -> usize {
     let words = ["refused", "equivocation", "dissent", "short", "met"];
     document["verdict"].as_str().map_or(0, |word| words.iter().position(|w| *w == word).unwrap())
 }
@@ -37,9 +37,9 @@ fn rank(document: &Value) -> usize {
 fn an_offline_bundle_gives_the_verdict_of_the_registry() {
     for referrers in [true, false] {
         let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
-        let (release, image) = packed(&env);
+        let (release, image) = pack_release(&env);
         // A dissent that the policy waives is part of the offline bundle.
-        let other = quorate_support::build("amd64", "something else");
+        let other = quorate_support::build_image("amd64", "something else");
         let arguments = ["--record-dissent", "--bundle-out", "dissent.json", "-o", "json"];
         env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &arguments).exits(0);
         let dissent = env.quorate(&["verify", &image, "-o", "json"]).exits(1).json();
@@ -48,7 +48,7 @@ fn an_offline_bundle_gives_the_verdict_of_the_registry() {
         let statement = cell["statements"][0].as_str().unwrap();
         let waived = format!(
             "{}\n[[waive]]\nstatement = \"{statement}\"\nreason = \"a disk\"\nuntil = 2100-01-01T00:00:00Z\n",
-            env.policy(2)
+            env.policy_text(2)
         );
         env.write("waived.toml", waived);
         let arguments =
@@ -57,7 +57,7 @@ fn an_offline_bundle_gives_the_verdict_of_the_registry() {
         assert_eq!(made["pack"]["bundles"], 5);
         let tag = made["pack"]["tag"].as_str().unwrap();
         assert_eq!(tag, format!("{}.q-pack", release.digest.replace(':', "-")));
-        let attached = client::manifest(&env.host(), "acme/app", tag).unwrap();
+        let attached = client::get_manifest(&env.host(), "acme/app", tag).unwrap();
         assert_eq!(attached.body, fs::read(env.path("pack.json")).unwrap(), "one pack, in both places");
         let again = env.quorate(&arguments).exits(0).json();
         assert_eq!(again["pack"], made["pack"], "the same evidence gives the same pack");
@@ -73,9 +73,9 @@ fn an_offline_bundle_gives_the_verdict_of_the_registry() {
         ] {
             let online = env.quorate(&[&["verify", &image, "-o", "json"], more].concat()).json();
             assert_eq!(online["verdict"], verdict);
-            env.bed.registry.clear_log();
+            env.bed.registry.clear_requests();
             let mut offline = verify(&env, &image, "pack.json", more).json();
-            assert!(env.bed.registry.log().is_empty(), "no network");
+            assert!(env.bed.registry.requests().is_empty(), "no network");
             let attached = [&["verify", &image, "--evidence", "pack", "-o", "json"], more].concat();
             assert_eq!(env.quorate(&attached).json(), offline);
             // Only the note that other votes may exist is different.
@@ -90,10 +90,10 @@ fn an_offline_bundle_gives_the_verdict_of_the_registry() {
 /// next to the image in the registry.
 #[test]
 fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let image = format!("{}@{}", env.repository(), release.digest);
-    env.write("quorate.toml", env.policy(1));
+    env.write("quorate.toml", env.policy_text(1));
     env.quorate(&["key", "generate", "stranger.key"]).exits(0);
     let mut signed: Vec<Vec<u8>> = Vec::new();
     let mut sign = |builder: &str, system: &str, config: &str, more: &[&str]| {
@@ -119,7 +119,7 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
         env.write(&format!("{n}.json"), bundle);
     }
 
-    let index = client::manifest(&env.host(), "acme/app", &release.digest).unwrap();
+    let index = client::get_manifest(&env.host(), "acme/app", &release.digest).unwrap();
     let mut whole = ImageParts::from_root(media_type::INDEX, index.body);
     for Image { manifest, config, .. } in &release.images {
         for (media_type, bytes) in [(media_type::MANIFEST, manifest), (media_type::CONFIG, config)] {
@@ -150,9 +150,9 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
         let mut online = vec!["verify", &image, "-o", "json", "--quorum", &quorum];
         online.extend(files.iter().flat_map(|file| ["--bundle", file]));
         let online = env.quorate(&online);
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         let offline = verify(&env, &image, "case.json", &["--quorum", &quorum]);
-        assert!(env.bed.registry.log().is_empty(), "no network");
+        assert!(env.bed.registry.requests().is_empty(), "no network");
         assert_eq!(offline.code, online.code, "case {case}: {chosen:?}");
         let (online, mut offline) = (online.json(), offline.json());
         assert_eq!(offline["notes"].as_array_mut().unwrap().remove(0)["code"], "pack-alone");
@@ -167,12 +167,12 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
 
 #[test]
 fn a_refused_release_is_not_packed() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let run = env.quorate(&["pack", &release.reference, "--out", "pack.json", "--attach", "-o", "json"]);
-    let document = run.exits(1).says("1 vote is missing").json();
+    let document = run.exits(1).fails_with("1 vote is missing").json();
     assert_eq!((&document["outcome"], &document["verdict"]), (&"refused".into(), &"short".into()));
     assert!(!env.path("pack.json").exists());
     assert!(env.bed.registry.writes().is_empty());
@@ -184,9 +184,9 @@ fn a_refused_release_is_not_packed() {
 
 #[test]
 fn bundles_of_unknown_signers_are_left_out() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.attest_all(&release, &BOTH);
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &TWO_BUILDERS);
     env.quorate(&["key", "generate", "stranger.key"]).exits(0);
     env.attest(&release, "stranger", AMD64.1, &[]).exits(0);
     let image = format!("{}@{}", env.repository(), release.digest);
@@ -199,8 +199,8 @@ fn bundles_of_unknown_signers_are_left_out() {
 /// exact quorum, the quorum is not met.
 #[test]
 fn a_changed_offline_bundle_never_improves_the_verdict() {
-    let env = TestEnv::open();
-    let (release, image) = packed(&env);
+    let env = TestEnv::start();
+    let (release, image) = pack_release(&env);
     let pack: Value = serde_json::from_slice(&fs::read(env.path("pack.json")).unwrap()).unwrap();
     let whole = verify(&env, &image, "pack.json", &[]).exits(0).json();
     // A release that lacks one vote. No change approves it.
@@ -220,7 +220,7 @@ fn a_changed_offline_bundle_never_improves_the_verdict() {
                 env.write("changed.json", changed.to_string());
                 let run = verify(&env, &image, "changed.json", &[]);
                 let found = run.json();
-                assert!(rank(&found) <= rank(best), "{what} {kind}: {found}");
+                assert!(verdict_rank(&found) <= verdict_rank(best), "{what} {kind}: {found}");
                 assert_eq!(run.code == 0, found["verdict"] == "met");
                 found
             };
@@ -259,7 +259,7 @@ fn a_changed_offline_bundle_never_improves_the_verdict() {
     }
 
     // Votes on another release do not count.
-    let other = env.release("git-2", "other");
+    let other = env.assemble_candidate("git-2", "other");
     for builder in ["github", "garnix", "basement"] {
         for (_, system) in [AMD64, ARM64] {
             env.attest(&other, builder, system, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
@@ -278,30 +278,32 @@ fn a_changed_offline_bundle_never_improves_the_verdict() {
 
 #[test]
 fn an_offline_bundle_is_only_for_its_image() {
-    let env = TestEnv::open();
-    let (_, image) = packed(&env);
+    let env = TestEnv::start();
+    let (_, image) = pack_release(&env);
     verify(&env, &image, "pack.json", &[]).exits(0);
-    verify(&env, &env.at("git-1"), "pack.json", &[]).exits(2).says("cannot be resolved without a network");
+    verify(&env, &env.reference("git-1"), "pack.json", &[])
+        .exits(2)
+        .fails_with("cannot be resolved without a network");
     let other = format!("{}@sha256:{}", env.repository(), "0".repeat(64));
-    verify(&env, &other, "pack.json", &[]).exits(2).says("the offline bundle is of");
+    verify(&env, &other, "pack.json", &[]).exits(2).fails_with("the offline bundle is of");
     // In the name of another repository, these are votes on another image.
     let elsewhere = image.replace("/acme/app@", "/acme/other@");
-    env.write("other.toml", env.policy(2).replace("/acme/app", "/acme/other"));
+    env.write("other.toml", env.policy_text(2).replace("/acme/app", "/acme/other"));
     let refused = verify(&env, &elsewhere, "pack.json", &["--policy", "other.toml"]).exits(1).json();
     assert_eq!(refused["verdict"], "short");
-    assert_eq!(quorate_support::cell(&refused, "linux/amd64", "github"), "rejected name-mismatch");
-    env.quorate(&["verify", &image, &image, "--pack", "pack.json"]).exits(2).says("contains one image");
+    assert_eq!(quorate_support::describe_cell(&refused, "linux/amd64", "github"), "rejected name-mismatch");
+    env.quorate(&["verify", &image, &image, "--pack", "pack.json"]).exits(2).fails_with("contains one image");
     env.quorate(&["verify", &image, "--pack", "pack.json", "--layout", "."]).exits(2);
 }
 
 #[test]
 fn malformed_offline_bundles_are_refused() {
-    let env = TestEnv::open();
-    let (_, image) = packed(&env);
+    let env = TestEnv::start();
+    let (_, image) = pack_release(&env);
     let good = fs::read_to_string(env.path("pack.json")).unwrap();
     let refused = |bad: String, reason: &str| {
         env.write("bad.json", bad);
-        let document = verify(&env, &image, "bad.json", &[]).exits(2).says(reason).json();
+        let document = verify(&env, &image, "bad.json", &[]).exits(2).fails_with(reason).json();
         assert!(document["verdict"].is_null());
     };
     refused(String::new(), "pack-malformed");
@@ -319,28 +321,28 @@ fn malformed_offline_bundles_are_refused() {
 
     // An invalid offline bundle in the registry is an error. It is neither a refusal nor a missing one.
     let pack = ["verify", &image, "--evidence", "pack", "-o", "json"];
-    env.quorate(&pack).exits(2).says("no offline bundle is attached");
+    env.quorate(&pack).exits(2).fails_with("no offline bundle is attached");
     env.quorate(&["pack", &image, "--attach"]).exits(0);
     assert_eq!(env.quorate(&pack).exits(0).json()["verdict"], "met");
-    env.quorate(&["verify", &env.at("git-1"), "--evidence", "pack"]).exits(0);
+    env.quorate(&["verify", &env.reference("git-1"), "--evidence", "pack"]).exits(0);
     let tag = format!("sha256-{}.q-pack", &image[image.find("sha256:").unwrap() + 7..]);
     let bad = good.replacen("quorate.pack.v1", "quorate.pack.v2", 1);
     let manifest = "application/vnd.oci.image.manifest.v1+json";
     client::put_manifest(&env.host(), "acme/app", &tag, manifest, bad.as_bytes()).unwrap();
-    assert!(env.quorate(&pack).exits(3).says("pack-type").json()["verdict"].is_null());
-    env.bed.registry.fault(Fault::status(500).method("GET").path("q-pack"));
-    env.quorate(&pack).exits(3).says("registry-server-error");
+    assert!(env.quorate(&pack).exits(3).fails_with("pack-type").json()["verdict"].is_null());
+    env.bed.registry.add_fault(Fault::status(500).method("GET").path("q-pack"));
+    env.quorate(&pack).exits(3).fails_with("registry-server-error");
 }
 
 #[test]
 fn an_offline_bundle_needs_the_quorum_on_every_platform() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    for builder in BOTH {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    for builder in TWO_BUILDERS {
         env.attest(&release, builder, AMD64.1, &[]).exits(0);
     }
     env.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(1);
-    for builder in BOTH {
+    for builder in TWO_BUILDERS {
         env.attest(&release, builder, ARM64.1, &[]).exits(0);
     }
     env.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(0);
@@ -348,9 +350,9 @@ fn an_offline_bundle_needs_the_quorum_on_every_platform() {
 
 #[test]
 fn an_attached_offline_bundle_of_another_image_decides_nothing() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let [one, other] = [("git-1", "1"), ("git-2", "2")].map(|(name, sequence)| {
-        let release = env.agreed(name, sequence);
+        let release = env.approved_release(name, sequence);
         let image = format!("{}@{}", env.repository(), release.digest);
         env.quorate(&["pack", &image, "--out", &format!("{name}.json"), "--attach"]).exits(0);
         (image, release.digest)
@@ -361,6 +363,6 @@ fn an_attached_offline_bundle_of_another_image_decides_nothing() {
     let tag = format!("{}.q-pack", other.1.replace(':', "-"));
     let kind = "application/vnd.oci.image.manifest.v1+json";
     client::put_manifest(&env.host(), "acme/app", &tag, kind, &bytes).unwrap();
-    let run = env.quorate(&verify).exits(3).says("pack-incomplete").says(&one.1);
+    let run = env.quorate(&verify).exits(3).fails_with("pack-incomplete").fails_with(&one.1);
     assert!(run.json()["verdict"].is_null());
 }

@@ -10,30 +10,30 @@ use jiff::{SignedDuration, Timestamp};
 use quorate::oci::Digest;
 use quorate::oci::pack::ImageParts;
 use quorate_bed::Tuf;
-use quorate_support::{AMD64, ARM64, COMMIT, Release, Run, SOURCE, TestEnv};
+use quorate_support::{AMD64, ARM64, COMMIT, ProgramOutput, Release, SOURCE, TestEnv};
 use serde_json::{Value, json};
 
 const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
 /// The folder for the cases of `crates/page/tests`, if they are wanted.
-pub(crate) fn cases() -> Option<PathBuf> {
+pub(crate) fn cases_folder() -> Option<PathBuf> {
     std::env::var_os("PAGE_CASES").map(PathBuf::from)
 }
 
-fn keep(name: &str, content: impl AsRef<[u8]>) {
-    if let Some(folder) = cases() {
+fn save_case(name: &str, content: impl AsRef<[u8]>) {
+    if let Some(folder) = cases_folder() {
         fs::write(folder.join(name), content).unwrap();
     }
 }
 
 /// Records the result of `verify --pack`, and the same input as the data of a page.
-pub(crate) fn record(env: &TestEnv, image: &str, pack: &str, policy: &str) {
-    if cases().is_some() {
-        recorded(env, image, pack, policy);
+pub(crate) fn record_case(env: &TestEnv, image: &str, pack: &str, policy: &str) {
+    if cases_folder().is_some() {
+        page_data_for(env, image, pack, policy);
     }
 }
 
-fn recorded(env: &TestEnv, image: &str, pack: &str, policy: &str) -> Option<Value> {
+fn page_data_for(env: &TestEnv, image: &str, pack: &str, policy: &str) -> Option<Value> {
     let bundle = fs::read(env.path(pack)).ok()?;
     // A page has no other image than that of its bundle.
     let (repository, digest) = image.split_once('@')?;
@@ -53,17 +53,17 @@ fn recorded(env: &TestEnv, image: &str, pack: &str, policy: &str) -> Option<Valu
     let image = format!("{repository}@{digest}");
     let result = env.quorate(&["verify", &image, "--pack", pack, "--policy", policy, "-ojson"]).json();
     let case = json!({ "data": data, "result": result, "now": Timestamp::now().as_millisecond() });
-    keep(&format!("{}.verdict", Digest::of(data.to_string().as_bytes()).to_hex()), case.to_string());
+    save_case(&format!("{}.verdict", Digest::of(data.to_string().as_bytes()).to_hex()), case.to_string());
     Some(case)
 }
 
-pub(crate) fn parts(env: &TestEnv, pack: &str) -> ImageParts {
+pub(crate) fn read_pack(env: &TestEnv, pack: &str) -> ImageParts {
     ImageParts::from_offline_bundle(fs::read(env.path(pack)).unwrap()).unwrap()
 }
 
 /// Version 1.4.2 with the votes of two builders, and an empty page.
-fn released(env: &TestEnv) -> Release {
-    let release = env.release("git-1", "hello");
+fn publish_release(env: &TestEnv) -> Release {
+    let release = env.assemble_candidate("git-1", "hello");
     for builder in ["github", "garnix"] {
         for (_, system) in [AMD64, ARM64] {
             env.attest(&release, builder, system, &["--ref", "refs/tags/v1.4.2", "--source-uri", SOURCE])
@@ -75,23 +75,25 @@ fn released(env: &TestEnv) -> Release {
     release
 }
 
-fn pack(env: &TestEnv, more: &[&str]) -> Run {
-    env.quorate(&[&["pack", &env.at("git-1"), "--page", "empty.html", "--out", "page.html"], more].concat())
+fn pack(env: &TestEnv, more: &[&str]) -> ProgramOutput {
+    env.quorate(
+        &[&["pack", &env.reference("git-1"), "--page", "empty.html", "--out", "page.html"], more].concat(),
+    )
 }
 
 /// The page that `pack` wrote, and its data.
-fn written(env: &TestEnv) -> (String, Value) {
+fn read_written_page(env: &TestEnv) -> (String, Value) {
     let page = fs::read_to_string(env.path("page.html")).unwrap();
     let data = page.split_once(DATA_TAG).unwrap().1.split_once('<').unwrap().0;
     (page.clone(), serde_json::from_str(data).unwrap())
 }
 
-fn view(data: &Value, now: Timestamp) -> Value {
+fn compute_view(data: &Value, now: Timestamp) -> Value {
     serde_json::from_str(&quorate::page::render_view_json(data.to_string().as_bytes(), now)).unwrap()
 }
 
 #[track_caller]
-fn shows(view: &Value, texts: &[&str]) {
+fn assert_shows(view: &Value, texts: &[&str]) {
     let html = view["html"].as_str().unwrap();
     for text in texts {
         assert!(html.contains(text), "{text}: {html}");
@@ -100,19 +102,19 @@ fn shows(view: &Value, texts: &[&str]) {
 
 #[test]
 fn a_page_approves_only_the_unchanged_release() {
-    let env = TestEnv::open();
-    let release = released(&env);
+    let env = TestEnv::start();
+    let release = publish_release(&env);
     let run = pack(&env, &["--current-url", "https://acme.example/release.html"]).exits(0);
-    let (page, data) = written(&env);
-    keep("approved.html", &page);
+    let (page, data) = read_written_page(&env);
+    save_case("approved.html", &page);
     assert!(run.stderr.contains(&Digest::of(page.as_bytes()).to_string()), "{}", run.stderr);
-    let approved = view(&data, Timestamp::now());
-    shows(
+    let approved = compute_view(&data, Timestamp::now());
+    assert_shows(
         &approved,
         &["acme/app 1.4.2", "✓ Approved: 2 independent", COMMIT, SOURCE, "href=\"https://acme.example/"],
     );
-    shows(
-        &view(&data, Timestamp::now() - SignedDuration::from_hours(1)),
+    assert_shows(
+        &compute_view(&data, Timestamp::now() - SignedDuration::from_hours(1)),
         &["✗ Not approved", "Check the clock"],
     );
 
@@ -124,7 +126,7 @@ fn a_page_approves_only_the_unchanged_release() {
         let id = json!(image.config_digest);
         assert!(configs.contains(&id) && !digests.contains(&id), "{id}");
     }
-    shows(&approved, &["{{.RepoDigests}}"]);
+    assert_shows(&approved, &["{{.RepoDigests}}"]);
 
     let bundle = data["bundle"].as_str().unwrap();
     let whole = ImageParts::from_offline_bundle(STANDARD.decode(bundle).unwrap()).unwrap();
@@ -136,9 +138,9 @@ fn a_page_approves_only_the_unchanged_release() {
     damaged.add_bundle(vote.to_string().into_bytes());
     for verb in ["promote", "verify"] {
         env.quorate(&[verb, &release.reference, "--report", "report.html"]).exits(0);
-        keep(&format!("report-{verb}.html"), fs::read(env.path("report.html")).unwrap());
+        save_case(&format!("report-{verb}.html"), fs::read(env.path("report.html")).unwrap());
     }
-    let built = quorate_support::build("amd64", "something else").config_digest;
+    let built = quorate_support::build_image("amd64", "something else").config_digest;
     let options = ["--record-dissent", "--bundle-out", "dissent.json", "--source-uri", SOURCE];
     env.attest_as(&release.reference, "basement", AMD64.1, &built, &options).exits(0);
     let mut dissent = whole.clone();
@@ -149,12 +151,12 @@ fn a_page_approves_only_the_unchanged_release() {
         let changed = parts.to_offline_bundle().unwrap();
         env.write("changed.json", changed.bytes());
         let image = format!("{}@{}", env.repository(), release.digest);
-        let case = recorded(&env, &image, "changed.json", "quorate.toml").unwrap();
-        let refused = view(&case["data"], Timestamp::now());
+        let case = page_data_for(&env, &image, "changed.json", "quorate.toml").unwrap();
+        let refused = compute_view(&case["data"], Timestamp::now());
         assert_eq!((&refused["result"], &refused["result"]["verdict"]), (&case["result"], &json!(verdict)));
         assert_eq!(refused["title"], "acme/app", "only a quorum states a version");
-        keep(&format!("{name}.html"), page.replace(bundle, &STANDARD.encode(changed.bytes())));
-        keep(&format!("{name}.json"), changed.bytes());
+        save_case(&format!("{name}.html"), page.replace(bundle, &STANDARD.encode(changed.bytes())));
+        save_case(&format!("{name}.json"), changed.bytes());
     }
     env.write(
         "pod.yaml",
@@ -164,7 +166,7 @@ fn a_page_approves_only_the_unchanged_release() {
         ),
     );
     env.quorate(&["audit", "pod.yaml", "--report", "report.html"]).exits(1);
-    keep("report-audit.html", fs::read(env.path("report.html")).unwrap());
+    save_case("report-audit.html", fs::read(env.path("report.html")).unwrap());
 
     fs::remove_file(env.path("page.html")).unwrap();
     pack(&env, &[]).exits(1);
@@ -173,67 +175,68 @@ fn a_page_approves_only_the_unchanged_release() {
 
 #[test]
 fn stored_bundles_with_certificates_have_the_verdict_of_verify() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     for stored in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/stored")).unwrap() {
         let folder = stored.unwrap().path();
         let file = |name| folder.join(name).display().to_string();
         env.write("root.json", fs::read(file("trusted_root.json")).unwrap());
         let case =
-            recorded(&env, "registry.example/acme/app@", &file("pack.json"), &file("quorate.toml")).unwrap();
-        let view = view(&case["data"], Timestamp::now());
+            page_data_for(&env, "registry.example/acme/app@", &file("pack.json"), &file("quorate.toml"))
+                .unwrap();
+        let view = compute_view(&case["data"], Timestamp::now());
         assert_eq!(view["result"], case["result"]);
-        shows(&view, &["✓ Approved", "Certificate"]);
+        assert_shows(&view, &["✓ Approved", "Certificate"]);
     }
 }
 
 #[test]
 fn a_trusted_root_from_tuf_is_in_the_page() {
-    let env = TestEnv::open();
-    released(&env);
+    let env = TestEnv::start();
+    publish_release(&env);
     let tuf = Tuf::start(&env.bed.trusted_root());
     env.write("tuf-root.json", tuf.first_root());
     let trust = format!("\n[trust.default]\ntuf = \"{}\"\ntuf_root = \"tuf-root.json\"\n", tuf.url());
-    env.write("quorate.toml", env.policy(2) + &trust);
+    env.write("quorate.toml", env.policy_text(2) + &trust);
     fs::remove_file(env.path("root.json")).unwrap();
     pack(&env, &[]).exits(0);
-    let (_, mut data) = written(&env);
-    shows(&view(&data, Timestamp::now()), &["✓ Approved"]);
+    let (_, mut data) = read_written_page(&env);
+    assert_shows(&compute_view(&data, Timestamp::now()), &["✓ Approved"]);
     data["trustedRoots"] = json!({});
-    shows(&view(&data, Timestamp::now()), &["✗ undecided", "trusted root"]);
+    assert_shows(&compute_view(&data, Timestamp::now()), &["✗ undecided", "trusted root"]);
 }
 
 #[test]
 fn text_in_policies_and_links_stays_text() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let markup = "</script><!--<img src=x>";
-    env.write("quorate.toml", env.policy(2).replace("Garnix", markup));
-    released(&env);
+    env.write("quorate.toml", env.policy_text(2).replace("Garnix", markup));
+    publish_release(&env);
     pack(&env, &[]).exits(0);
-    let (page, mut data) = written(&env);
-    keep("markup.html", &page);
+    let (page, mut data) = read_written_page(&env);
+    save_case("markup.html", &page);
     data["currentUrl"] = "javascript:alert(1)".into();
-    let view = view(&data, Timestamp::now());
-    shows(&view, &["&lt;/script&gt;&lt;!--&lt;img src=x&gt;"]);
+    let view = compute_view(&data, Timestamp::now());
+    assert_shows(&view, &["&lt;/script&gt;&lt;!--&lt;img src=x&gt;"]);
     let html = view["html"].as_str().unwrap();
     assert!(!page.contains("<img") && !html.contains("<img") && !html.contains("href"), "{html}");
 }
 
 #[test]
 fn wrong_pages_and_addresses_are_refused_before_any_request() {
-    let env = TestEnv::open();
-    pack(&env, &[]).exits(2).says("cannot read the empty page");
+    let env = TestEnv::start();
+    pack(&env, &[]).exits(2).fails_with("cannot read the empty page");
     env.write("empty.html", format!("{DATA_TAG}{{}}</script>"));
-    pack(&env, &[]).exits(2).says("is not an empty release page");
+    pack(&env, &[]).exits(2).fails_with("is not an empty release page");
     for address in ["javascript:alert(1)", "acme.example", "https://user@acme.example/"] {
-        pack(&env, &["--current-url", address]).exits(2).says("--current-url");
+        pack(&env, &["--current-url", address]).exits(2).fails_with("--current-url");
     }
-    assert!(env.bed.registry.log().is_empty());
+    assert!(env.bed.registry.requests().is_empty());
 }
 
 #[test]
 fn promote_prints_the_address_only_for_a_release() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let prints = |more: &[&str], code| {
         let arguments = [&["promote", &release.reference, "--tag", "latest"], more].concat();
         let run = env.quorate_with(&arguments, &[("QUORATE_PAGE_URL", "https://acme.example/app.html")]);

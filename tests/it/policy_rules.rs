@@ -5,17 +5,17 @@ use std::process::Stdio;
 
 use quorate_bed::{Fault, image};
 use quorate_support::waiting::wait_for_message;
-use quorate_support::{AMD64, ARM64, NAR_HASH, TestEnv, cell};
+use quorate_support::{AMD64, ARM64, NAR_HASH, TestEnv, describe_cell};
 use serde_json::{Value, json};
 
-const AMD: &str = "linux/amd64";
+const LINUX_AMD64: &str = "linux/amd64";
 
 /// Writes a policy with further lines in its `[[image]]`, for one builder, and at its end.
-fn policy(env: &TestEnv, rule: &str, builder: (&str, &str), tables: &str) {
+fn write_policy(env: &TestEnv, rule: &str, builder: (&str, &str), tables: &str) {
     let (name, lines) = builder;
     let name = format!("name = \"{name}\"\n");
     let text = env
-        .policy(2)
+        .policy_text(2)
         .replace("quorum = 2\n", &format!("quorum = 2\n{rule}\n"))
         .replace(&name, &format!("{name}{lines}\n"));
     env.write("quorate.toml", text + tables);
@@ -27,8 +27,8 @@ fn verify(env: &TestEnv, image: &str, code: i32) -> Value {
 
 #[test]
 fn a_dissent_is_waived_by_the_digest_that_verify_prints() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let other = format!("sha256:{}", "1".repeat(64));
     env.attest_as(&release.reference, "basement", AMD64.1, &other, &["--record-dissent"]).exits(0);
@@ -36,9 +36,10 @@ fn a_dissent_is_waived_by_the_digest_that_verify_prints() {
 
     let writes = env.bed.registry.writes().len();
     let refused = env.quorate(&promote).exits(1).json();
-    assert_eq!(cell(&refused, AMD, "basement"), "dissent signed-dissent");
+    assert_eq!(describe_cell(&refused, LINUX_AMD64, "basement"), "dissent signed-dissent");
     assert_eq!(env.bed.registry.writes().len(), writes, "nothing is written");
-    let row = refused["platforms"].as_array().unwrap().iter().find(|row| row["platform"] == AMD).unwrap();
+    let row =
+        refused["platforms"].as_array().unwrap().iter().find(|row| row["platform"] == LINUX_AMD64).unwrap();
     let statement = row["cells"][2]["statements"][0].as_str().unwrap();
     let text = env.quorate(&["verify", &release.reference]).exits(1);
     assert!(text.stdout.contains(&format!("\n    {statement}\n")), "{}", text.stdout);
@@ -46,16 +47,16 @@ fn a_dissent_is_waived_by_the_digest_that_verify_prints() {
     let waiver = |statement: &str, until: &str| {
         format!("[[waive]]\nstatement = \"{statement}\"\nreason = \"a broken disk\"\nuntil = {until}\n")
     };
-    policy(&env, "", ("basement", ""), &waiver(&other, "2100-01-01T00:00:00Z"));
+    write_policy(&env, "", ("basement", ""), &waiver(&other, "2100-01-01T00:00:00Z"));
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent", "of another statement");
-    policy(&env, "", ("basement", ""), &waiver(statement, "2020-01-01T00:00:00Z"));
+    write_policy(&env, "", ("basement", ""), &waiver(statement, "2020-01-01T00:00:00Z"));
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent", "the waiver is over");
 
-    policy(&env, "", ("basement", ""), &waiver(statement, "2100-01-01T00:00:00Z"));
+    write_policy(&env, "", ("basement", ""), &waiver(statement, "2100-01-01T00:00:00Z"));
     let moved = env.quorate(&promote).exits(0).json();
-    assert_eq!(cell(&moved, AMD, "basement"), "waived waived");
+    assert_eq!(describe_cell(&moved, LINUX_AMD64, "basement"), "waived waived");
     assert_eq!(moved["waived"][0]["statement"], statement);
-    assert_eq!(env.named("latest"), Some(release.digest.clone()));
+    assert_eq!(env.tag_digest("latest"), Some(release.digest.clone()));
     let text = env.quorate(&["verify", &release.reference]).exits(0);
     assert!(
         text.stdout.contains(&format!("waived {}… of basement: until 2100", &statement[..19])),
@@ -67,8 +68,8 @@ fn a_dissent_is_waived_by_the_digest_that_verify_prints() {
 
 #[test]
 fn revocation_and_rules_on_time_hold_against_real_timestamps() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let (past, future) = ("2020-01-01T00:00:00Z", "2100-01-01T00:00:00Z");
     let from = |moment: &str| format!("revoked = {{ from = {moment} }}");
@@ -86,11 +87,11 @@ fn revocation_and_rules_on_time_hold_against_real_timestamps() {
         ("refs = [\"refs/heads/main\"]", String::new(), "rejected ref-not-allowed"),
         ("required_fields = [\"builtAt\"]", String::new(), "rejected field-missing"),
     ] {
-        policy(&env, rule, ("garnix", &lines), "");
+        write_policy(&env, rule, ("garnix", &lines), "");
         let met = told == "counted";
         let document = verify(&env, &release.reference, i32::from(!met));
         assert_eq!(document["verdict"], if met { "met" } else { "short" }, "{rule} {lines}");
-        assert_eq!(cell(&document, AMD, "garnix"), told, "{rule} {lines}");
+        assert_eq!(describe_cell(&document, LINUX_AMD64, "garnix"), told, "{rule} {lines}");
         let writes = env.bed.registry.writes().len();
         env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(i32::from(!met));
         assert!(met || env.bed.registry.writes().len() == writes, "{rule} {lines}: nothing is written");
@@ -99,40 +100,40 @@ fn revocation_and_rules_on_time_hold_against_real_timestamps() {
 
 #[test]
 fn old_votes_still_approve_running_images_and_let_tags_move() {
-    let env = TestEnv::open();
-    let old = env.release("git-1", "one");
+    let env = TestEnv::start();
+    let old = env.assemble_candidate("git-1", "one");
     env.bed.tsa.set_time(Some(std::time::SystemTime::now() - std::time::Duration::from_secs(60)));
     env.attest_all(&old, &["github", "garnix"]);
     env.bed.tsa.set_time(None);
     env.quorate(&["promote", &old.reference, "--tag", "latest"]).exits(0);
-    let new = env.release("git-2", "two");
+    let new = env.assemble_candidate("git-2", "two");
     let later = ["--commit", quorate_support::OTHER_COMMIT, "--sequence", "1763700001"];
     for builder in ["github", "garnix"] {
         for system in [quorate_support::AMD64.1, quorate_support::ARM64.1] {
             env.attest(&new, builder, system, &later).exits(0);
         }
     }
-    policy(&env, "max_age = \"5s\"", ("github", ""), "");
+    write_policy(&env, "max_age = \"5s\"", ("github", ""), "");
     let refused = env.quorate(&["promote", &old.reference, "--tag", "1.0.0", "-o", "json"]).exits(1).json();
-    assert_eq!(cell(&refused, AMD, "garnix"), "rejected too-old");
-    assert_eq!(env.named("1.0.0"), None);
+    assert_eq!(describe_cell(&refused, LINUX_AMD64, "garnix"), "rejected too-old");
+    assert_eq!(env.tag_digest("1.0.0"), None);
     assert_eq!(verify(&env, &old.reference, 0)["verdict"], "met");
 
-    policy(&env, "max_age = \"10m\"\nmin_sequence = 1763700001", ("github", ""), "");
+    write_policy(&env, "max_age = \"10m\"\nmin_sequence = 1763700001", ("github", ""), "");
     env.quorate(&["promote", &new.reference, "--tag", "latest"]).exits(0);
-    assert_eq!(env.named("latest"), Some(new.digest));
+    assert_eq!(env.tag_digest("latest"), Some(new.digest));
 }
 
 #[test]
 fn staging_needs_fewer_votes_and_no_option_lowers_a_quorum() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
     let rule = |tag: &str, environment: &str| {
         format!("\n[[image.tag]]\nname = \"{tag}\"\nrule = \"forward\"\nenvironment = \"{environment}\"\n")
     };
     let rules = [rule("staging", "staging"), rule("latest", "production")].concat();
-    let text = env.policy(2).replace("quorum = 2\n", "environments = { staging = 1, production = 2 }\n");
+    let text = env.policy_text(2).replace("quorum = 2\n", "environments = { staging = 1, production = 2 }\n");
     env.write("quorate.toml", text.replacen("\n[[builder]]", &format!("{rules}\n[[builder]]"), 1));
 
     let promote =
@@ -140,21 +141,25 @@ fn staging_needs_fewer_votes_and_no_option_lowers_a_quorum() {
     let writes = env.bed.registry.writes().len();
     let both = promote(&["--tag", "staging", "--tag", "latest"]).exits(1).json();
     assert_eq!((&both["verdict"], &both["environment"]), (&"short".into(), &"production".into()));
-    promote(&["--tag", "latest", "--environment", "staging"]).exits(2).says("never lower it");
-    promote(&["--tag", "latest", "--quorum", "1"]).exits(2).says("lower than the policy's 2");
+    promote(&["--tag", "latest", "--environment", "staging"]).exits(2).fails_with("never lower it");
+    promote(&["--tag", "latest", "--quorum", "1"]).exits(2).fails_with("lower than the policy's 2");
     let raised = promote(&["--tag", "staging", "--environment", "production"]).exits(1).json();
     assert_eq!((&raised["verdict"], &raised["environment"]), (&"short".into(), &"production".into()));
-    promote(&["--tag", "staging", "--environment", "moon"]).exits(2).says("use one of: production, staging");
-    env.quorate(&["verify", &release.reference, "--environment", "staging"]).exits(2).says("never lower it");
+    promote(&["--tag", "staging", "--environment", "moon"])
+        .exits(2)
+        .fails_with("use one of: production, staging");
+    env.quorate(&["verify", &release.reference, "--environment", "staging"])
+        .exits(2)
+        .fails_with("never lower it");
     assert_eq!(verify(&env, &release.reference, 1)["environment"], "production");
     assert_eq!(env.bed.registry.writes().len(), writes, "nothing is written");
 
     let staged = promote(&["--tag", "staging"]).exits(0).json();
     assert_eq!(staged["environment"], "staging");
-    assert_eq!((env.named("staging"), env.named("latest")), (Some(release.digest.clone()), None));
+    assert_eq!((env.tag_digest("staging"), env.tag_digest("latest")), (Some(release.digest.clone()), None));
     env.attest_all(&release, &["garnix"]);
     promote(&["--tag", "staging", "--tag", "latest"]).exits(0);
-    assert_eq!(env.named("latest"), Some(release.digest.clone()));
+    assert_eq!(env.tag_digest("latest"), Some(release.digest.clone()));
     assert_eq!(verify(&env, &release.reference, 0)["verdict"], "met");
 
     // If both environments need the same quorum, a tag still reports its own environment.
@@ -166,7 +171,7 @@ fn staging_needs_fewer_votes_and_no_option_lowers_a_quorum() {
 
 #[test]
 fn weak_spots_are_shown_and_refused_only_with_strict() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let weak = |code: i32, more: &[&str]| -> Vec<String> {
         let arguments = [&["policy", "check", "quorate.toml", "-o", "json"], more].concat();
         let document = env.quorate(&arguments).exits(code).json();
@@ -176,36 +181,36 @@ fn weak_spots_are_shown_and_refused_only_with_strict() {
     let sources = "sources = [\"git+https://github.com/acme/app\"]";
     assert_eq!(weak(0, &[]), ["no-sources"]);
     assert_eq!(weak(1, &["--strict"]), ["no-sources"]);
-    policy(&env, sources, ("github", ""), "");
+    write_policy(&env, sources, ("github", ""), "");
     assert_eq!(weak(0, &["--strict"]), Vec::<String>::new());
     let shows_any_ref = || env.quorate(&["policy", "check", "quorate.toml"]).stdout.contains("set `refs`");
     assert!(shows_any_ref());
     let refs = "refs = [\"refs/tags/v*\"]";
     let latest = format!("{sources}\ntag = [{{ name = \"latest\", rule = \"newest\", {refs} }}]");
-    policy(&env, &latest, ("github", ""), "");
+    write_policy(&env, &latest, ("github", ""), "");
     assert_eq!(weak(1, &["--strict"]), ["any-branch"]);
-    policy(&env, &format!("{latest}\n{refs}"), ("github", ""), "");
+    write_policy(&env, &format!("{latest}\n{refs}"), ("github", ""), "");
     assert_eq!(weak(0, &["--strict"]), Vec::<String>::new());
     assert!(!shows_any_ref());
 
-    let one = env.policy(1).replace("operator = ", "jurisdiction = \"CH\"\noperator = ");
+    let one = env.policy_text(1).replace("operator = ", "jurisdiction = \"CH\"\noperator = ");
     env.write("quorate.toml", one);
     assert_eq!(weak(0, &[]), ["quorum-below-two", "no-sources", "one-domain"]);
-    let alone = env.policy(1).replace("\"Garnix\"", "\"Acme\"").replace("\"GitHub\"", "\"Acme\"");
+    let alone = env.policy_text(1).replace("\"Garnix\"", "\"Acme\"").replace("\"GitHub\"", "\"Acme\"");
     env.write("quorate.toml", alone);
     assert_eq!(weak(0, &[]), ["quorum-below-two", "one-voice", "no-sources"]);
-    env.write("quorate.toml", env.policy(2).replace("\"Garnix\"", "\"Github\""));
+    env.write("quorate.toml", env.policy_text(2).replace("\"Garnix\"", "\"Github\""));
     assert_eq!(weak(0, &[]), ["no-sources", "alike"]);
     let staged = "environments = { staging = 2, production = 3 }\nverify = \"staging\"\n";
-    env.write("quorate.toml", env.policy(2).replace("quorum = 2\n", staged));
+    env.write("quorate.toml", env.policy_text(2).replace("quorum = 2\n", staged));
     assert_eq!(weak(0, &[]), ["verify-below-strictest", "no-sources"]);
 
     // One operator with two spellings of its name.
-    let spelled = env.policy(2).replace("\"Garnix\"", "\"git-hub\"");
+    let spelled = env.policy_text(2).replace("\"Garnix\"", "\"git-hub\"");
     env.write("quorate.toml", &spelled);
     assert_eq!(weak(0, &[]), ["no-sources", "alike"]);
     for same in ["GitНub", "ＧitHub"] {
-        env.write("quorate.toml", env.policy(2).replace("\"Garnix\"", &format!("\"{same}\"")));
+        env.write("quorate.toml", env.policy_text(2).replace("\"Garnix\"", &format!("\"{same}\"")));
         assert_eq!(weak(0, &[]), ["no-sources", "alike"], "{same} is written with a letter of another kind");
     }
     env.write("quorate.toml", &spelled);
@@ -213,7 +218,7 @@ fn weak_spots_are_shown_and_refused_only_with_strict() {
     let shown = env.quorate(&["policy", "check", "quorate.toml"]).stdout;
     assert!(shown.replace("\n    ", " ").contains(says), "{shown}");
     let laws = |one: &str, other: &str| {
-        let text = env.policy(2).replace("operator = ", "jurisdiction = \"CH\"\noperator = ");
+        let text = env.policy_text(2).replace("operator = ", "jurisdiction = \"CH\"\noperator = ");
         text.replacen("\"CH\"", one, 1).replacen("\"CH\"", other, 1)
     };
     env.write("quorate.toml", laws("\"US\"", "\"us\""));
@@ -233,7 +238,7 @@ fn weak_spots_are_shown_and_refused_only_with_strict() {
                  require = {{ source_repository_owner_identifier = \"200200\" }}\n"
             )
         };
-        let text = env.policy(2).replace("\"Garnix\"", operator);
+        let text = env.policy_text(2).replace("\"Garnix\"", operator);
         text.replace("key = \"github.key.pub\"\n", &job("acme/app", "build"))
             .replace("key = \"garnix.key.pub\"\n", &job(repository, "again"))
     };
@@ -244,43 +249,46 @@ fn weak_spots_are_shown_and_refused_only_with_strict() {
         assert_eq!(weak(0, &[]), ["no-sources"], "{repository} {operator}");
     }
 
-    env.write("quorate.toml", env.policy(4));
+    env.write("quorate.toml", env.policy_text(4));
     let refused = env.quorate(&["policy", "check", "quorate.toml"]).exits(2);
-    let line = env.policy(4).lines().position(|line| line == "quorum = 4").unwrap() + 1;
-    refused.says(&format!("line {line}: [[image]]"));
-    env.write("quorate.toml", env.policy(2));
+    let line = env.policy_text(4).lines().position(|line| line == "quorum = 4").unwrap() + 1;
+    refused.fails_with(&format!("line {line}: [[image]]"));
+    env.write("quorate.toml", env.policy_text(2));
     let (ours, other) = (env.repository(), format!("{}/acme/other", env.host()));
     env.quorate(&["policy", "check", "quorate.toml", "--image", &ours]).exits(0);
-    env.quorate(&["policy", "check", "quorate.toml", "--image", &other]).exits(1).says("no-rule");
+    env.quorate(&["policy", "check", "quorate.toml", "--image", &other]).exits(1).fails_with("no-rule");
 }
 
 #[test]
 fn an_image_of_an_index_is_judged_by_its_digest_if_the_policy_allows_it() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let alone = format!("{}@{}", env.repository(), release.images[0].manifest_digest);
 
-    env.bed.registry.clear_log();
-    let run = env.quorate(&["verify", &alone, "-o", "json"]).exits(1).says("`single = true`");
+    env.bed.registry.clear_requests();
+    let run = env.quorate(&["verify", &alone, "-o", "json"]).exits(1).fails_with("`single = true`");
     let refused = run.json();
     assert_eq!(
         (&refused["verdict"], &refused["refusals"][0]["reason"]),
         (&"refused".into(), &"not-an-index".into())
     );
-    let asked = env.bed.registry.log();
+    let asked = env.bed.registry.requests();
     assert!(
         asked.iter().all(|request| !request.path.contains("referrers")),
         "no evidence was fetched: {asked:?}"
     );
 
-    policy(&env, "single = true", ("basement", ""), "");
+    write_policy(&env, "single = true", ("basement", ""), "");
     let met = verify(&env, &alone, 0);
     assert_eq!((&met["verdict"], &met["notes"][0]["code"]), (&"met".into(), &"single".into()));
     let rows = met["platforms"].as_array().unwrap();
-    assert_eq!((rows.len(), &rows[0]["platform"]), (1, &AMD.into()));
+    assert_eq!((rows.len(), &rows[0]["platform"]), (1, &LINUX_AMD64.into()));
     assert_eq!(
-        (cell(&met, AMD, "github").as_str(), cell(&met, AMD, "basement").as_str()),
+        (
+            describe_cell(&met, LINUX_AMD64, "github").as_str(),
+            describe_cell(&met, LINUX_AMD64, "basement").as_str()
+        ),
         ("counted", "missing")
     );
     // The index still needs both platforms.
@@ -301,19 +309,19 @@ fn an_image_of_an_index_is_judged_by_its_digest_if_the_policy_allows_it() {
     assert_eq!(refused["refusals"][0]["reason"], "platform-missing");
     assert_eq!(env.bed.registry.writes().len(), writes, "nothing is written");
 
-    let other = quorate_support::build("amd64", "something else").config_digest;
+    let other = quorate_support::build_image("amd64", "something else").config_digest;
     env.attest_as(&alone, "basement", AMD64.1, &other, &["--record-dissent"]).exits(0);
-    assert_eq!(cell(&verify(&env, &alone, 1), AMD, "basement"), "dissent signed-dissent");
+    assert_eq!(describe_cell(&verify(&env, &alone, 1), LINUX_AMD64, "basement"), "dissent signed-dissent");
 }
 
 #[test]
 fn tags_can_name_a_single_image_without_an_index() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = env.push("git-1", "amd64", "hello");
-    let (reference, digest) = (env.at("git-1"), image.manifest_digest.clone());
+    let (reference, digest) = (env.reference("git-1"), image.manifest_digest.clone());
     env.write(
         "quorate.toml",
-        env.policy(2)
+        env.policy_text(2)
             .replace(", \"linux/arm64\"]", "]")
             .replace("quorum = 2\n", "quorum = 2\nsingle = true\n"),
     );
@@ -328,20 +336,20 @@ fn tags_can_name_a_single_image_without_an_index() {
     let moved = env.quorate(&promote).exits(0).json();
     assert_eq!((&moved["outcome"], &moved["image"]["digest"]), (&"moved".into(), &digest.clone().into()));
     for tag in ["latest", "1.0.0"] {
-        assert_eq!(env.named(tag), Some(digest.clone()));
+        assert_eq!(env.tag_digest(tag), Some(digest.clone()));
     }
     assert_eq!(env.quorate(&promote).exits(0).json()["outcome"], "unchanged");
-    assert_eq!(verify(&env, &env.at("latest"), 0)["tag"], "latest");
+    assert_eq!(verify(&env, &env.reference("latest"), 0)["tag"], "latest");
 }
 
 #[test]
 fn missing_builders_that_must_vote_are_named() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
-    policy(&env, "hear_all = true", ("github", ""), "");
+    write_policy(&env, "hear_all = true", ("github", ""), "");
     let says = "the policy requires a vote from every builder on each platform: basement";
-    env.quorate(&["verify", &release.reference]).exits(1).says(says);
+    env.quorate(&["verify", &release.reference]).exits(1).fails_with(says);
     let writes = env.bed.registry.writes().len();
     let promote = ["promote", &release.reference, "--tag", "latest", "--wait", "10m"];
     let waits_with = |message: &str| {
@@ -351,7 +359,7 @@ fn missing_builders_that_must_vote_are_named() {
         waiting.wait().unwrap();
     };
     waits_with(says);
-    env.quorate(&promote[..4]).exits(1).says(says);
+    env.quorate(&promote[..4]).exits(1).fails_with(says);
     assert_eq!(env.bed.registry.writes().len(), writes, "nothing is written");
     // A vote on another build does not count here.
     for (_, system) in [AMD64, quorate_support::ARM64] {
@@ -366,36 +374,36 @@ fn missing_builders_that_must_vote_are_named() {
 
 #[test]
 fn a_withheld_dissent_is_reported() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let (other, more) = (&release.images[1].config_digest, ["--record-dissent", "-o", "json"]);
     let dissent = env.attest_as(&release.reference, "basement", AMD64.1, other, &more).exits(0).json();
     let carrier = dissent["attached"]["manifest"].as_str().unwrap();
-    env.quorate(&["verify", &release.reference]).exits(1).says("a builder disagrees (basement)");
+    env.quorate(&["verify", &release.reference]).exits(1).fails_with("a builder disagrees (basement)");
 
-    env.bed.registry.fault(Fault::status(404).path(&format!("/manifests/{carrier}")));
+    env.bed.registry.add_fault(Fault::status(404).path(&format!("/manifests/{carrier}")));
     let hidden = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
     let ignored = &hidden["ignored"][0];
     assert_eq!((&ignored["bundle"], &ignored["reason"]), (&carrier.into(), &"bundle-withheld".into()));
     assert_eq!(ignored["detail"], "the registry lists a dissent, but does not return it");
     // With `hear_all`, it is unknown whether every builder was heard.
-    policy(&env, "hear_all = true", ("github", ""), "");
-    env.quorate(&["verify", &release.reference]).exits(3).says("bundle-withheld");
+    write_policy(&env, "hear_all = true", ("github", ""), "");
+    env.quorate(&["verify", &release.reference]).exits(3).fails_with("bundle-withheld");
     let pack = env.path("pack.json");
     let packed = env.quorate(&["pack", &release.reference, "--out", pack.to_str().unwrap()]);
-    packed.exits(3).says("bundle-withheld");
+    packed.exits(3).fails_with("bundle-withheld");
     assert!(!pack.exists());
 }
 
 #[test]
 fn a_platform_is_required_from_a_sequence_on() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let since = |sequence: u64| {
         let rule = format!("since = {{ \"linux/riscv64\" = {sequence} }}");
-        policy(&env, &rule, ("basement", ""), "");
+        write_policy(&env, &rule, ("basement", ""), "");
     };
     since(1_763_700_001);
     assert_eq!(verify(&env, &release.reference, 0)["verdict"], "met");
@@ -406,21 +414,23 @@ fn a_platform_is_required_from_a_sequence_on() {
     assert!(detail.contains("from the sequence 1763700000 on"), "{detail}");
 
     // One vote does not determine the release. The missing platform is reported anyway.
-    let young = env.release("git-2", "other");
+    let young = env.assemble_candidate("git-2", "other");
     env.attest_all(&young, &["github"]);
     assert_eq!(verify(&env, &young.reference, 1)["verdict"], "short");
     let shown = env.quorate(&["verify", &young.reference]).exits(1);
-    shown.says("lacks a platform that this release must have: linux/riscv64").says("more votes do not help");
+    shown
+        .fails_with("lacks a platform that this release must have: linux/riscv64")
+        .fails_with("more votes do not help");
 }
 
 #[test]
 fn a_tag_moves_only_to_releases_of_its_refs() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let tags = "[[image.tag]]\nname = \"latest\"\nrule = \"forward\"\nrefs = [\"refs/tags/v*\"]\n\
                 [[image.tag]]\nname = \"v1\"\nrule = \"forward\"\nversions = \"^1\"\n\
                 [[image.tag]]\nname = \"edge\"\nrule = \"forward\"\n";
-    policy(&env, tags, ("basement", ""), "");
+    write_policy(&env, tags, ("basement", ""), "");
     let attest = |git_ref: &str| {
         for builder in ["github", "garnix"] {
             for (_, system) in [AMD64, quorate_support::ARM64] {
@@ -465,20 +475,20 @@ fn a_tag_moves_only_to_releases_of_its_refs() {
 
 #[test]
 fn a_table_instead_of_a_list_is_explained() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     for (right, wrong, hint) in [
         ("[[image]]", "[image]", "two brackets: `[[image]]`"),
         ("key = \"github.key.pub\"", "keys = [\"github.key.pub\"]", "`keys = [{ key = "),
     ] {
         env.write("wrong.toml", policy.replace(right, wrong));
-        env.quorate(&["policy", "check", "wrong.toml"]).exits(2).says(hint);
+        env.quorate(&["policy", "check", "wrong.toml"]).exits(2).fails_with(hint);
     }
 }
 
 #[test]
 fn policy_check_shows_the_requirements_of_a_rule() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = || {
         env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json()["images"][0].clone()
     };
@@ -488,19 +498,19 @@ fn policy_check_shows_the_requirements_of_a_rule() {
     let slsa = "https://slsa.dev/provenance/v1";
     let rule =
         format!("single = true\ntypes = [\"{slsa}\"]\nunbound = true\nrequired_fields = [\"invocation\"]");
-    policy(&env, &rule, ("github", ""), "");
+    write_policy(&env, &rule, ("github", ""), "");
     let image_of_types = image();
     assert_eq!(image_of_types["types"], json!([{ "type": slsa, "unbound": true }]));
     assert_eq!(image_of_types["requiredFields"], json!(["invocation"]));
     assert_eq!(image_of_types["single"], true);
-    policy(&env, "since = { \"linux/riscv64\" = 7 }", ("github", ""), "");
+    write_policy(&env, "since = { \"linux/riscv64\" = 7 }", ("github", ""), "");
     assert_eq!(image()["since"], json!({ "linux/riscv64": 7 }));
 }
 
 #[test]
 fn attest_can_state_every_field_that_a_policy_may_require() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix", "basement"]);
     env.write("flake.lock", "{}");
     env.write("closure.json", "[]");
@@ -511,13 +521,13 @@ fn attest_can_state_every_field_that_a_policy_may_require() {
         ("substituters", "--substituters", "https://cache.nixos.org https://acme.cachix.org"),
         ("invocation", "--invocation", "https://ci.example/4711"),
     ];
-    let platform = ["--platform", AMD];
+    let platform = ["--platform", LINUX_AMD64];
     let told = |code: i32| {
         let run = env.quorate(&[&["verify", &release.reference, "-o", "json"], &platform[..]].concat());
-        cell(&run.exits(code).json(), AMD, "garnix")
+        describe_cell(&run.exits(code).json(), LINUX_AMD64, "garnix")
     };
     for (field, _, _) in besides {
-        policy(&env, &format!("required_fields = [\"{field}\"]"), ("github", ""), "");
+        write_policy(&env, &format!("required_fields = [\"{field}\"]"), ("github", ""), "");
         assert_eq!(told(1), "rejected field-missing", "{field}");
     }
 
@@ -526,7 +536,7 @@ fn attest_can_state_every_field_that_a_policy_may_require() {
     attest(&["--bundle-out", "bundle.json"]);
     env.attest(&release, "github", AMD64.1, &all).exits(0);
     let names: Vec<_> = besides.iter().map(|(field, _, _)| format!("\"{field}\"")).collect();
-    policy(&env, &format!("required_fields = [{}]", names.join(", ")), ("github", ""), "");
+    write_policy(&env, &format!("required_fields = [{}]", names.join(", ")), ("github", ""), "");
     assert_eq!(told(0), "counted");
 
     let bundle = quorate::attestation::Bundle::parse(&fs::read(env.path("bundle.json")).unwrap()).unwrap();
@@ -553,31 +563,31 @@ fn attest_can_state_every_field_that_a_policy_may_require() {
 
     let bad =
         |option: &str, value: &str| env.attest(&release, "basement", AMD64.1, &[option, value]).exits(2);
-    bad("--invocation", "").says("`invocation` is empty");
-    bad("--flake-lock", "absent.lock").says("absent.lock");
-    bad("--built-at", "yesterday").says("--built-at");
+    bad("--invocation", "").fails_with("`invocation` is empty");
+    bad("--flake-lock", "absent.lock").fails_with("absent.lock");
+    bad("--built-at", "yesterday").fails_with("--built-at");
 }
 
 #[test]
 fn one_command_adds_a_builder() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.quorate(&["key", "generate", "attic.key"]).exits(0);
     let add =
         ["policy", "add-builder", "attic", "--operator", "Next \"door\"", "--public-key", "attic.key.pub"];
     let run = env.quorate(&add).exits(0);
     assert!(run.stderr.contains("4 operators can vote"), "{}", run.stderr);
-    env.write("quorate.toml", env.policy(4) + &run.stdout);
+    env.write("quorate.toml", env.policy_text(4) + &run.stdout);
     let policy = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     assert_eq!(policy["builders"][3]["operator"], "Next \"door\"");
     // A builder that the policy would refuse is not printed.
-    let again = env.quorate(&add).exits(2).says("is refused");
+    let again = env.quorate(&add).exits(2).fails_with("is refused");
     assert_eq!(again.stdout, "");
 }
 
 #[test]
 fn if_only_the_image_counts_its_packaging_is_no_dissent() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let packed = NAR_HASH.replace("pQpa", "aaaa");
     let attest = |builder, hash: &str, system| env.attest(&release, builder, system, &["--nar-hash", hash]);
     for (_, system) in [AMD64, ARM64] {
@@ -586,8 +596,8 @@ fn if_only_the_image_counts_its_packaging_is_no_dissent() {
     }
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent");
     // A second packaging is a contradiction or, if only the image counts, an equal vote.
-    attest("github", &packed, AMD64.1).exits(1).says("equivocation");
-    policy(&env, "agree = \"image\"", ("github", ""), "");
+    attest("github", &packed, AMD64.1).exits(1).fails_with("equivocation");
+    write_policy(&env, "agree = \"image\"", ("github", ""), "");
     assert_eq!(verify(&env, &release.reference, 0)["verdict"], "met");
     let again = env.attest(&release, "github", AMD64.1, &["--nar-hash", &packed, "-o", "json"]);
     assert_eq!(again.exits(0).json()["outcome"], "already");
@@ -600,8 +610,9 @@ fn if_only_the_image_counts_its_packaging_is_no_dissent() {
 /// If a repository has several images, the votes tell which one a release is.
 #[test]
 fn a_quorum_below_that_of_the_image_is_refused() {
-    let env = TestEnv::open();
-    let policy = env.policy(2).replacen(", \"linux/arm64\"]", "]\nsingle = true\ntargets = [\"app\"]", 1);
+    let env = TestEnv::start();
+    let policy =
+        env.policy_text(2).replacen(", \"linux/arm64\"]", "]\nsingle = true\ntargets = [\"app\"]", 1);
     let (image, builders) = policy.split_at(policy.find("[[builder]]").unwrap());
     let debug = image
         .replace("version = 1\n", "")
@@ -609,7 +620,7 @@ fn a_quorum_below_that_of_the_image_is_refused() {
         .replace("\"app\"", "\"debug\"");
     env.write("quorate.toml", format!("{image}{debug}{builders}"));
     for (target, code) in [("app", 2), ("debug", 0)] {
-        let (pushed, image) = (env.push(target, AMD64.0, target), env.at(target));
+        let (pushed, image) = (env.push(target, AMD64.0, target), env.reference(target));
         for builder in ["github", "garnix"] {
             let more = ["--target", target];
             env.attest_as(&image, builder, AMD64.1, &pushed.config_digest, &more).exits(0);
@@ -630,9 +641,9 @@ fn a_quorum_below_that_of_the_image_is_refused() {
 
 #[test]
 fn policy_check_prints_ages_and_tag_rules_in_the_words_of_a_policy() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let ages = "quorum = 2\nmax_age = \"5200w\"\nverify_max_age = \"36h\"\n";
-    env.write("quorate.toml", env.policy(2).replacen("quorum = 2\n", ages, 1));
+    env.write("quorate.toml", env.policy_text(2).replacen("quorum = 2\n", ages, 1));
     let check = env.quorate(&["policy", "check", "quorate.toml"]).exits(0).stdout;
     let words = check.split_whitespace().collect::<Vec<_>>().join(" ");
     for part in ["max age 5200w", "to verify 36h", "latest: newest", ": immutable"] {

@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use quorate_bed::{Fault, FaultAction, Gate, RegistryOptions, client};
 use quorate_support::waiting::{wait_for_message, wait_until, with_rising_timeout};
-use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, Run, TestEnv};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, ProgramOutput, Release, TestEnv};
 use serde_json::Value;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
-fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> Run {
+fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> ProgramOutput {
     let mut arguments = vec!["promote", &release.reference, "-o", "json"];
     arguments.extend(more);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     env.quorate(&arguments)
 }
 
@@ -30,44 +30,44 @@ fn start_promote(env: &TestEnv, release: &Release, more: &[&str]) -> Child {
 #[track_caller]
 fn wait_for_answer(env: &TestEnv, method: &str, path: &str) {
     let is_answered =
-        |r: &quorate_bed::Request| r.method == method && r.path.ends_with(path) && r.ended.is_some();
-    wait_until(&format!("{method} {path}"), || env.bed.registry.log().iter().any(is_answered));
+        |r: &quorate_bed::RecordedRequest| r.method == method && r.path.ends_with(path) && r.ended.is_some();
+    wait_until(&format!("{method} {path}"), || env.bed.registry.requests().iter().any(is_answered));
 }
 
 /// Makes a tag name an existing index, as another client would.
 fn move_by_hand(env: &TestEnv, tag: &str, digest: &str) {
-    let bytes = client::manifest(&env.host(), "acme/app", digest).unwrap().body;
+    let bytes = client::get_manifest(&env.host(), "acme/app", digest).unwrap().body;
     client::put_manifest(&env.host(), "acme/app", tag, INDEX, &bytes).unwrap();
 }
 
-fn tag<'a>(report: &'a Value, name: &str) -> &'a Value {
+fn tag_result<'a>(report: &'a Value, name: &str) -> &'a Value {
     report["tags"].as_array().unwrap().iter().find(|tag| tag["tag"] == name).unwrap()
 }
 
-fn writes(env: &TestEnv) -> Vec<String> {
+fn list_writes(env: &TestEnv) -> Vec<String> {
     env.bed.registry.writes().into_iter().map(|r| format!("{} {}", r.method, r.path)).collect()
 }
 
 #[test]
 fn a_tag_moves_only_from_the_expected_image() {
-    let env = TestEnv::open();
-    let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
+    let env = TestEnv::start();
+    let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
     let expecting = |release: &Release, old: &str| {
         promote(&env, release, &["--tag", "latest", "--expect-old", &format!("latest={old}")])
     };
-    let refused = expecting(&first, &second.digest).exits(1).says("tag-unexpected").json();
-    assert_eq!(tag(&refused, "latest")["reason"], "tag-unexpected");
-    assert!(writes(&env).is_empty());
+    let refused = expecting(&first, &second.digest).exits(1).fails_with("tag-unexpected").json();
+    assert_eq!(tag_result(&refused, "latest")["reason"], "tag-unexpected");
+    assert!(list_writes(&env).is_empty());
     expecting(&first, "absent").exits(0);
 
-    expecting(&second, "absent").exits(1).says("tag-unexpected");
-    assert!(writes(&env).is_empty());
+    expecting(&second, "absent").exits(1).fails_with("tag-unexpected");
+    assert!(list_writes(&env).is_empty());
     expecting(&second, &first.digest).exits(0);
-    assert_eq!(env.named("latest").as_deref(), Some(second.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(second.digest.as_str()));
     // A correct tag is not moved, so the command can be repeated.
     let again = expecting(&second, &first.digest).exits(0).json();
     assert_eq!(again["outcome"], "unchanged");
-    assert!(writes(&env).is_empty());
+    assert!(list_writes(&env).is_empty());
 
     for (expectation, says) in [
         ("stable=absent", "which is not to be moved"),
@@ -78,31 +78,31 @@ fn a_tag_moves_only_from_the_expected_image() {
         assert!(run.stderr.contains(says), "{}", run.stderr);
     }
     let twice = format!("latest=absent,latest={}", first.digest);
-    promote(&env, &second, &["--tag", "latest", "--expect-old", &twice]).exits(2).says("two values");
-    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    promote(&env, &second, &["--tag", "latest", "--expect-old", &twice]).exits(2).fails_with("two values");
+    assert!(env.bed.registry.requests().is_empty(), "no request is sent");
 }
 
 #[test]
 fn a_tag_without_a_rule_is_not_moved() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let refused = promote(&env, &release, &["--tag", "latest", "--tag", "lates"]).exits(2);
     // The first `[[image.tag]]` replaces the default rules, so the hint mentions `latest`.
-    refused.says("no rule for the tag `lates`").says("replaces the default rules for `latest`");
-    assert!(env.bed.registry.log().is_empty(), "no request was sent");
+    refused.fails_with("no rule for the tag `lates`").fails_with("replaces the default rules for `latest`");
+    assert!(env.bed.registry.requests().is_empty(), "no request was sent");
     promote(&env, &release, &["--tag", "latest"]).exits(0);
 }
 
 #[test]
 fn tags_for_votes_are_not_release_tags() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let tags = "quorum = 2\n[[image.tag]]\nname = \"*\"\nrule = \"forward\"\n";
-    env.write("quorate.toml", env.policy(2).replacen("quorum = 2\n", tags, 1));
-    let release = env.release_by_digest("git-1");
+    env.write("quorate.toml", env.policy_text(2).replacen("quorum = 2\n", tags, 1));
+    let release = env.assemble_untagged("git-1");
     env.attest_all(&release, &["github", "garnix"]);
     let image = release.images[0].manifest_digest.replace(':', "-");
     for tag in [image.clone(), format!("{image}.q-basement.0"), format!("{image}.q-pack")] {
-        promote(&env, &release, &["--tag", &tag]).exits(2).says("votes are stored under such tags");
+        promote(&env, &release, &["--tag", &tag]).exits(2).fails_with("votes are stored under such tags");
         assert!(env.bed.registry.writes().is_empty());
     }
     promote(&env, &release, &["--tag", "edge"]).exits(0);
@@ -110,68 +110,68 @@ fn tags_for_votes_are_not_release_tags() {
 
 #[test]
 fn the_release_must_be_of_the_expected_commit() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let of = |commit: &str| promote(&env, &release, &["--tag", "latest", "--expect-commit", commit]);
     let other = of(OTHER_COMMIT).exits(1).json();
     assert_eq!((&other["verdict"], &other["outcome"]), (&"short".into(), &"refused".into()));
-    assert_eq!(quorate_support::cell(&other, "linux/amd64", "github"), "rejected commit-unexpected");
-    assert!(writes(&env).is_empty());
+    assert_eq!(quorate_support::describe_cell(&other, "linux/amd64", "github"), "rejected commit-unexpected");
+    assert!(list_writes(&env).is_empty());
     of(COMMIT).exits(0);
-    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(release.digest.as_str()));
 }
 
 #[test]
 fn missing_votes_are_waited_for() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
     let mut waiting = start_promote(&env, &release, &["--tag", "latest", "--wait", "1m"]);
     wait_for_message(&mut waiting, "waiting: 1 vote is missing on each platform: garnix");
     env.attest_all(&release, &["garnix"]);
-    let run = Run::finished(waiting).exits(0);
+    let run = ProgramOutput::wait_for(waiting).exits(0);
     assert_eq!(run.json()["outcome"], "moved");
-    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(release.digest.as_str()));
 }
 
 #[test]
 fn the_wait_ends_at_its_limit_and_on_errors() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
     let wait = |time: &str| promote(&env, &release, &["--tag", "latest", "--wait", time]);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let run = wait("2s").exits(1);
     assert!(run.stderr.lines().any(|line| line.starts_with("error: 1 vote is missing")), "{}", run.stderr);
     let short = run.json();
     assert_eq!((&short["verdict"], &short["outcome"]), (&"short".into(), &"refused".into()));
     let evidence = format!("/referrers/{}", release.images[0].manifest_digest);
-    let looks = env.bed.registry.log().iter().filter(|r| r.path.ends_with(&evidence)).count();
+    let looks = env.bed.registry.requests().iter().filter(|r| r.path.ends_with(&evidence)).count();
     assert!(looks <= 4, "{looks} looks in two seconds");
-    assert!(writes(&env).is_empty());
+    assert!(list_writes(&env).is_empty());
     for time in ["0s", "-1m", "30", "25h", "soon"] {
         let option = format!("--wait={time}");
-        promote(&env, &release, &["--tag", "latest", &option]).exits(2).says("30m");
+        promote(&env, &release, &["--tag", "latest", &option]).exits(2).fails_with("30m");
     }
     // An error is not a missing vote.
-    env.bed.registry.fault(Fault::status(403).path("/referrers/"));
+    env.bed.registry.add_fault(Fault::status(403).path("/referrers/"));
     let begin = Instant::now();
-    wait("10m").exits(3).says("registry-denied");
+    wait("10m").exits(3).fails_with("registry-denied");
     env.bed.registry.clear_faults();
     // A dissent ends the wait, even if votes are missing, too.
-    let other = quorate_support::build("amd64", "something else");
+    let other = quorate_support::build_image("amd64", "something else");
     let more = ["--record-dissent"];
     env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &more).exits(0);
-    let dissent = wait("10m").exits(1).says("a builder disagrees").json();
+    let dissent = wait("10m").exits(1).fails_with("a builder disagrees").json();
     assert_eq!(dissent["verdict"], "dissent");
-    assert!(writes(&env).is_empty());
+    assert!(list_writes(&env).is_empty());
     assert!(begin.elapsed() < Duration::from_secs(300), "neither was waited for");
 }
 
 #[test]
 fn promote_does_not_wait_for_votes_that_cannot_come() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let revoked = |builder: &str| {
         let key = format!("key = \"{builder}.key.pub\"\n");
         move |policy: String| {
@@ -179,28 +179,28 @@ fn promote_does_not_wait_for_votes_that_cannot_come() {
         }
     };
     // First two of three operators can still vote, then one.
-    env.write("quorate.toml", revoked("github")(env.policy(2)));
+    env.write("quorate.toml", revoked("github")(env.policy_text(2)));
     let mut waiting = start_promote(&env, &release, &["--tag", "latest", "--wait", "10m"]);
     wait_for_message(&mut waiting, "waiting: 1 vote is missing on each platform: basement");
     waiting.kill().unwrap();
     waiting.wait().unwrap();
-    env.write("quorate.toml", revoked("garnix")(revoked("github")(env.policy(2))));
+    env.write("quorate.toml", revoked("garnix")(revoked("github")(env.policy_text(2))));
     let begin = Instant::now();
     let run = promote(&env, &release, &["--tag", "latest", "--wait", "10m"]).exits(1);
     assert!(begin.elapsed() < Duration::from_secs(300), "{}", run.stderr);
     assert!(!run.stderr.contains("waiting"), "{}", run.stderr);
-    assert_eq!(quorate_support::cell(&run.json(), "linux/amd64", "github"), "rejected key-revoked");
+    assert_eq!(quorate_support::describe_cell(&run.json(), "linux/amd64", "github"), "rejected key-revoked");
 }
 
 #[test]
 fn tags_of_single_images_are_removed_after_the_promotion() {
     let env = TestEnv::new(RegistryOptions { tag_deletion: true, ..Default::default() });
-    let release = env.release("git-1", "hello");
+    let release = env.assemble_candidate("git-1", "hello");
     let names = ["git-1-amd64", "git-1-arm64"];
     let with = ["--tag", "latest", "--untag", "git-1-amd64,git-1-arm64,git-1,gone"];
     env.attest_all(&release, &["github"]);
     promote(&env, &release, &with).exits(1);
-    assert!(writes(&env).is_empty(), "nothing is removed for a release that is refused");
+    assert!(list_writes(&env).is_empty(), "nothing is removed for a release that is refused");
 
     env.attest_all(&release, &["garnix"]);
     let untagged = |report: &Value| -> Vec<String> {
@@ -213,159 +213,159 @@ fn tags_of_single_images_are_removed_after_the_promotion() {
     let only = "only what names a single image of the release";
     let expected = ["git-1 kept", "git-1-amd64 planned", "git-1-arm64 planned", "gone absent"];
     assert_eq!(untagged(&planned), expected, "{only}");
-    assert!(writes(&env).is_empty());
+    assert!(list_writes(&env).is_empty());
 
     // A later error is reported, and the release stays promoted.
-    env.bed.registry.fault(Fault::status(403).method("DELETE").path("git-1-arm64"));
-    let report = promote(&env, &release, &with).exits(3).says("registry-denied").json();
+    env.bed.registry.add_fault(Fault::status(403).method("DELETE").path("git-1-arm64"));
+    let report = promote(&env, &release, &with).exits(3).fails_with("registry-denied").json();
     assert_eq!(untagged(&report), ["git-1 kept", "git-1-amd64 removed", "gone absent"]);
-    assert_eq!(tag(&report, "latest")["action"], "created");
+    assert_eq!(tag_result(&report, "latest")["action"], "created");
     env.bed.registry.clear_faults();
 
     let report = promote(&env, &release, &with).exits(0).json();
     let expected = ["git-1 kept", "git-1-amd64 absent", "git-1-arm64 removed", "gone absent"];
     assert_eq!(untagged(&report), expected, "{only}");
     for (name, image) in names.iter().zip(&release.images) {
-        assert_eq!(env.named(name), None);
-        assert_eq!(env.named(&image.manifest_digest).as_ref(), Some(&image.manifest_digest));
+        assert_eq!(env.tag_digest(name), None);
+        assert_eq!(env.tag_digest(&image.manifest_digest).as_ref(), Some(&image.manifest_digest));
     }
-    env.quorate(&["verify", &env.at("latest")]).exits(0);
-    env.quorate(&["verify", &env.at("git-1")]).exits(0);
-    promote(&env, &release, &["--tag", "latest", "--untag", "latest"]).exits(2).says("--untag");
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
+    env.quorate(&["verify", &env.reference("git-1")]).exits(0);
+    promote(&env, &release, &["--tag", "latest", "--untag", "latest"]).exits(2).fails_with("--untag");
 }
 
 #[test]
 fn a_tag_stays_if_the_registry_cannot_remove_only_the_tag() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let report = promote(&env, &release, &["--tag", "latest", "--untag", "git-1-amd64"]).exits(0).json();
     assert_eq!(report["untagged"][0]["action"], "kept");
-    assert_eq!(env.named("git-1-amd64").as_ref(), Some(&release.images[0].manifest_digest));
+    assert_eq!(env.tag_digest("git-1-amd64").as_ref(), Some(&release.images[0].manifest_digest));
 }
 
 #[test]
 fn a_tag_that_another_client_moves_before_the_write_is_not_written() {
-    let env = TestEnv::open();
-    let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
-    let hand = env.release("git-3", "by hand");
+    let env = TestEnv::start();
+    let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
+    let hand = env.assemble_candidate("git-3", "by hand");
     promote(&env, &first, &["--tag", "latest"]).exits(0);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     // The release is still being judged when the tag moves.
     let gate = Gate::default();
-    env.bed.registry.fault(gate.fault().path("/blobs/"));
+    env.bed.registry.add_fault(gate.fault().path("/blobs/"));
     let running = start_promote(&env, &second, &["--tag", "latest,2.0.0"]);
     wait_for_answer(&env, "GET", "/manifests/latest");
     move_by_hand(&env, "latest", &hand.digest);
     gate.open();
-    let report = Run::finished(running).exits(3).says("tag-raced").json();
-    let latest = tag(&report, "latest");
+    let report = ProgramOutput::wait_for(running).exits(3).fails_with("tag-raced").json();
+    let latest = tag_result(&report, "latest");
     assert_eq!((&latest["action"], &latest["reason"]), (&"elsewhere".into(), &"tag-raced".into()));
     assert_eq!(latest["before"], first.digest.as_str());
     assert_eq!(latest["after"], hand.digest.as_str());
-    assert_eq!(tag(&report, "2.0.0")["action"], "created", "what was written meanwhile is named");
-    let written = writes(&env).iter().filter(|write| write.ends_with("/manifests/latest")).count();
+    assert_eq!(tag_result(&report, "2.0.0")["action"], "created", "what was written meanwhile is named");
+    let written = list_writes(&env).iter().filter(|write| write.ends_with("/manifests/latest")).count();
     assert_eq!(written, 1, "only by the other client");
-    assert_eq!(env.named("latest").as_deref(), Some(hand.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(hand.digest.as_str()));
     // The other image is not a release, so it is only overwritten with `--adopt`.
     env.bed.registry.clear_faults();
-    promote(&env, &second, &["--tag", "latest,2.0.0"]).exits(1).says("tag-unverified");
+    promote(&env, &second, &["--tag", "latest,2.0.0"]).exits(1).fails_with("tag-unverified");
     let adopt = ["--tag", "latest,2.0.0", "--adopt", &hand.digest];
     assert_eq!(promote(&env, &second, &adopt).exits(0).json()["outcome"], "moved");
 }
 
 #[test]
 fn a_tag_that_another_client_moves_after_the_write_is_reported() {
-    let env = TestEnv::open();
-    let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
-    let hand = env.release("git-3", "by hand");
+    let env = TestEnv::start();
+    let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
+    let hand = env.assemble_candidate("git-3", "by hand");
     promote(&env, &first, &["--tag", "latest"]).exits(0);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     // The tag is read twice and written. The third read waits.
     let gate = Gate::default();
-    env.bed.registry.fault(gate.fault().method("GET").path("/manifests/latest").skip(2).times(1));
+    env.bed.registry.add_fault(gate.fault().method("GET").path("/manifests/latest").skip(2).times(1));
     let running = start_promote(&env, &second, &["--tag", "latest"]);
     wait_for_answer(&env, "PUT", "/manifests/latest");
     move_by_hand(&env, "latest", &hand.digest);
     gate.open();
-    let report = Run::finished(running).exits(3).says("tag-raced").json();
-    assert_eq!(tag(&report, "latest")["action"], "elsewhere");
-    assert_eq!(tag(&report, "latest")["after"], hand.digest.as_str());
-    assert_eq!(env.named("latest").as_deref(), Some(hand.digest.as_str()), "it is not restored");
+    let report = ProgramOutput::wait_for(running).exits(3).fails_with("tag-raced").json();
+    assert_eq!(tag_result(&report, "latest")["action"], "elsewhere");
+    assert_eq!(tag_result(&report, "latest")["after"], hand.digest.as_str());
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(hand.digest.as_str()), "it is not restored");
 }
 
 #[test]
 fn a_failed_write_is_not_repeated_over_the_write_of_another_client() {
-    let env = TestEnv::open();
-    let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
-    let hand = env.release("git-3", "by hand");
+    let env = TestEnv::start();
+    let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
+    let hand = env.assemble_candidate("git-3", "by hand");
     promote(&env, &first, &["--tag", "latest"]).exits(0);
     // Without another client, the write is repeated.
     let fail = || Fault::status(503).method("PUT").path("/manifests/latest").times(1);
-    env.bed.registry.fault(fail());
+    env.bed.registry.add_fault(fail());
     promote(&env, &second, &["--tag", "latest"]).exits(0);
     promote(&env, &first, &["--tag", "latest", "--allow-rollback"]).exits(0);
 
-    env.bed.registry.clear_log();
-    env.bed.registry.fault(fail());
+    env.bed.registry.clear_requests();
+    env.bed.registry.add_fault(fail());
     // The read after the failure waits, so another client can move the tag before it.
     let gate = Gate::default();
-    env.bed.registry.fault(gate.fault().method("GET").path("/manifests/latest").skip(2).times(1));
+    env.bed.registry.add_fault(gate.fault().method("GET").path("/manifests/latest").skip(2).times(1));
     let running = start_promote(&env, &second, &["--tag", "latest"]);
     wait_for_answer(&env, "PUT", "/manifests/latest");
     move_by_hand(&env, "latest", &hand.digest);
     gate.open();
-    let report = Run::finished(running).exits(3).json();
-    assert_eq!(tag(&report, "latest")["reason"], "tag-raced");
-    assert_eq!(tag(&report, "latest")["after"], hand.digest.as_str());
-    assert_eq!(env.named("latest").as_deref(), Some(hand.digest.as_str()));
+    let report = ProgramOutput::wait_for(running).exits(3).json();
+    assert_eq!(tag_result(&report, "latest")["reason"], "tag-raced");
+    assert_eq!(tag_result(&report, "latest")["after"], hand.digest.as_str());
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(hand.digest.as_str()));
 }
 
 #[test]
 fn written_tags_are_read_back_despite_the_timeout() {
     with_rising_timeout(|seconds| {
         let (env, _, second) = TestEnv::with_forward_tags(&[]);
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         // The slow read comes after the write. A run that waits for a file would end 6 s after its timeout.
         let slow = Fault::new(FaultAction::Delay(Duration::from_secs(seconds + 7)));
-        env.bed.registry.fault(slow.path("/manifests/f1").skip(3).times(1));
+        env.bed.registry.add_fault(slow.path("/manifests/f1").skip(3).times(1));
         let run = promote(&env, &second, &["--tag", "f1", "--timeout", &seconds.to_string()]);
-        if writes(&env).is_empty() {
+        if list_writes(&env).is_empty() {
             return false;
         }
-        assert_eq!(tag(&run.exits(0).json(), "f1")["action"], "moved");
+        assert_eq!(tag_result(&run.exits(0).json(), "f1")["action"], "moved");
         true
     });
 }
 
 #[test]
 fn an_index_that_is_replaced_under_its_tag_is_not_what_is_written() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
-    let other = env.release("git-2", "another");
-    env.bed.registry.clear_log();
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    let other = env.assemble_candidate("git-2", "another");
+    env.bed.registry.clear_requests();
     let gate = Gate::default();
-    env.bed.registry.fault(gate.fault().path("/blobs/"));
+    env.bed.registry.add_fault(gate.fault().path("/blobs/"));
     let running = start_promote(&env, &release, &["--tag", "latest"]);
     wait_for_answer(&env, "GET", "/manifests/git-1");
     move_by_hand(&env, "git-1", &other.digest);
     gate.open();
-    let report = Run::finished(running).exits(0).json();
+    let report = ProgramOutput::wait_for(running).exits(0).json();
     assert_eq!(report["image"]["digest"], release.digest.as_str());
-    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()), "what was judged");
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(release.digest.as_str()), "what was judged");
     env.bed.registry.clear_faults();
-    promote(&env, &release, &["--tag", "latest"]).exits(1).says("votes are missing");
+    promote(&env, &release, &["--tag", "latest"]).exits(1).fails_with("votes are missing");
 }
 
 #[test]
 fn tags_name_one_of_two_concurrent_promotions() {
     let env = TestEnv::new(RegistryOptions { latency: Duration::from_millis(20), ..Default::default() });
-    let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
+    let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
     for round in 0..6 {
         let version = format!("1.{round}");
         let tags = ["--tag", "latest", "--tag", &version];
         let releases = if round % 2 == 0 { [&first, &second] } else { [&second, &first] };
         let running = releases.map(|release| start_promote(&env, release, &tags));
-        for (run, release) in running.map(Run::finished).into_iter().zip(releases) {
+        for (run, release) in running.map(ProgramOutput::wait_for).into_iter().zip(releases) {
             assert!([0, 1, 3].contains(&run.code), "{}", run.stderr);
             let report = run.json();
             for tag in report["tags"].as_array().unwrap() {
@@ -378,65 +378,65 @@ fn tags_name_one_of_two_concurrent_promotions() {
             }
         }
         for tag in ["latest", &version] {
-            let now = env.named(tag);
+            let now = env.tag_digest(tag);
             assert!(now.as_ref() == Some(&first.digest) || now.as_ref() == Some(&second.digest), "{now:?}");
         }
     }
     promote(&env, &second, &["--tag", "latest"]).exits(0);
-    assert_eq!(env.named("latest").as_deref(), Some(second.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(second.digest.as_str()));
     let older = promote(&env, &first, &["--tag", "latest"]).exits(1).json();
-    assert_eq!(tag(&older, "latest")["reason"], "tag-not-newest");
+    assert_eq!(tag_result(&older, "latest")["reason"], "tag-not-newest");
 }
 
 #[test]
 fn a_version_tag_that_is_taken_during_the_run_is_not_overwritten() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.quorate(&["key", "generate", "gate.key"]).exits(0);
-    let release = env.agreed("git-1", "1");
+    let release = env.approved_release("git-1", "1");
     for taken in [true, false] {
         let version = format!("1.{}", u8::from(taken));
         let gate = Gate::default();
-        env.bed.log.fault(gate.fault());
+        env.bed.log.add_fault(gate.fault());
         let identity = format!("https://acme.example/gates/{version}");
         let record = ["--tag", &version, "--record", "--key", "gate.key", "--verifier-id", &identity];
         let running = start_promote(&env, &release, &record);
         wait_until("the log is asked", || gate.is_reached());
         let theirs = taken.then(|| env.push(&version, "amd64", "theirs").manifest_digest);
         gate.open();
-        let run = Run::finished(running);
+        let run = ProgramOutput::wait_for(running);
         env.bed.log.clear_faults();
         if let Some(theirs) = theirs {
-            run.exits(3).says("tag-raced");
-            assert_eq!(env.named(&version), Some(theirs));
+            run.exits(3).fails_with("tag-raced");
+            assert_eq!(env.tag_digest(&version), Some(theirs));
         } else {
             run.exits(0);
-            assert_eq!(env.named(&version).as_ref(), Some(&release.digest));
+            assert_eq!(env.tag_digest(&version).as_ref(), Some(&release.digest));
         }
     }
 }
 
 #[test]
 fn tags_are_restored_after_a_timeout() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let rule = "[[image.tag]]\nname = \"s-*\"\nrule = \"forward\"\n\n[[builder]]";
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", rule, 1));
-    let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
+    env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", rule, 1));
+    let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
     promote(&env, &first, &["--tag", "s-one,s-two"]).exits(0);
-    env.bed.registry.fault(Fault::new(FaultAction::Hang).method("PUT").path("/manifests/s-two"));
+    env.bed.registry.add_fault(Fault::new(FaultAction::Hang).method("PUT").path("/manifests/s-two"));
     let tags = ["--tag", "s-one,s-two"];
     with_rising_timeout(|seconds| {
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         let run = promote(&env, &second, &[&tags[..], &["--timeout", &seconds.to_string()]].concat());
-        let report = run.exits(3).says("registry-timeout").json();
-        if !writes(&env).iter().any(|write| write.ends_with("/manifests/s-one")) {
+        let report = run.exits(3).fails_with("registry-timeout").json();
+        if !list_writes(&env).iter().any(|write| write.ends_with("/manifests/s-one")) {
             return false;
         }
-        assert_eq!(tag(&report, "s-one")["action"], "restored");
-        assert_eq!(tag(&report, "s-two")["action"], "skipped");
+        assert_eq!(tag_result(&report, "s-one")["action"], "restored");
+        assert_eq!(tag_result(&report, "s-two")["action"], "skipped");
         true
     });
     for name in ["s-one", "s-two"] {
-        assert_eq!(env.named(name).as_deref(), Some(first.digest.as_str()), "{name}");
+        assert_eq!(env.tag_digest(name).as_deref(), Some(first.digest.as_str()), "{name}");
     }
     env.bed.registry.clear_faults();
     assert_eq!(promote(&env, &second, &tags).exits(0).json()["outcome"], "moved");
@@ -444,8 +444,8 @@ fn tags_are_restored_after_a_timeout() {
 
 #[test]
 fn an_image_whose_tags_are_refused_is_not_an_output() {
-    let env = TestEnv::open();
-    let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
+    let env = TestEnv::start();
+    let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
     promote(&env, &first, &["--tag", "1.0.0"]).exits(0);
     let outputs = |release: &Release, version: &str, code: i32| {
         env.write("outputs", "");
@@ -470,7 +470,7 @@ fn an_image_whose_tags_are_refused_is_not_an_output() {
 }
 
 /// The outputs of a step, by name.
-fn step(env: &TestEnv, release: &Release, more: &[&str], code: i32) -> BTreeMap<String, String> {
+fn promote_as_step(env: &TestEnv, release: &Release, more: &[&str], code: i32) -> BTreeMap<String, String> {
     env.write("outputs", "");
     let file = env.path("outputs");
     let job = [("GITHUB_ACTIONS", "true"), ("GITHUB_OUTPUT", file.to_str().unwrap())];
@@ -487,9 +487,9 @@ fn step(env: &TestEnv, release: &Release, more: &[&str], code: i32) -> BTreeMap<
 
 #[test]
 fn the_exit_code_and_the_outputs_tell_which_tags_name_the_release() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let [fix, new] = [("git-1", "1", "v1.4.3"), ("git-2", "2", "v1.5.0")].map(|(name, sequence, version)| {
-        let release = env.release(name, name);
+        let release = env.assemble_candidate(name, name);
         for (builder, (_, system)) in
             [("github", AMD64), ("github", ARM64), ("garnix", AMD64), ("garnix", ARM64)]
         {
@@ -509,7 +509,7 @@ fn the_exit_code_and_the_outputs_tell_which_tags_name_the_release() {
         (&fix, &[], 0, true, Some("1.4.3")),
         (&fix, &["--tag", "1.5.0"], 1, false, None),
     ] {
-        let outputs = step(&env, release, more, code);
+        let outputs = promote_as_step(&env, release, more, code);
         let digest = outputs.get("digest").cloned();
         assert_eq!(digest, image.then(|| release.digest.clone()), "{more:?}");
         assert_eq!(
@@ -518,29 +518,29 @@ fn the_exit_code_and_the_outputs_tell_which_tags_name_the_release() {
             "{more:?}"
         );
     }
-    assert_eq!(env.named("latest"), Some(new.digest));
+    assert_eq!(env.tag_digest("latest"), Some(new.digest));
 
     // The only tag stays on a newer release. No tag was requested, so this is no error.
     let latest = "[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n\n[[builder]]";
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", latest, 1));
-    let outputs = step(&env, &fix, &[], 0);
+    env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", latest, 1));
+    let outputs = promote_as_step(&env, &fix, &[], 0);
     assert_eq!((outputs.get("image"), outputs["tags"].as_str()), (None, ""));
 }
 
 /// Both builders vote for the branch, then one of them for the git tag on the same commit.
-fn half_tagged(env: &TestEnv) -> Release {
-    let release = env.release("git-1", "hello");
+fn release_with_one_tag_vote(env: &TestEnv) -> Release {
+    let release = env.assemble_candidate("git-1", "hello");
     let main = ["--ref", "refs/heads/main"];
     for (builder, (_, system)) in [("github", AMD64), ("github", ARM64), ("garnix", AMD64), ("garnix", ARM64)]
     {
         env.attest(&release, builder, system, &main).exits(0);
     }
     promote(env, &release, &["--dry-run"]).exits(0);
-    tagged(env, &release, "github", "refs/tags/v1.7.0");
+    vote_for_ref(env, &release, "github", "refs/tags/v1.7.0");
     release
 }
 
-fn tagged(env: &TestEnv, release: &Release, builder: &str, git_ref: &str) {
+fn vote_for_ref(env: &TestEnv, release: &Release, builder: &str, git_ref: &str) {
     for (_, system) in [AMD64, ARM64] {
         env.attest(release, builder, system, &["--ref", git_ref]).exits(0);
     }
@@ -550,39 +550,42 @@ fn tagged(env: &TestEnv, release: &Release, builder: &str, git_ref: &str) {
 fn too_few_votes_for_a_git_tag_are_missing_votes() {
     let rules = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\n[[builder]]";
     for (policy, more) in [("", &[][..]), (rules, &[]), (rules, &["--tag", "1.7.0"])] {
-        let env = TestEnv::open();
+        let env = TestEnv::start();
         if !policy.is_empty() {
-            env.write("quorate.toml", env.policy(2).replacen("[[builder]]", policy, 1));
+            env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", policy, 1));
         }
-        let release = half_tagged(&env);
+        let release = release_with_one_tag_vote(&env);
         let short = promote(&env, &release, more).exits(1).json();
         assert_eq!((&short["verdict"], &short["platforms"][0]["have"]), (&"short".into(), &1.into()));
-        assert_eq!(quorate_support::cell(&short, "linux/amd64", "garnix"), "rejected version-missing");
-        assert!(writes(&env).is_empty());
+        assert_eq!(
+            quorate_support::describe_cell(&short, "linux/amd64", "garnix"),
+            "rejected version-missing"
+        );
+        assert!(list_writes(&env).is_empty());
         let text = env.quorate(&[&["promote", &release.reference], more].concat()).exits(1).stdout;
         assert!(text.contains("--builder garnix") && text.contains(" --ref refs/tags/v1.7.0 "), "{text}");
 
         let mut waiting = start_promote(&env, &release, &[more, &["--wait", "1m"]].concat());
         wait_for_message(&mut waiting, "garnix (version-missing)");
-        tagged(&env, &release, "garnix", "refs/tags/v1.7.0");
-        Run::finished(waiting).exits(0);
-        assert_eq!(env.named("1.7.0"), Some(release.digest.clone()));
+        vote_for_ref(&env, &release, "garnix", "refs/tags/v1.7.0");
+        ProgramOutput::wait_for(waiting).exits(0);
+        assert_eq!(env.tag_digest("1.7.0"), Some(release.digest.clone()));
         // One builder built the release candidate as well, and the other did not.
-        tagged(&env, &release, "github", "refs/tags/v1.7.0-rc.1");
+        vote_for_ref(&env, &release, "github", "refs/tags/v1.7.0-rc.1");
         promote(&env, &release, more).exits(0);
     }
 }
 
 #[test]
 fn the_command_for_a_missing_vote_names_the_git_tag() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    tagged(&env, &release, "github", "refs/tags/v1.7.0+build.1");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    vote_for_ref(&env, &release, "github", "refs/tags/v1.7.0+build.1");
     let text = env.quorate(&["promote", &release.reference]).exits(1).stdout;
     assert!(text.contains("--system x86_64-linux --ref refs/tags/v1.7.0+build.1 "), "{text}");
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    tagged(&env, &release, "github", "refs/tags/v1.7.0;reboot");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    vote_for_ref(&env, &release, "github", "refs/tags/v1.7.0;reboot");
     let text = env.quorate(&["promote", &release.reference]).exits(1).stdout;
     assert!(text.contains("--system x86_64-linux --result"), "{text}");
 }
@@ -592,17 +595,17 @@ fn tags_of_a_large_index_are_read_back() {
     const TAGS: [&str; 2] = ["--tag", "s-1,s-2,s-3,s-4,s-5"];
     // Five such manifests exceed the memory limit of a run.
     let large = "x".repeat(3_500_000);
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let rule = "[[image.tag]]\nname = \"s-*\"\nrule = \"forward\"\n\n[[builder]]";
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", rule, 1));
+    env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", rule, 1));
     for (name, sequence) in [("git-1", "1"), ("git-2", "2")] {
-        let small = env.agreed(name, sequence);
-        let index = client::manifest(&env.host(), "acme/app", &small.digest).unwrap().body;
+        let small = env.approved_release(name, sequence);
+        let index = client::get_manifest(&env.host(), "acme/app", &small.digest).unwrap().body;
         let mut index: Value = serde_json::from_slice(&index).unwrap();
         index["annotations"]["org.acme.notes"] = large.clone().into();
         let status = client::put_manifest(&env.host(), "acme/app", name, INDEX, index.to_string().as_bytes());
         assert_eq!(status.unwrap(), 201);
-        let digest = env.named(name).unwrap();
+        let digest = env.tag_digest(name).unwrap();
         // The tags are absent at first, then name the first release, and finally are correct.
         for outcome in ["moved", "unchanged"] {
             let report = promote(&env, &small, &TAGS).exits(0).json();
@@ -610,28 +613,29 @@ fn tags_of_a_large_index_are_read_back() {
                 (&report["outcome"], &report["image"]["digest"]),
                 (&outcome.into(), &digest.clone().into())
             );
-            assert_eq!(env.named("s-5").as_ref(), Some(&digest));
+            assert_eq!(env.tag_digest("s-5").as_ref(), Some(&digest));
         }
     }
 }
 
 #[test]
 fn each_command_has_its_own_variables() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let job = [
         ("QUORATE_PROMOTE_TAG", "latest"),
         ("QUORATE_ASSEMBLE_TAG", "git-2"),
         ("QUORATE_COMMIT", COMMIT),
         ("QUORATE_BUNDLE", "bundles"),
     ];
-    let release = env.release("git-1", "hello");
-    let (repository, images) = (env.repository(), ["git-1-amd64", "git-1-arm64"].map(|tag| env.at(tag)));
+    let release = env.assemble_candidate("git-1", "hello");
+    let (repository, images) =
+        (env.repository(), ["git-1-amd64", "git-1-arm64"].map(|tag| env.reference(tag)));
     // The images state no commit, and `assemble` must not write `latest`.
     env.quorate_with(&["assemble", &repository, &images[0], &images[1]], &job).exits(0);
-    assert_eq!((env.named("git-2").as_ref(), env.named("latest")), (Some(&release.digest), None));
+    assert_eq!((env.tag_digest("git-2").as_ref(), env.tag_digest("latest")), (Some(&release.digest), None));
     let refused = [("QUORATE_ASSEMBLE_TAG", "latest")];
     let assemble = ["assemble", &repository, &images[0], &images[1]];
-    env.quorate_with(&assemble, &refused).exits(2).says("does not write the tag `latest`");
+    env.quorate_with(&assemble, &refused).exits(2).fails_with("does not write the tag `latest`");
     for (builder, key) in [("github", "github.key"), ("garnix", "garnix.key")] {
         for ((_, system), image) in [AMD64, ARM64].iter().zip(&release.images) {
             let arguments = ["attest", &release.reference, "--builder", builder, "--key", key];
@@ -641,5 +645,5 @@ fn each_command_has_its_own_variables() {
         }
     }
     env.quorate_with(&["promote", &release.reference], &job).exits(0);
-    assert_eq!(env.named("latest"), Some(release.digest));
+    assert_eq!(env.tag_digest("latest"), Some(release.digest));
 }

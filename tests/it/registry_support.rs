@@ -13,13 +13,13 @@ use quorate::edge::registry::{
 };
 use quorate::oci::{Descriptor, Reference, Repository, Slot, media_type};
 use quorate_bed::image::Image;
-use quorate_bed::{Answer, Auth, FaultAction, Registry as Bed, RegistryOptions};
+use quorate_bed::{Auth, CannedResponse, FaultAction, Registry as Bed, RegistryOptions};
 
-pub(crate) const TYPE: &str = "https://quorate.dev/predicates/build/v1";
+pub(crate) const BUILD_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
 pub(crate) const USER: &str = "builder";
 pub(crate) const PASSWORD: &str = "correct-horse-battery";
 
-pub(crate) fn options() -> RegistryClientOptions {
+pub(crate) fn client_options() -> RegistryClientOptions {
     quorate::init().unwrap();
     RegistryClientOptions {
         deadline: Duration::from_secs(300),
@@ -29,28 +29,28 @@ pub(crate) fn options() -> RegistryClientOptions {
 }
 
 /// A client without credentials.
-pub(crate) fn anonymous() -> Registry {
-    Registry::new(options()).unwrap()
+pub(crate) fn anonymous_client() -> Registry {
+    Registry::new(client_options()).unwrap()
 }
 
 /// A client with the credentials of `bed`.
-pub(crate) fn known(bed: &Bed) -> Registry {
+pub(crate) fn logged_in_client(bed: &Bed) -> Registry {
     Registry::new(RegistryClientOptions {
         credentials: Credentials::none().with_source(CredentialSource::from_login(
             &bed.host(),
             USER,
             Secret::new(PASSWORD),
         )),
-        ..options()
+        ..client_options()
     })
     .unwrap()
 }
 
-pub(crate) fn open(referrers: bool) -> Bed {
+pub(crate) fn start_registry(referrers: bool) -> Bed {
     Bed::start(RegistryOptions { referrers, ..RegistryOptions::default() })
 }
 
-pub(crate) fn bearer(lifetime: Duration, latency: Duration) -> Bed {
+pub(crate) fn start_bearer_registry(lifetime: Duration, latency: Duration) -> Bed {
     Bed::start(RegistryOptions { latency, auth: bearer_auth(lifetime), ..RegistryOptions::default() })
 }
 
@@ -63,14 +63,14 @@ pub(crate) fn repository(bed: &Bed) -> Repository {
 }
 
 /// An image in the registry, and its descriptor.
-pub(crate) fn subject_in(bed: &Bed) -> Descriptor {
+pub(crate) fn push_subject(bed: &Bed) -> Descriptor {
     let image = Image::build("linux", "amd64", None, &[("app", b"hello", 0o755)]);
-    image.push_as(bed.authorization().as_deref(), &bed.host(), "acme/app", "v1").unwrap();
-    bed.clear_log();
+    image.push_with_authorization(bed.authorization().as_deref(), &bed.host(), "acme/app", "v1").unwrap();
+    bed.clear_requests();
     Descriptor::from_content(media_type::MANIFEST, &image.manifest)
 }
 
-pub(crate) fn tag(bed: &Bed, tag: &str) -> Reference {
+pub(crate) fn tag_reference(bed: &Bed, tag: &str) -> Reference {
     repository(bed).at_tag(tag.parse().unwrap())
 }
 
@@ -86,49 +86,61 @@ pub(crate) fn annotations(predicate_type: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned())])
 }
 
-pub(crate) fn statuses(bed: &Bed, method: &str, part: &str) -> Vec<u16> {
-    bed.log()
+pub(crate) fn response_statuses(bed: &Bed, method: &str, part: &str) -> Vec<u16> {
+    bed.requests()
         .iter()
         .filter(|r| r.method == method && r.path.contains(part))
         .filter_map(|r| r.status)
         .collect()
 }
 
-pub(crate) fn reason<T: std::fmt::Debug>(result: Result<T, RegistryError>) -> &'static str {
+pub(crate) fn error_reason<T: std::fmt::Debug>(result: Result<T, RegistryError>) -> &'static str {
     result.unwrap_err().reason()
 }
 
-pub(crate) fn say(code: u16) -> FaultAction {
-    FaultAction::Status(Answer::status(code))
+pub(crate) fn respond_with(code: u16) -> FaultAction {
+    FaultAction::Status(CannedResponse::status(code))
 }
 
 /// Whether the registry has the referrers API.
-pub(crate) async fn by_api(registry: &Registry, repository: &Repository, subject: &Descriptor) -> bool {
+pub(crate) async fn has_referrers_api(
+    registry: &Registry,
+    repository: &Repository,
+    subject: &Descriptor,
+) -> bool {
     matches!(registry.fetch_referrers(repository, subject.digest).await.unwrap(), Referrers::Listed(_))
 }
 
-pub(crate) async fn attach(
+pub(crate) async fn attach_named_bundle(
     registry: &Registry,
     bed: &Bed,
     subject: &Descriptor,
     name: &str,
 ) -> BundleLocation {
-    let by_api = by_api(registry, &repository(bed), subject).await;
+    let by_api = has_referrers_api(registry, &repository(bed), subject).await;
     let attached = registry
-        .attach_bundle(by_api, &repository(bed), subject, &slot(name), &bundle(name), annotations(TYPE))
+        .attach_bundle(
+            by_api,
+            &repository(bed),
+            subject,
+            &slot(name),
+            &bundle(name),
+            annotations(BUILD_PREDICATE),
+        )
         .await
         .unwrap();
     attached.place
 }
 
-pub(crate) async fn collected(
+pub(crate) async fn collect_bundle_names(
     registry: &Registry,
     bed: &Bed,
     subject: &Descriptor,
     slots: &[&str],
 ) -> Result<Vec<String>, RegistryError> {
     let slots: Vec<Slot> = slots.iter().map(|s| slot(s)).collect();
-    let found = registry.collect_bundles(&repository(bed), subject.digest, &slots, &[TYPE]).await?;
+    let found =
+        registry.collect_bundles(&repository(bed), subject.digest, &slots, &[BUILD_PREDICATE]).await?;
     let mut names: Vec<String> = found
         .bundles
         .iter()
@@ -144,19 +156,19 @@ pub(crate) async fn collected(
 
 /// A server that answers every connection with the output of `answer`. Returns its address, and
 /// a counter of the written bytes.
-pub(crate) fn raw(
+pub(crate) fn start_raw_server(
     answer: impl Fn(&mut dyn Write) -> std::io::Result<()> + Send + Sync + 'static,
 ) -> (String, Arc<AtomicU64>) {
-    raw_for(move |_, out| answer(out))
+    start_raw_server_by_path(move |_, out| answer(out))
 }
 
 /// A server that answers every request with the output of `answer`, which gets its path and query. Returns
 /// its address, and a counter of the written bytes.
-pub(crate) fn raw_for(
+pub(crate) fn start_raw_server_by_path(
     answer: impl Fn(&str, &mut dyn Write) -> std::io::Result<()> + Send + Sync + 'static,
 ) -> (String, Arc<AtomicU64>) {
-    struct Counted(std::net::TcpStream, Arc<AtomicU64>);
-    impl Write for Counted {
+    struct CountingStream(std::net::TcpStream, Arc<AtomicU64>);
+    impl Write for CountingStream {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             let n = self.0.write(bytes)?;
             self.1.fetch_add(n as u64, Ordering::Relaxed);
@@ -182,13 +194,13 @@ pub(crate) fn raw_for(
                 }
                 let head = String::from_utf8_lossy(&head);
                 let target = head.split(' ').nth(1).unwrap_or_default();
-                answer(target, &mut Counted(stream, count)).ok();
+                answer(target, &mut CountingStream(stream, count)).ok();
             });
         }
     });
     (host, written)
 }
 
-pub(crate) fn at(host: &str) -> Reference {
+pub(crate) fn reference_at(host: &str) -> Reference {
     format!("{host}/acme/app:v1").parse().unwrap()
 }

@@ -15,19 +15,20 @@ use quorate::anchor::ReleaseRecord;
 use quorate::oci::{Digest, Repository};
 use quorate::policy::AgreementLevel;
 use quorate::tlog::{InclusionProof, LogPolicy, SignedCheckpoint};
-use quorate_bed::{Log, Tree, image, leaf_hash};
+use quorate_bed::{RekorV2, Tree, image, leaf_hash};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
 use sigstore_types::Checkpoint;
 
-const FILE: &str = "tests/anchor/releases.json";
+const VECTORS_FILE: &str = "tests/anchor/releases.json";
 
-fn vectors() -> Vec<Value> {
-    serde_json::from_slice(&fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(FILE)).unwrap()).unwrap()
+fn read_vectors() -> Vec<Value> {
+    serde_json::from_slice(&fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(VECTORS_FILE)).unwrap())
+        .unwrap()
 }
 
-fn hex(text: &str) -> Vec<u8> {
+fn from_hex(text: &str) -> Vec<u8> {
     HEXLOWER.decode(text.trim_start_matches("sha256:").as_bytes()).unwrap()
 }
 
@@ -36,28 +37,28 @@ fn with_length(text: &[u8]) -> Vec<u8> {
 }
 
 /// The record and the root of the release in a vector.
-fn computed(release: &Value) -> (String, String) {
+fn compute_record_and_root(release: &Value) -> (String, String) {
     let text = |name: &str| release[name].as_str().unwrap();
     let build = [
-        hex(&image::digest(text("repository").as_bytes())),
+        from_hex(&image::digest(text("repository").as_bytes())),
         release["sequence"].as_u64().unwrap().to_be_bytes().to_vec(),
-        with_length(&hex(text("commit"))),
+        with_length(&from_hex(text("commit"))),
         with_length(text("source").as_bytes()),
         with_length(text("target").as_bytes()),
     ]
     .concat();
     let images = release["images"].as_object().unwrap();
     let count = u16::try_from(images.len()).unwrap().to_be_bytes();
-    let index = hex(text("index"));
-    let place = hex(&image::digest(text("place").as_bytes()));
+    let index = from_hex(text("index"));
+    let place = from_hex(&image::digest(text("place").as_bytes()));
     let quorum = u16::try_from(release["quorum"].as_u64().unwrap()).unwrap().to_be_bytes();
     let mut leaves = vec![
         [&[1][..], &build, &index, &place, &count, &quorum, &with_length(text("ref").as_bytes())].concat(),
     ];
     for (system, image) in images {
-        let mut leaf = [vec![2], hex(&image::digest(&build))].concat();
+        let mut leaf = [vec![2], from_hex(&image::digest(&build))].concat();
         for hash in ["manifest", "config", "narHash"] {
-            leaf.extend(hex(image[hash].as_str().unwrap()));
+            leaf.extend(from_hex(image[hash].as_str().unwrap()));
         }
         leaves.push([leaf, with_length(system.as_bytes())].concat());
     }
@@ -96,23 +97,23 @@ fn write_vectors() {
                 "target": if count == 1 { "app-image" } else { "" }, "index": digest("index"), "place": "registry.example/released/app", "quorum": count, "ref": git_ref,
                 "images": images.collect::<serde_json::Map<_, _>>(),
             });
-            let (record, root) = computed(&release);
+            let (record, root) = compute_record_and_root(&release);
             (release["record"], release["root"]) = (record.into(), root.into());
             release
         })
         .collect();
     let text = serde_json::to_string_pretty(&vectors).unwrap() + "\n";
-    fs::write(Path::new(env!("CARGO_MANIFEST_DIR")).join(FILE), text).unwrap();
+    fs::write(Path::new(env!("CARGO_MANIFEST_DIR")).join(VECTORS_FILE), text).unwrap();
 }
 
 #[test]
 fn records_have_the_content_and_the_root_of_a_release() {
-    let vectors = vectors();
+    let vectors = read_vectors();
     assert!(vectors.len() >= 5);
     for vector in vectors {
         let (record, root) = (vector["record"].as_str().unwrap(), vector["root"].as_str().unwrap());
-        assert_eq!(computed(&vector), (record.to_owned(), root.to_owned()));
-        let release = ReleaseRecord::parse(&hex(record)).unwrap();
+        assert_eq!(compute_record_and_root(&vector), (record.to_owned(), root.to_owned()));
+        let release = ReleaseRecord::parse(&from_hex(record)).unwrap();
         assert_eq!(release.merkle_root().to_string(), root);
         let name: Repository = vector["repository"].as_str().unwrap().parse().unwrap();
         let other: Repository = "r.example/other".parse().unwrap();
@@ -143,8 +144,8 @@ fn records_have_the_content_and_the_root_of_a_release() {
 /// A release has only one record, and a root belongs to only one release.
 #[test]
 fn altered_records_are_refused() {
-    for vector in vectors() {
-        let record = hex(vector["record"].as_str().unwrap());
+    for vector in read_vectors() {
+        let record = from_hex(vector["record"].as_str().unwrap());
         let root = ReleaseRecord::parse(&record).unwrap().merkle_root();
         for at in 0..record.len() {
             assert!(ReleaseRecord::parse(&record[..at]).is_err(), "{at}");
@@ -160,7 +161,7 @@ fn altered_records_are_refused() {
         assert!(ReleaseRecord::parse(&[&record[..], &[0]].concat()).is_err());
     }
     // Two images in the wrong order, and one of them twice.
-    let record = hex(vectors()[1]["record"].as_str().unwrap());
+    let record = from_hex(read_vectors()[1]["record"].as_str().unwrap());
     let (mut leaves, mut rest) = (Vec::new(), &record[..]);
     while let Some((length, _)) = rest.split_first_chunk() {
         let (leaf, after) = rest.split_at(2 + usize::from(u16::from_be_bytes(*length)));
@@ -176,11 +177,11 @@ fn altered_records_are_refused() {
 
 #[test]
 fn two_results_of_one_build_are_a_contradiction() {
-    let vector = &vectors()[1];
+    let vector = &read_vectors()[1];
     let of = |change: &dyn Fn(&mut Value)| {
         let mut release = vector.clone();
         change(&mut release);
-        ReleaseRecord::parse(&hex(&computed(&release).0)).unwrap()
+        ReleaseRecord::parse(&from_hex(&compute_record_and_root(&release).0)).unwrap()
     };
     let release = of(&|_| {});
     let other = || Value::from(Digest::of(b"other").to_string());
@@ -212,55 +213,55 @@ fn two_results_of_one_build_are_a_contradiction() {
 }
 
 /// A key that signs notes with Ed25519 (C2SP `signed-note`).
-struct Signer(String, Ed25519KeyPair);
+struct NoteSigner(String, Ed25519KeyPair);
 
-impl Signer {
+impl NoteSigner {
     fn new(name: &str) -> Self {
         let key = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).unwrap();
         Self(name.to_owned(), Ed25519KeyPair::from_pkcs8(key.as_ref()).unwrap())
     }
 
     /// A verifier key of this kind, and its ID.
-    fn public(&self, kind: u8) -> (Vec<u8>, Vec<u8>) {
+    fn key_and_id(&self, kind: u8) -> (Vec<u8>, Vec<u8>) {
         let key = [&[kind][..], self.1.public_key().as_ref()].concat();
-        let id = hex(&image::digest(&[self.0.as_bytes(), b"\n", &key].concat()))[..4].to_vec();
+        let id = from_hex(&image::digest(&[self.0.as_bytes(), b"\n", &key].concat()))[..4].to_vec();
         (key, id)
     }
 
-    fn key(&self, kind: u8) -> String {
-        let (key, id) = self.public(kind);
+    fn verifier_key(&self, kind: u8) -> String {
+        let (key, id) = self.key_and_id(kind);
         format!("{}+{}+{}", self.0, HEXLOWER.encode(&id), STANDARD.encode(key))
     }
 
     /// A witness signature on a checkpoint. It is invalid if `time` and `signed` differ.
-    fn saw(&self, body: &str, time: u64, signed: u64) -> String {
+    fn cosign(&self, body: &str, time: u64, signed: u64) -> String {
         let signature = self.1.sign(format!("cosignature/v1\ntime {signed}\n{body}").as_bytes());
-        let line = [&self.public(4).1[..], &time.to_be_bytes(), signature.as_ref()].concat();
+        let line = [&self.key_and_id(4).1[..], &time.to_be_bytes(), signature.as_ref()].concat();
         format!("\u{2014} {} {}\n", self.0, STANDARD.encode(line))
     }
 
-    fn log(&self, body: &str) -> String {
-        let line = [&self.public(1).1[..], self.1.sign(body.as_bytes()).as_ref()].concat();
+    fn sign_as_log(&self, body: &str) -> String {
+        let line = [&self.key_and_id(1).1[..], self.1.sign(body.as_bytes()).as_ref()].concat();
         format!("\u{2014} {} {}\n", self.0, STANDARD.encode(line))
     }
 }
 
 #[test]
 fn a_log_needs_its_quorum_of_witnesses() {
-    let log = Signer::new("log.test/app");
+    let log = NoteSigner::new("log.test/app");
     let [one, two, three, four, five] =
-        ["one", "two", "three", "four", "five"].map(|name| Signer::new(&format!("{name}.test")));
-    let mut file = format!("# Two of one side, and one of the other.\r\n\nlog {}\n", log.key(1));
+        ["one", "two", "three", "four", "five"].map(|name| NoteSigner::new(&format!("{name}.test")));
+    let mut file = format!("# Two of one side, and one of the other.\r\n\nlog {}\n", log.verifier_key(1));
     for (name, witness) in [("X1", &one), ("X2", &two), ("X3", &three), ("Y1", &four), ("Y2", &five)] {
-        writeln!(file, "witness {name}\t{}  https://{}/", witness.key(4), witness.0).unwrap();
+        writeln!(file, "witness {name}\t{}  https://{}/", witness.verifier_key(4), witness.0).unwrap();
     }
     file += "group X 2 X1 X2 X3\ngroup Y any Y1 Y2\ngroup both all X Y\nquorum both\n";
     let policy: LogPolicy = file.parse().unwrap();
     assert_eq!(policy.witnesses()[3].url.as_deref(), Some("https://four.test/"));
 
     let body = format!("log.test/app\n7\n{}\n", STANDARD.encode([7; 32]));
-    let note = |lines: &[String]| format!("{body}\n{}{}", log.log(&body), lines.concat());
-    let saw = |witness: &Signer, time| witness.saw(&body, time, time);
+    let note = |lines: &[String]| format!("{body}\n{}{}", log.sign_as_log(&body), lines.concat());
+    let saw = |witness: &NoteSigner, time| witness.cosign(&body, time, time);
     let seen = |policy: &LogPolicy, note: &str| {
         policy
             .verify_cosignature_time(&Checkpoint::from_text(note).unwrap())
@@ -275,7 +276,7 @@ fn a_log_needs_its_quorum_of_witnesses() {
         (vec![saw(&one, 10), saw(&two, 20), saw(&three, 30)], Err("it lacks: four.test, five.test")),
         (vec![], Err("too few witnesses")),
         (
-            vec![saw(&one, 10), saw(&two, 20), saw(&four, 30), three.saw(&body, 40, 30)],
+            vec![saw(&one, 10), saw(&two, 20), saw(&four, 30), three.cosign(&body, 40, 30)],
             Err("the cosignature of three.test is invalid"),
         ),
     ] {
@@ -285,17 +286,18 @@ fn a_log_needs_its_quorum_of_witnesses() {
         }
     }
     // A log without witnesses, and two policies that accept only other logs.
-    let alone: LogPolicy = format!("log {}\nquorum none", log.key(1)).parse().unwrap();
+    let alone: LogPolicy = format!("log {}\nquorum none", log.verifier_key(1)).parse().unwrap();
     assert_eq!(seen(&alone, &note(&[])), Ok(None));
     let other: LogPolicy =
-        format!("log {}\nquorum none", Signer::new("log.test/app").key(1)).parse().unwrap();
+        format!("log {}\nquorum none", NoteSigner::new("log.test/app").verifier_key(1)).parse().unwrap();
     let named: LogPolicy =
-        format!("log {}\nquorum none", Signer::new("log.test/other").key(1)).parse().unwrap();
+        format!("log {}\nquorum none", NoteSigner::new("log.test/other").verifier_key(1)).parse().unwrap();
     for policy in [other, named] {
         assert!(seen(&policy, &note(&[])).unwrap_err().contains("no trusted log signed"));
     }
 
-    let (key, witness) = (format!("log {}\n", log.key(1)), format!("witness a {}\n", one.key(4)));
+    let (key, witness) =
+        (format!("log {}\n", log.verifier_key(1)), format!("witness a {}\n", one.verifier_key(4)));
     for (text, line, why) in [
         (String::new(), 1, "the file has no log"),
         (key.clone(), 2, "the file has no quorum"),
@@ -311,21 +313,22 @@ fn a_log_needs_its_quorum_of_witnesses() {
         (format!("{key}{witness}group b any a\ngroup c any a b"), 4, "already in a group"),
         (format!("{key}{witness}group b any none"), 3, "`none` is not defined"),
         (format!("{key}{witness}group b any"), 3, "not a `log KEY`"),
-        (format!("log {}", one.key(4)), 1, "a log key has type 0x01"),
-        (format!("witness a {}", log.key(1)), 1, "a witness key has type 0x04"),
+        (format!("log {}", one.verifier_key(4)), 1, "a log key has type 0x01"),
+        (format!("witness a {}", log.verifier_key(1)), 1, "a witness key has type 0x04"),
         (format!("{key}quorum\x0bnone"), 2, "a control character"),
         (format!("{key}Quorum none"), 2, "not a `log KEY`"),
     ] {
         let found = text.parse::<LogPolicy>().unwrap_err();
         assert!(found.line == line && found.why.contains(why), "{text}: {found}");
     }
-    let many: Vec<String> = (0..33).map(|n| format!("log {}", Signer::new(&format!("{n}")).key(1))).collect();
+    let many: Vec<String> =
+        (0..33).map(|n| format!("log {}", NoteSigner::new(&format!("{n}")).verifier_key(1))).collect();
     assert!(many.join("\n").parse::<LogPolicy>().unwrap_err().why.contains("more than 32 logs"));
 }
 
 #[test]
 fn a_proof_is_valid_for_one_entry_only() {
-    let (log, mut tree) = (Log::start(), Tree::default());
+    let (log, mut tree) = (RekorV2::start(), Tree::default());
     let entries: Vec<String> = (0..7).map(|number| format!("entry {number}")).collect();
     for entry in &entries {
         log.add(entry);

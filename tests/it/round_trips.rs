@@ -11,21 +11,21 @@ use quorate_support::TestEnv;
 use quorate_support::waiting::with_rising_latency;
 
 /// Measures commands on a registry with this latency.
-struct Trial {
+struct RequestMeter {
     latency: Duration,
     too_deep: RefCell<Vec<String>>,
 }
 
-fn measured(test: impl Fn(&Trial)) {
+fn with_meter(test: impl Fn(&RequestMeter)) {
     with_rising_latency(|latency| {
-        let trial = Trial { latency, too_deep: RefCell::default() };
-        test(&trial);
-        trial.too_deep.take()
+        let meter = RequestMeter { latency, too_deep: RefCell::default() };
+        test(&meter);
+        meter.too_deep.take()
     });
 }
 
 /// A registry that requires a token, and a login for it in the scratch folder.
-fn bearer(referrers: bool) -> TestEnv {
+fn start_bearer_env(referrers: bool) -> TestEnv {
     let env = TestEnv::new(RegistryOptions {
         referrers,
         auth: Auth::Bearer {
@@ -42,15 +42,15 @@ fn bearer(referrers: bool) -> TestEnv {
     env
 }
 
-impl Trial {
+impl RequestMeter {
     /// Runs a command. Fails if it sends too many requests, and notes if too many wait for one another.
     #[track_caller]
-    fn costs(&self, env: &TestEnv, arguments: &[&str], requests: usize, depth: usize) {
-        env.bed.registry.clear_log();
+    fn assert_cost(&self, env: &TestEnv, arguments: &[&str], requests: usize, depth: usize) {
+        env.bed.registry.clear_requests();
         env.bed.registry.set_latency(self.latency);
         env.quorate(arguments).exits(0);
         env.bed.registry.set_latency(Duration::ZERO);
-        let log = env.bed.registry.log();
+        let log = env.bed.registry.requests();
         let shown: Vec<String> =
             log.iter().map(|r| format!("{} {} {:?}", r.method, r.path, r.status)).collect();
         assert!(log.len() <= requests, "{} requests, not {requests}:\n{}", log.len(), shown.join("\n"));
@@ -64,16 +64,16 @@ impl Trial {
 
 #[test]
 fn assemble() {
-    measured(|trial| {
-        let env = bearer(true);
+    with_meter(|meter| {
+        let env = start_bearer_env(true);
         let images = ["amd64", "arm64", "386", "riscv64", "ppc64le", "s390x", "loong64", "arm"];
         let mut sources: Vec<String> = Vec::new();
         for architecture in images {
             // `-arm` is not a system name; a configuration without variant is read as v7.
             env.push(&format!("git-1-{architecture}"), architecture, "hello");
-            sources.push(env.at(&format!("git-1-{architecture}")));
+            sources.push(env.reference(&format!("git-1-{architecture}")));
         }
-        let target = env.at("git-1");
+        let target = env.reference("git-1");
         let platforms: Vec<String> = (0..=images.len())
             .map(|n| images[..n].iter().map(|a| format!("linux/{a}")).collect::<Vec<_>>().join(","))
             .collect();
@@ -83,54 +83,54 @@ fn assemble() {
             arguments
         };
         // Each image is stored by digest before the index is written.
-        trial.costs(&env, &assemble(2), 7 + 2, 6);
-        trial.costs(&env, &assemble(8), 19 + 8, 6);
+        meter.assert_cost(&env, &assemble(2), 7 + 2, 6);
+        meter.assert_cost(&env, &assemble(8), 19 + 8, 6);
         // An index among the sources adds one step, however many images it has.
-        let again = env.at("again");
-        trial.costs(&env, &["assemble", &again, &target, "--platforms", &platforms[8]], 20 + 8, 7);
+        let again = env.reference("again");
+        meter.assert_cost(&env, &["assemble", &again, &target, "--platforms", &platforms[8]], 20 + 8, 7);
     });
 }
 
 #[test]
 fn verify_and_promote() {
-    measured(|trial| {
-        let env = bearer(true);
-        let release = env.release("git-1", "hello");
+    with_meter(|meter| {
+        let env = start_bearer_env(true);
+        let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         let by_digest = format!("{}@{}", env.repository(), release.digest);
-        trial.costs(&env, &["verify", &by_digest], 14, 5);
+        meter.assert_cost(&env, &["verify", &by_digest], 14, 5);
         // 2 platforms × 2 votes, and 3 absent tags. For `latest`, the list of tags is read at the same time.
         // 6 vote tags may have an unlisted dissent. 2 images are stored by digest, while 2 version tags are read again.
-        trial.costs(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1 + 6 + 2 + 2, 9);
+        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1 + 6 + 2 + 2, 9);
         // Without a mutable tag, all tags are written at once.
-        trial.costs(&env, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);
+        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);
         // Repeated, the command writes nothing and reads the tags.
-        trial.costs(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 16 + 1 + 6, 5);
+        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 16 + 1 + 6, 5);
     });
 }
 
 #[test]
 fn verify_from_an_attached_pack() {
-    measured(|trial| {
+    with_meter(|meter| {
         for referrers in [true, false] {
-            let env = bearer(referrers);
-            let release = env.release("git-1", "hello");
+            let env = start_bearer_env(referrers);
+            let release = env.assemble_candidate("git-1", "hello");
             env.attest_all(&release, &["github", "garnix"]);
             let by_digest = format!("{}@{}", env.repository(), release.digest);
             env.quorate(&["pack", &by_digest, "--attach"]).exits(0);
             // The offline bundle is refused without a token. A token is fetched, and then the offline bundle.
-            trial.costs(&env, &["verify", &by_digest, "--evidence", "pack"], 3, 3);
+            meter.assert_cost(&env, &["verify", &by_digest, "--evidence", "pack"], 3, 3);
         }
     });
 }
 
 #[test]
 fn promote_onto_another_release() {
-    measured(|trial| {
-        let env = bearer(true);
+    with_meter(|meter| {
+        let env = start_bearer_env(true);
         env.write(
             "quorate.toml",
-            env.policy(2).replacen(
+            env.policy_text(2).replacen(
                 "[[builder]]",
                 "[[image.tag]]\nname = \"f*\"\nrule = \"forward\"\n\n\
              [[image.tag]]\nname = \"v*\"\nrule = \"immutable\"\n\n[[builder]]",
@@ -138,7 +138,7 @@ fn promote_onto_another_release() {
             ),
         );
         let release = |name: &str, sequence: &str| {
-            let release = env.release(name, name);
+            let release = env.assemble_candidate(name, name);
             for builder in ["github", "garnix"] {
                 for system in ["x86_64-linux", "aarch64-linux"] {
                     env.attest(&release, builder, system, &["--sequence", sequence]).exits(0);
@@ -150,33 +150,33 @@ fn promote_onto_another_release() {
         env.quorate(&["promote", &first, "--tag", "f1,f2"]).exits(0);
         // The old release is judged once, although two tags name it. Each tag is read
         // once more before it is written.
-        trial.costs(&env, &["promote", &second, "--tag", "f1,v2"], 45, 10);
+        meter.assert_cost(&env, &["promote", &second, "--tag", "f1,v2"], 45, 10);
         env.quorate(&["promote", &second, "--tag", "f2"]).exits(0);
-        trial.costs(&env, &["promote", &third, "--tag", "f1,f2,v3"], 49, 10);
+        meter.assert_cost(&env, &["promote", &third, "--tag", "f1,f2,v3"], 49, 10);
     });
 }
 
 #[test]
 fn promote_without_the_referrers_api() {
-    measured(|trial| {
-        let env = bearer(false);
-        let release = env.release("git-1", "hello");
+    with_meter(|meter| {
+        let env = start_bearer_env(false);
+        let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         let by_digest = format!("{}@{}", env.repository(), release.digest);
         // The referrers list is missing, so the tags of each builder and the shared tag are read, too.
-        trial.costs(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 33 + 1 + 2 + 2, 10);
+        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 33 + 1 + 2 + 2, 10);
     });
 }
 
 #[test]
 fn attest_and_inspect() {
-    measured(|trial| {
+    with_meter(|meter| {
         // With the referrers API, votes that are not listed are searched for at the same time as older
         // signatures: this is one more request, but no more round trip.
         // `inspect` also reads cosign's three tags, and the referrers tag.
         for (referrers, attest, list) in [(true, (13, 9), (6 + 4, 4)), (false, (20, 14), (12 + 3, 4))] {
-            let env = bearer(referrers);
-            let release = env.release("git-1", "hello");
+            let env = start_bearer_env(referrers);
+            let release = env.assemble_candidate("git-1", "hello");
             let image = &release.images[0];
             let by_digest = format!("{}@{}", env.repository(), image.manifest_digest);
             let arguments = [
@@ -198,8 +198,8 @@ fn attest_and_inspect() {
                 "1",
                 "--no-infer",
             ];
-            trial.costs(&env, &arguments, attest.0, attest.1);
-            trial.costs(&env, &["inspect", &by_digest], list.0, list.1);
+            meter.assert_cost(&env, &arguments, attest.0, attest.1);
+            meter.assert_cost(&env, &["inspect", &by_digest], list.0, list.1);
         }
     });
 }

@@ -1,6 +1,6 @@
 //! One image for several commits, and version tags that must name the version of their image.
 
-use crate::latest::{built, by_hand, promote, start_env, tag, vote};
+use crate::latest_tag::{move_tag_by_hand, promote, start_env, tag_result, vote, voted_build};
 
 const LINES: &str = r#"tag = [
     { name = "{version}", rule = "immutable" },
@@ -12,53 +12,59 @@ const LINES: &str = r#"tag = [
 fn a_later_commit_does_not_hide_the_version_that_latest_names() {
     for rules in ["", LINES] {
         let env = start_env(rules);
-        let release = built(&env, "refs/tags/v1.5.0", "10");
+        let release = voted_build(&env, "refs/tags/v1.5.0", "10");
         promote(&env, &release, &[]).exits(0);
         vote(&env, &release, "github", "refs/heads/main", "20");
-        let fix = built(&env, "refs/tags/v1.4.3", "30");
+        let fix = voted_build(&env, "refs/tags/v1.4.3", "30");
         let report = promote(&env, &fix, &[]).exits(0).json();
-        assert_eq!(tag(&report, "latest")["reason"], "tag-not-newest", "{rules}");
-        assert_eq!((env.named("latest"), env.named("1.4.3")), (Some(release.digest), Some(fix.digest)));
+        assert_eq!(tag_result(&report, "latest")["reason"], "tag-not-newest", "{rules}");
+        assert_eq!(
+            (env.tag_digest("latest"), env.tag_digest("1.4.3")),
+            (Some(release.digest), Some(fix.digest))
+        );
     }
 }
 
 #[test]
 fn each_approved_version_gets_its_tags_and_each_line_its_fixes() {
     let env = start_env(LINES);
-    let same = built(&env, "refs/tags/v1.4.2", "10");
+    let same = voted_build(&env, "refs/tags/v1.4.2", "10");
     vote(&env, &same, "github", "refs/tags/v1.5.0", "20");
     vote(&env, &same, "github", "refs/heads/main", "30");
     promote(&env, &same, &[]).exits(0);
     for tag in ["1.4.2", "1.4", "1.5.0", "1.5", "latest"] {
-        assert_eq!(env.named(tag).as_ref(), Some(&same.digest), "{tag}");
-        env.quorate(&["verify", &env.at(tag)]).exits(0);
+        assert_eq!(env.tag_digest(tag).as_ref(), Some(&same.digest), "{tag}");
+        env.quorate(&["verify", &env.reference(tag)]).exits(0);
     }
-    let fix = built(&env, "refs/tags/v1.4.3", "40");
+    let fix = voted_build(&env, "refs/tags/v1.4.3", "40");
     promote(&env, &fix, &[]).exits(0);
-    assert_eq!((env.named("1.4"), env.named("latest")), (Some(fix.digest.clone()), Some(same.digest)));
+    assert_eq!(
+        (env.tag_digest("1.4"), env.tag_digest("latest")),
+        (Some(fix.digest.clone()), Some(same.digest))
+    );
 
     // A tag that names a release of another line is corrected.
-    let next = built(&env, "refs/tags/v1.6.0", "50");
-    by_hand(&env, &next.digest, "1.4", "");
-    env.quorate(&["verify", &env.at("1.4")]).exits(1).says("tag-version");
+    let next = voted_build(&env, "refs/tags/v1.6.0", "50");
+    move_tag_by_hand(&env, &next.digest, "1.4", "");
+    env.quorate(&["verify", &env.reference("1.4")]).exits(1).fails_with("tag-version");
     promote(&env, &fix, &[]).exits(0);
-    assert_eq!(env.named("1.4"), Some(fix.digest));
+    assert_eq!(env.tag_digest("1.4"), Some(fix.digest));
 }
 
 #[test]
 fn every_command_refuses_a_version_tag_on_another_release() {
     let env = start_env("");
-    let release = built(&env, "refs/tags/v1.0.0", "10");
+    let release = voted_build(&env, "refs/tags/v1.0.0", "10");
     // This commit states no version, and does not allow other version tags.
     vote(&env, &release, "github", "refs/heads/main", "20");
     promote(&env, &release, &["--tag", "1.0.0,1.0,v1.0.0-alpine,1532"]).exits(0);
-    promote(&env, &release, &["--tag", "1.1.0"]).exits(1).says("tag-version");
-    assert_eq!(env.named("1.1.0"), None);
-    by_hand(&env, &release.digest, "1.1.0", "");
-    env.settings();
+    promote(&env, &release, &["--tag", "1.1.0"]).exits(1).fails_with("tag-version");
+    assert_eq!(env.tag_digest("1.1.0"), None);
+    move_tag_by_hand(&env, &release.digest, "1.1.0", "");
+    env.install_node_settings();
     env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
     for (tag, code) in [("1.0.0", 0), ("1.0", 0), ("v1.0.0-alpine", 0), ("1532", 0), ("1.1.0", 1)] {
-        let image = env.at(tag);
+        let image = env.reference(tag);
         let pod = serde_json::json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" },
             "spec": { "containers": [{ "name": "app", "image": image }] },
@@ -76,7 +82,7 @@ fn every_command_refuses_a_version_tag_on_another_release() {
         }
     }
 
-    let unversioned = built(&env, "refs/heads/main", "30");
+    let unversioned = voted_build(&env, "refs/heads/main", "30");
     promote(&env, &unversioned, &["--tag", "0.9.0"]).exits(0);
-    env.quorate(&["verify", &env.at("0.9.0")]).exits(0);
+    env.quorate(&["verify", &env.reference("0.9.0")]).exits(0);
 }

@@ -8,20 +8,20 @@ use std::path::Path;
 
 use quorate::policy::Policy;
 use quorate_bed::Fault;
-use quorate_support::schema::{BASE, check, file_of, files};
+use quorate_support::schema::{SCHEMA_ID_PREFIX, read_schemas, schema_file_for, validate_document};
 use quorate_support::{AMD64, TestEnv};
 use serde_json::Value;
 
 #[test]
 fn schemas_are_valid_and_named_after_their_files() {
-    let all = files();
+    let all = read_schemas();
     assert!(all.len() > 10, "{} schemas", all.len());
     for (name, schema) in &all {
-        assert_eq!(schema["$id"], format!("{BASE}{name}"));
+        assert_eq!(schema["$id"], format!("{SCHEMA_ID_PREFIX}{name}"));
         assert_eq!(schema["$schema"], "https://json-schema.org/draft/2020-12/schema");
         // No schema accepts `true`, and a malformed schema has another error.
         if name != "common.v1.json" {
-            let why = check(name, &Value::Bool(true)).unwrap_err();
+            let why = validate_document(name, &Value::Bool(true)).unwrap_err();
             assert!(why.contains("jsonschema validation failed"), "{name}: {why}");
         }
     }
@@ -30,20 +30,20 @@ fn schemas_are_valid_and_named_after_their_files() {
 /// Each kind of document, with the command that prints it. `Run::json` validates them.
 #[test]
 fn every_command_prints_a_valid_document() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let of = |arguments: &[&str], code: i32, schema: &str| {
         let mut arguments = arguments.to_vec();
         arguments.extend(["-o", "json"]);
         let document = env.quorate(&arguments).exits(code).json();
-        assert_eq!(file_of(&document), schema, "{arguments:?}");
+        assert_eq!(schema_file_for(&document), schema, "{arguments:?}");
         // The schemas are closed, so an additional key is an error.
         let mut more = document.clone();
         more["another"] = Value::Null;
-        assert!(check(schema, &more).is_err(), "{arguments:?}");
+        assert!(validate_document(schema, &more).is_err(), "{arguments:?}");
         document
     };
-    let absent = env.at("absent");
+    let absent = env.reference("absent");
     let image = &release.reference;
 
     of(&["verify", image], 1, "verify.v1.json");
@@ -108,7 +108,7 @@ fn every_command_prints_a_valid_document() {
     assert_eq!(of(&["man"], 0, "man.v1.json")["pages"][0]["file"], "quorate.1");
     assert!(of(&["man", "pages"], 0, "man.v1.json")["pages"].as_array().unwrap().len() > 14);
     of(&["nar-hash", "absent"], 2, "error.v1.json");
-    let [amd64, arm64] = ["amd64", "arm64"].map(|name| env.at(&format!("git-1-{name}")));
+    let [amd64, arm64] = ["amd64", "arm64"].map(|name| env.reference(&format!("git-1-{name}")));
     of(&["assemble", image, &amd64, &arm64], 0, "assemble.v1.json");
     of(&["assemble", image, &amd64, &absent], 2, "assemble.v1.json");
     let asked = ["assemble", image, &amd64, "--platforms", "linux/arm64"];
@@ -131,33 +131,35 @@ fn every_command_prints_a_valid_document() {
     ];
     of(&built, 0, "build-predicate.v1.json");
 
-    env.bed.registry.fault(Fault::status(503));
+    env.bed.registry.add_fault(Fault::status(503));
     assert!(of(&["verify", image, "--timeout", "1"], 3, "verify.v1.json")["verdict"].is_null());
 }
 
 /// A policy as an editor sees it: JSON, with dates as strings.
 fn as_json(text: &str) -> Value {
-    fn plain(value: toml::Value) -> Value {
+    fn toml_to_json(value: toml::Value) -> Value {
         match value {
             toml::Value::Datetime(moment) => moment.to_string().into(),
-            toml::Value::Table(table) => table.into_iter().map(|(key, value)| (key, plain(value))).collect(),
-            toml::Value::Array(list) => list.into_iter().map(plain).collect(),
+            toml::Value::Table(table) => {
+                table.into_iter().map(|(key, value)| (key, toml_to_json(value))).collect()
+            }
+            toml::Value::Array(list) => list.into_iter().map(toml_to_json).collect(),
             other => serde_json::to_value(other).unwrap(),
         }
     }
-    plain(toml::Value::Table(text.parse().unwrap()))
+    toml_to_json(toml::Value::Table(text.parse().unwrap()))
 }
 
-fn accepted(text: &str) -> Result<(), String> {
-    check("policy.v1.json", &as_json(text))
+fn validate_policy(text: &str) -> Result<(), String> {
+    validate_document("policy.v1.json", &as_json(text))
 }
 
 /// The TOML files below a folder.
-fn policies(folder: &Path) -> Vec<String> {
+fn read_policies(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let below = entries.flat_map(|path| {
         if path.is_dir() {
-            policies(&path)
+            read_policies(&path)
         } else if path.extension().is_some_and(|extension| extension == "toml")
             && !path.ends_with("Cargo.toml")
         {
@@ -172,9 +174,9 @@ fn policies(folder: &Path) -> Vec<String> {
 #[test]
 fn policies_that_load_are_accepted() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut all = policies(&root.join("policies"));
+    let mut all = read_policies(&root.join("policies"));
     assert!(all.len() >= 6);
-    all.extend(policies(&root.join("tests/vectors")));
+    all.extend(read_policies(&root.join("tests/vectors")));
     for page in ["docs/first-release.md", "docs/policy.md", "docs/promote.md"] {
         let text = fs::read_to_string(root.join(page)).unwrap();
         let blocks = text.split("\n```toml\n").skip(1).filter_map(|rest| rest.split("\n```").next());
@@ -185,7 +187,7 @@ fn policies_that_load_are_accepted() {
         let digest = format!("\"sha256:{}\"", "0".repeat(64));
         let text = text.replace("\"sha256:config-app-amd64\"", &digest);
         let text = (0..9).fold(text, |text, n| text.replace(&format!("\"sha256:statement-{n}\""), &digest));
-        accepted(&text).unwrap_or_else(|why| panic!("{why}\n{text}"));
+        validate_policy(&text).unwrap_or_else(|why| panic!("{why}\n{text}"));
     }
 }
 
@@ -200,7 +202,7 @@ fn a_release_log_and_a_contract_have_different_fields() {
     let with = |anchor: &str| format!("version = 1\n{anchor}\n");
     let [log, contract] = anchors[..] else { panic!("{anchors:?}") };
     for anchor in [log, contract] {
-        accepted(&with(anchor)).unwrap_or_else(|why| panic!("{why}\n{anchor}"));
+        validate_policy(&with(anchor)).unwrap_or_else(|why| panic!("{why}\n{anchor}"));
     }
     for bad in [
         format!("{contract}\ncode = \"{}\"", "0".repeat(64)),
@@ -209,7 +211,7 @@ fn a_release_log_and_a_contract_have_different_fields() {
         format!("{log}\nkind = \"contract\""),
         format!("{log}\nquorum = 2"),
     ] {
-        assert!(accepted(&with(&bad)).is_err(), "{bad}");
+        assert!(validate_policy(&with(&bad)).is_err(), "{bad}");
     }
 }
 
@@ -217,13 +219,14 @@ fn a_release_log_and_a_contract_have_different_fields() {
 fn policies_of_a_wrong_shape_are_refused() {
     let good = "version = 1\n[[image]]\nrepository = \"ghcr.io/acme/app\"\nplatforms = [\"linux/amd64\"]\n\
                 quorum = 2\n[[builder]]\nname = \"a\"\noperator = \"A\"\nkey = \"a.pub\"\n";
-    accepted(good).unwrap();
+    validate_policy(good).unwrap();
     let image = |line: &str| good.replace("quorum = 2", &format!("quorum = 2\n{line}"));
     let builder = |line: &str| good.replace("name = \"a\"", &format!("name = \"a\"\n{line}"));
-    accepted(&image("distinct_by = \"issuer\"\nsince = { \"linux/arm64\" = 1 }\nsingle = true")).unwrap();
-    accepted(&image("distinct_by = [\"jurisdiction\", \"infrastructure\"]")).unwrap();
-    accepted(&image("epoch = 2026-01-01T00:00:00Z\nmax_age = \"7d\"")).unwrap();
-    accepted(&builder("revoked = { from = 2025-06-01T02:00:00+02:00 }")).unwrap();
+    validate_policy(&image("distinct_by = \"issuer\"\nsince = { \"linux/arm64\" = 1 }\nsingle = true"))
+        .unwrap();
+    validate_policy(&image("distinct_by = [\"jurisdiction\", \"infrastructure\"]")).unwrap();
+    validate_policy(&image("epoch = 2026-01-01T00:00:00Z\nmax_age = \"7d\"")).unwrap();
+    validate_policy(&builder("revoked = { from = 2025-06-01T02:00:00+02:00 }")).unwrap();
     // The schema and the program must agree.
     let loads = |text: &str| {
         let key = fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("policies/keys/github.pub")).unwrap();
@@ -249,7 +252,7 @@ fn policies_of_a_wrong_shape_are_refused() {
         image("optional = [\"linux/aarch64\"]"),
         platforms("\"linux/x86_64\""),
     ] {
-        accepted(&text).unwrap_or_else(|why| panic!("{why}\n{text}"));
+        validate_policy(&text).unwrap_or_else(|why| panic!("{why}\n{text}"));
         assert!(loads(&text), "{text}");
     }
     for bad in [
@@ -306,7 +309,7 @@ fn policies_of_a_wrong_shape_are_refused() {
         builder("slots = [\"A\"]"),
         format!("{good}[[waive]]\nreason = \"r\"\nuntil = 2026-01-01T00:00:00Z\n"),
     ] {
-        assert!(accepted(&bad).is_err(), "{bad}");
+        assert!(validate_policy(&bad).is_err(), "{bad}");
         assert!(!loads(&bad), "{bad}");
     }
 }

@@ -21,7 +21,7 @@ use quorate::oci::{Descriptor, Digest, Manifest, NixSystem, Repository, media_ty
 use quorate_bed::image::{self, Image};
 use quorate_bed::{RegistryOptions, client};
 use quorate_support::TestEnv;
-use quorate_vectors::{Case, Claim, Foreign};
+use quorate_vectors::{Case, Claim, ForeignStatement};
 use serde_json::json;
 
 /// If fewer cases run, [`can_run`] leaves out too many.
@@ -42,9 +42,9 @@ fn slow_cases_have_the_same_result_with_real_signatures() {
         let policy = fs::read_to_string(folder.join(&case.policy)).unwrap();
         if can_run(&case, &policy) {
             // Cases alternate between a registry with the referrers API and one without.
-            run(&envs[ran % 2], folder, &case);
+            run_case(&envs[ran % 2], folder, &case);
             ran += 1;
-        } else if crate::page::cases().is_some() {
+        } else if crate::page::cases_folder().is_some() {
             // The result may differ from the case, but the release page and `verify --pack` must agree on it.
             publish(&envs[0], folder, &case);
         }
@@ -70,7 +70,7 @@ fn can_run(case: &Case, policy: &str) -> bool {
 }
 
 /// A case in its own repository.
-struct Stage<'a> {
+struct CaseRepository<'a> {
     env: &'a TestEnv,
     case: &'a Case,
     repository: Repository,
@@ -91,7 +91,7 @@ fn runtime() -> &'static tokio::runtime::Runtime {
 fn publish(env: &TestEnv, folder: &Path, case: &Case) -> (String, String) {
     let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
     let repository = format!("{}/{name}/acme/app", env.host());
-    let mut stage = Stage {
+    let mut case_repository = CaseRepository {
         env,
         case,
         repository: repository.parse().unwrap(),
@@ -101,22 +101,22 @@ fn publish(env: &TestEnv, folder: &Path, case: &Case) -> (String, String) {
     };
     let policy = fs::read_to_string(folder.join(&case.policy)).unwrap();
     for nickname in policy.split('"').filter_map(|text| text.strip_suffix(".pub")) {
-        stage.signer(nickname);
+        case_repository.signer(nickname);
     }
     env.write(
         "case.toml",
         policy.replace("ghcr.io/", &format!("{}/{name}/", env.host())).replace(".pub\"", ".key.pub\""),
     );
-    let mut parts = stage.push_index();
+    let mut parts = case_repository.push_index();
     for statement in &case.statement {
-        parts.add_bundle(stage.attest(statement));
+        parts.add_bundle(case_repository.attest(statement));
     }
     env.write("case.json", parts.to_offline_bundle().unwrap().bytes());
-    crate::page::record(env, &format!("{repository}@{}", parts.digest()), "case.json", "case.toml");
+    crate::page::record_case(env, &format!("{repository}@{}", parts.digest()), "case.json", "case.toml");
     (name, repository)
 }
 
-fn run(env: &TestEnv, folder: &Path, case: &Case) {
+fn run_case(env: &TestEnv, folder: &Path, case: &Case) {
     let (name, repository) = publish(env, folder, case);
     let image = format!("{repository}:candidate");
     let mut arguments =
@@ -136,12 +136,12 @@ fn run(env: &TestEnv, folder: &Path, case: &Case) {
         assert!(run.stderr.contains("lower than the policy's"), "{name}: {}", run.stderr);
         return;
     }
-    let (want, got) = (expected(case), told(&run.json()));
+    let (want, got) = (expected_lines(case), reported_lines(&run.json()));
     assert_eq!(got, want, "{name}: {}", case.why);
     assert_eq!(run.code, i32::from(case.expect.verdict != "met"), "{name}");
 }
 
-impl Stage<'_> {
+impl CaseRepository<'_> {
     fn path(&self) -> &str {
         self.repository.path()
     }
@@ -231,20 +231,20 @@ impl Stage<'_> {
                 git_ref: said.git_ref.clone(),
                 target: said.target.clone(),
                 remarks: BuildRemarks {
-                    built_at: said.says("builtAt").map(|_| said.signed_at.parse().unwrap()),
-                    flake_lock_hash: said.says("flakeLockHash"),
-                    closure_manifest: said.says("closureManifest"),
-                    substituters: said.says("substituters").map(|cache| vec![cache]),
-                    invocation: said.says("invocation"),
+                    built_at: said.stated_value("builtAt").map(|_| said.signed_at.parse().unwrap()),
+                    flake_lock_hash: said.stated_value("flakeLockHash"),
+                    closure_manifest: said.stated_value("closureManifest"),
+                    substituters: said.stated_value("substituters").map(|cache| vec![cache]),
+                    invocation: said.stated_value("invocation"),
                     vote: None,
                 },
             },
         };
-        let kind = said.kind.map_or(statement.predicate_type(), quorate_vectors::Kind::as_str);
+        let kind = said.kind.map_or(statement.predicate_type(), quorate_vectors::ForeignPredicate::as_str);
         let payload = if said.kind.is_none() {
             statement.to_payload().unwrap()
         } else {
-            let foreign = Foreign {
+            let foreign = ForeignStatement {
                 kind,
                 name: &name,
                 manifest: disputes.to_hex(),
@@ -297,8 +297,8 @@ impl Stage<'_> {
     }
 }
 
-/// The expected lines, in the format of [`told`].
-fn expected(case: &Case) -> Vec<String> {
+/// The expected lines, in the format of [`reported_lines`].
+fn expected_lines(case: &Case) -> Vec<String> {
     let expect = &case.expect;
     let mut lines = vec![format!("verdict {}", expect.verdict)];
     lines.extend(expect.refusals.iter().map(|reason| format!("refused {reason}")));
@@ -314,7 +314,7 @@ fn expected(case: &Case) -> Vec<String> {
     lines
 }
 
-fn told(document: &serde_json::Value) -> Vec<String> {
+fn reported_lines(document: &serde_json::Value) -> Vec<String> {
     let list = |key: &str| document[key].as_array().cloned().unwrap_or_default();
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
     let mut lines = vec![format!("verdict {}", text(&document["verdict"]))];
@@ -330,7 +330,7 @@ fn told(document: &serde_json::Value) -> Vec<String> {
             let builder = text(&cell["builder"]);
             lines.push(format!(
                 "{platform} {builder} {}",
-                quorate_support::cell(document, &platform, &builder)
+                quorate_support::describe_cell(document, &platform, &builder)
             ));
         }
     }
@@ -356,7 +356,7 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
             }
         }
         (case.expect.commit, case.expect.sequence) = (Some(commit), Some(sequence));
-        run(&env, &folder, &case);
+        run_case(&env, &folder, &case);
     };
     let image = format!("{}/unbound/acme/app:candidate", env.host());
     let promote = |more: &[&str], code: i32| {
@@ -380,7 +380,7 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
     let packed = format!("{}/unbound/acme/app@{}", env.host(), digest.trim());
     let verified =
         env.quorate(&["verify", &packed, "--policy", "case.toml", "--pack", "pack.json", "-ojson"]);
-    assert_eq!(quorate_support::cell(&verified.exits(0).json(), "linux/amd64", "github"), "counted");
+    assert_eq!(quorate_support::describe_cell(&verified.exits(0).json(), "linux/amd64", "github"), "counted");
     let said = env.quorate(&["verify", &image, "--policy", "case.toml"]).exits(0).stdout;
     assert!(said.contains("github: unbound: it only confirms the manifest and the commit"), "{said}");
     assert_eq!(promote(&["latest", "--allow-rollback"], 0)["tags"][0]["allowed"], "rollback");

@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use quorate_bed::{Answer, Fault, FaultAction, client, image};
-use quorate_support::{AMD64, ARM64, Release, Run, TestEnv};
+use quorate_bed::{CannedResponse, Fault, FaultAction, client, image};
+use quorate_support::{AMD64, ARM64, ProgramOutput, Release, TestEnv};
 use serde_json::Value;
 
 /// The tag rules of a project with several release lines.
-const LINES: &str = "\
+const LINE_RULES: &str = "\
 [[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\
 [[image.tag]]\nname = \"{major}.{minor}\"\nrule = \"newest\"\n\
 [[image.tag]]\nname = \"{major}\"\nrule = \"newest\"\n\
@@ -15,15 +15,18 @@ const LINES: &str = "\
 
 /// A test environment whose `[[image]]` has these lines, too.
 fn start_env(lines: &str) -> TestEnv {
-    let env = TestEnv::open();
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
+    let env = TestEnv::start();
+    env.write(
+        "quorate.toml",
+        env.policy_text(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1),
+    );
     env
 }
 
 /// A release that two builders attest for this git ref. Each sequence has its own commit.
-fn released(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
+fn approved_release(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
     let name = format!("git-{sequence}");
-    let release = env.release(&name, &name);
+    let release = env.assemble_candidate(&name, &name);
     vote(env, &release, git_ref, sequence);
     release
 }
@@ -38,18 +41,18 @@ fn vote(env: &TestEnv, release: &Release, git_ref: &str, sequence: &str) {
     }
 }
 
-fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> Run {
+fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> ProgramOutput {
     env.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
 /// Makes `tag` name the index of another tag.
-fn by_hand(env: &TestEnv, other: &str, tag: &str) {
-    by_hand_as(env, other, tag, "application/vnd.oci.image.index.v1+json");
+fn move_tag_by_hand(env: &TestEnv, other: &str, tag: &str) {
+    move_tag_by_hand_as(env, other, tag, "application/vnd.oci.image.index.v1+json");
 }
 
 /// The same for an image of that media type.
-fn by_hand_as(env: &TestEnv, other: &str, tag: &str, kind: &str) {
-    let image = client::manifest(&env.host(), "acme/app", other).unwrap().body;
+fn move_tag_by_hand_as(env: &TestEnv, other: &str, tag: &str, kind: &str) {
+    let image = client::get_manifest(&env.host(), "acme/app", other).unwrap().body;
     assert_eq!(client::put_manifest(&env.host(), "acme/app", tag, kind, &image).unwrap(), 201);
 }
 
@@ -65,28 +68,28 @@ fn tag_results(report: &Value) -> Vec<String> {
 
 #[test]
 fn a_release_gets_all_tags_of_its_version_and_keeps_them() {
-    let env = start_env(LINES);
-    let names = |tag: &str| env.named(tag).unwrap_or_default();
-    let new = released(&env, "refs/tags/v1.5.0", "10");
+    let env = start_env(LINE_RULES);
+    let names = |tag: &str| env.tag_digest(tag).unwrap_or_default();
+    let new = approved_release(&env, "refs/tags/v1.5.0", "10");
     let report = promote(&env, &new, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 created", "1.5 created", "1.5.0 created", "latest created"]);
 
     // A later fix for an older line.
-    let fix = released(&env, "refs/tags/v1.4.3", "20");
+    let fix = approved_release(&env, "refs/tags/v1.4.3", "20");
     let report = promote(&env, &fix, &[]).exits(0).json();
     let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.3 created", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
     assert_eq!((report["outcome"].as_str(), names("latest")), (Some("moved"), new.digest.clone()));
 
     // A job that waited for its builders ends after the job of the next fix.
-    let late = released(&env, "refs/tags/v1.4.2", "15");
+    let late = approved_release(&env, "refs/tags/v1.4.2", "15");
     let report = promote(&env, &late, &["--tag", "1.4.2,1.4,latest"]).exits(0).json();
     let stays = ["1.4.2 created", "1.4 skipped tag-not-newest", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
     assert_eq!(names("1.4"), fix.digest);
 
     // The tag of another version is refused, and nothing is written.
-    let report = promote(&env, &late, &["--tag", "1.4.4,latest"]).exits(1).says("tag-version").json();
+    let report = promote(&env, &late, &["--tag", "1.4.4,latest"]).exits(1).fails_with("tag-version").json();
     assert_eq!(report["tags"][0]["reason"], "tag-version");
     assert_eq!(names("1.4.4"), "");
 
@@ -97,23 +100,26 @@ fn a_release_gets_all_tags_of_its_version_and_keeps_them() {
 
 #[test]
 fn latest_skips_prereleases() {
-    let env = start_env(LINES);
-    let release = released(&env, "refs/tags/v2.0.0-rc.1", "10");
+    let env = start_env(LINE_RULES);
+    let release = approved_release(&env, "refs/tags/v2.0.0-rc.1", "10");
     let report = promote(&env, &release, &["--tag", "2.0.0-rc.1,latest"]).exits(0).json();
     assert_eq!(tag_results(&report), ["2.0.0-rc.1 created", "latest skipped tag-prerelease"]);
     assert_eq!(
         tag_results(&promote(&env, &release, &[]).exits(0).json()),
         ["2.0.0-rc.1 unchanged", "latest skipped tag-prerelease"]
     );
-    assert_eq!(env.named("latest"), None);
+    assert_eq!(env.tag_digest("latest"), None);
 
     vote(&env, &release, "refs/tags/v2.0.0", "10");
     let report = promote(&env, &release, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["2 created", "2.0 created", "2.0.0 created", "latest created"]);
 
-    let eager = LINES.replace("name = \"latest\"", "name = \"latest\"\nprereleases = true");
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{eager}\n[[builder]]"), 1));
-    let next = released(&env, "refs/tags/v2.1.0-rc.1", "20");
+    let eager = LINE_RULES.replace("name = \"latest\"", "name = \"latest\"\nprereleases = true");
+    env.write(
+        "quorate.toml",
+        env.policy_text(2).replacen("[[builder]]", &format!("{eager}\n[[builder]]"), 1),
+    );
+    let next = approved_release(&env, "refs/tags/v2.1.0-rc.1", "20");
     assert_eq!(
         tag_results(&promote(&env, &next, &[]).exits(0).json()),
         ["2.1.0-rc.1 created", "latest moved"]
@@ -123,55 +129,63 @@ fn latest_skips_prereleases() {
 #[test]
 fn only_the_git_tags_of_the_image_are_its_versions() {
     let env = start_env("");
-    let web = released(&env, "refs/tags/web-v1.4.0", "10");
+    let web = approved_release(&env, "refs/tags/web-v1.4.0", "10");
     let run = promote(&env, &web, &["--tag", "latest"]).exits(0);
     assert!(run.stderr.contains("git_tags = \"web-v{version}\""), "{}", run.stderr);
 
     env.write(
         "quorate.toml",
-        env.policy(2).replacen("[[builder]]", "git_tags = \"web-v{version}\"\n\n[[builder]]", 1),
+        env.policy_text(2).replacen("[[builder]]", "git_tags = \"web-v{version}\"\n\n[[builder]]", 1),
     );
     assert_eq!(tag_results(&promote(&env, &web, &[]).exits(0).json()), ["1.4.0 created", "latest unchanged"]);
     // The git tag of another image is no version of this one, so the release does not get `latest`.
-    let api = released(&env, "refs/tags/api-v9.0.0", "20");
+    let api = approved_release(&env, "refs/tags/api-v9.0.0", "20");
     let report = promote(&env, &api, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["latest skipped tag-not-newest"]);
 }
 
 #[test]
 fn without_tag_rules_the_tag_of_a_line_is_immutable() {
-    let env = TestEnv::open();
-    let first = released(&env, "refs/tags/v1.4.2", "10");
+    let env = TestEnv::start();
+    let first = approved_release(&env, "refs/tags/v1.4.2", "10");
     let run = promote(&env, &first, &["--tag", "latest,1.4.2,1.4"]).exits(0);
     assert!(run.stderr.contains("`1.4` will always name this release"), "{}", run.stderr);
-    let next = released(&env, "refs/tags/v1.4.3", "20");
-    promote(&env, &next, &["--tag", "latest,1.4.3,1.4"]).exits(1).says("name = \"{major}.{minor}\"");
-    assert_eq!(env.named("1.4.3"), None);
+    let next = approved_release(&env, "refs/tags/v1.4.3", "20");
+    promote(&env, &next, &["--tag", "latest,1.4.3,1.4"]).exits(1).fails_with("name = \"{major}.{minor}\"");
+    assert_eq!(env.tag_digest("1.4.3"), None);
     assert_eq!(tag_results(&promote(&env, &next, &[]).exits(0).json()), ["1.4.3 created", "latest moved"]);
 }
 
 #[test]
 fn the_tags_of_a_withdrawn_release_move_to_a_valid_one() {
-    let env = start_env(LINES);
-    let (good, bad) = (released(&env, "refs/tags/v1.0.0", "10"), released(&env, "refs/tags/v1.1.0", "20"));
+    let env = start_env(LINE_RULES);
+    let (good, bad) =
+        (approved_release(&env, "refs/tags/v1.0.0", "10"), approved_release(&env, "refs/tags/v1.1.0", "20"));
     for release in [&good, &bad] {
         promote(&env, release, &[]).exits(0);
     }
     let lines = format!(
-        "{LINES}[[image.withdrawn]]\nconfigs = [\"{}\"]\nreason = \"holds a secret\"\n",
+        "{LINE_RULES}[[image.withdrawn]]\nconfigs = [\"{}\"]\nreason = \"holds a secret\"\n",
         bad.images[1].config_digest
     );
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
-    let refused = env.quorate(&["verify", &env.at("1.1.0"), "-o", "json"]).exits(1).says("withdrawn").json();
+    env.write(
+        "quorate.toml",
+        env.policy_text(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1),
+    );
+    let refused = env
+        .quorate(&["verify", &env.reference("1.1.0"), "-o", "json"])
+        .exits(1)
+        .fails_with("withdrawn")
+        .json();
     assert_eq!(refused["refusals"][0]["reason"], "withdrawn");
     assert!(refused["refusals"][0]["detail"].as_str().unwrap().ends_with("holds a secret"), "{refused}");
-    env.quorate(&["verify", &env.at("1.0.0")]).exits(0);
+    env.quorate(&["verify", &env.reference("1.0.0")]).exits(0);
 
     // The tags move to the older release without an option. The job of the withdrawn release changes nothing.
     let report = promote(&env, &good, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.0 unchanged", "1.0.0 unchanged", "latest moved"]);
-    promote(&env, &bad, &[]).exits(1).says("use another release");
-    assert_eq!(env.named("latest").unwrap(), good.digest);
+    promote(&env, &bad, &[]).exits(1).fails_with("use another release");
+    assert_eq!(env.tag_digest("latest").unwrap(), good.digest);
 }
 
 /// `configs` may also have the digests of indexes and manifests, and may be in another `[[image]]`.
@@ -179,7 +193,7 @@ fn the_tags_of_a_withdrawn_release_move_to_a_valid_one() {
 fn a_withdrawal_may_name_any_digest_of_a_release() {
     let env = start_env("");
     let [bad, good] = [("v1.0.0", "1"), ("v1.1.0", "2")]
-        .map(|(version, sequence)| released(&env, &format!("refs/tags/{version}"), sequence));
+        .map(|(version, sequence)| approved_release(&env, &format!("refs/tags/{version}"), sequence));
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let other = "[[image]]\nrepository = \"r.example/other\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
     let digests = [&bad.digest, &bad.images[0].manifest_digest, &bad.images[1].config_digest];
@@ -197,15 +211,17 @@ fn a_tag_is_refused_if_its_rule_excludes_the_build() {
     let latest = "[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n";
     let env = start_env(&format!("{latest}refs = [\"refs/tags/*\"]\n"));
     let [release, nightly] = [("refs/tags/v1.0.0", "1"), ("refs/heads/main", "2")]
-        .map(|(git_ref, sequence)| released(&env, git_ref, sequence));
+        .map(|(git_ref, sequence)| approved_release(&env, git_ref, sequence));
     promote(&env, &release, &[]).exits(0);
-    env.quorate(&["verify", &env.at("latest")]).exits(0);
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
     // A later commit on another ref has the same image.
     vote(&env, &release, "refs/heads/main", "3");
-    env.quorate(&["verify", &env.at("latest")]).exits(0);
-    by_hand(&env, "git-2", "latest");
-    env.quorate(&["verify", &env.at("latest"), "--platform", "linux/amd64"]).exits(1).says("tag-feed");
-    let moved = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(1).json();
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
+    move_tag_by_hand(&env, "git-2", "latest");
+    env.quorate(&["verify", &env.reference("latest"), "--platform", "linux/amd64"])
+        .exits(1)
+        .fails_with("tag-feed");
+    let moved = env.quorate(&["verify", &env.reference("latest"), "-o", "json"]).exits(1).json();
     assert_eq!(moved["refusals"][0]["reason"], "tag-feed");
     env.quorate(&["verify", &nightly.reference]).exits(0);
 }
@@ -215,9 +231,9 @@ fn git_refs_may_be_written_in_full() {
     let latest = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n";
     let env =
         start_env(&format!("git_tags = \"refs/tags/app-{{version}}\"\nrefs = [\"refs/tags/*\"]\n{latest}"));
-    let release = released(&env, "refs/tags/app-1.0.0", "1");
+    let release = approved_release(&env, "refs/tags/app-1.0.0", "1");
     assert_eq!(tag_results(&promote(&env, &release, &[]).exits(0).json()), ["1.0.0 created"]);
-    let nightly = released(&env, "refs/heads/main", "2");
+    let nightly = approved_release(&env, "refs/heads/main", "2");
     let refused = env.quorate(&["verify", &nightly.reference]).exits(1);
     assert!(
         refused.stdout.replace("\n  ", " ").contains("and the policy allows refs/tags/*"),
@@ -228,30 +244,31 @@ fn git_refs_may_be_written_in_full() {
 
 #[test]
 fn a_version_tag_that_was_moved_by_hand_is_refused() {
-    let env = start_env(LINES);
-    let (old, new) = (released(&env, "refs/tags/v1.3.0", "10"), released(&env, "refs/tags/v1.4.2", "20"));
+    let env = start_env(LINE_RULES);
+    let (old, new) =
+        (approved_release(&env, "refs/tags/v1.3.0", "10"), approved_release(&env, "refs/tags/v1.4.2", "20"));
     for release in [&old, &new] {
         promote(&env, release, &[]).exits(0);
     }
-    env.quorate(&["verify", &env.at("1.4.2")]).exits(0);
-    by_hand(&env, "1.3.0", "1.4.2");
-    env.quorate(&["verify", &env.at("1.4.2")]).exits(1).says("tag-version");
-    env.quorate(&["verify", &env.at("latest")]).exits(0);
+    env.quorate(&["verify", &env.reference("1.4.2")]).exits(0);
+    move_tag_by_hand(&env, "1.3.0", "1.4.2");
+    env.quorate(&["verify", &env.reference("1.4.2")]).exits(1).fails_with("tag-version");
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
     // By its digest, the release is still approved.
     env.quorate(&["verify", &format!("{}@{}", env.repository(), old.digest)]).exits(0);
 }
 
 #[test]
 fn promote_and_verify_agree_about_a_tag_that_was_moved_by_hand() {
-    let env = start_env(LINES);
+    let env = start_env(LINE_RULES);
     let [main, release] = [("refs/heads/main", "10"), ("refs/tags/v1.4.3", "20")]
-        .map(|(at, sequence)| released(&env, at, sequence));
+        .map(|(at, sequence)| approved_release(&env, at, sequence));
     promote(&env, &release, &[]).exits(0);
-    by_hand(&env, "git-10", "1.4.2");
-    env.quorate(&["verify", &env.at("1.4.2")]).exits(1).says("tag-version");
+    move_tag_by_hand(&env, "git-10", "1.4.2");
+    env.quorate(&["verify", &env.reference("1.4.2")]).exits(1).fails_with("tag-version");
     let refused = promote(&env, &main, &["--tag", "1.4.2"]).exits(1).json();
     assert_eq!(tag_results(&refused), ["1.4.2 refused tag-version"]);
-    env.quorate(&["verify", &env.at("1.4.3")]).exits(0);
+    env.quorate(&["verify", &env.reference("1.4.3")]).exits(0);
     assert_eq!(
         tag_results(&promote(&env, &release, &["--tag", "1.4.3"]).exits(0).json()),
         ["1.4.3 unchanged"]
@@ -262,16 +279,19 @@ fn promote_and_verify_agree_about_a_tag_that_was_moved_by_hand() {
 fn promote_and_verify_agree_about_a_tag_whose_rule_changed() {
     let latest = "[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n";
     let env = start_env(latest);
-    let main = released(&env, "refs/heads/main", "10");
+    let main = approved_release(&env, "refs/heads/main", "10");
     promote(&env, &main, &["--tag", "latest"]).exits(0);
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     env.write("quorate.toml", policy.replacen(latest, &format!("{latest}refs = [\"refs/tags/*\"]\n"), 1));
-    env.quorate(&["verify", &env.at("latest")]).exits(1).says("tag-feed").says("correct `targets`, `refs`");
+    env.quorate(&["verify", &env.reference("latest")])
+        .exits(1)
+        .fails_with("tag-feed")
+        .fails_with("correct `targets`, `refs`");
     let refused = promote(&env, &main, &["--tag", "latest"]).exits(1).json();
     assert_eq!(tag_results(&refused), ["latest refused tag-feed"]);
-    let release = released(&env, "refs/tags/v1.0.0", "20");
+    let release = approved_release(&env, "refs/tags/v1.0.0", "20");
     promote(&env, &release, &["--tag", "latest", "--adopt", &main.digest]).exits(0);
-    env.quorate(&["verify", &env.at("latest")]).exits(0);
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
 }
 
 /// Another vote, for production, must not remove a tag of staging.
@@ -281,10 +301,10 @@ fn a_tag_needs_the_quorum_of_its_environment() {
         |name: &str, more: &str| format!("[[image.tag]]\nname = \"{name}\"\nrule = \"newest\"\n{more}");
     let lines =
         rule("latest", "") + &rule("edge", "environment = \"staging\"\nrefs = [\"refs/heads/main\"]\n");
-    let env = TestEnv::open();
-    let policy = env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1);
+    let env = TestEnv::start();
+    let policy = env.policy_text(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1);
     env.write("quorate.toml", policy.replace("quorum = 2", "environments = { staging = 1, production = 2 }"));
-    let release = env.release("git-1", "hello");
+    let release = env.assemble_candidate("git-1", "hello");
     for (builder, stated) in [("github", &["--ref", "refs/heads/main"][..]), ("garnix", &[])] {
         for (_, system) in [AMD64, ARM64] {
             env.attest(&release, builder, system, stated).exits(0);
@@ -293,81 +313,89 @@ fn a_tag_needs_the_quorum_of_its_environment() {
             if builder == "github" { vec!["edge created"] } else { vec!["edge unchanged", "latest created"] };
         assert_eq!(tag_results(&promote(&env, &release, &[]).exits(0).json()), expected);
         let code = i32::from(builder == "github");
-        env.quorate(&["verify", &env.at("edge"), "--environment", "production"]).exits(code);
+        env.quorate(&["verify", &env.reference("edge"), "--environment", "production"]).exits(code);
     }
     assert_eq!(tag_results(&promote(&env, &release, &["--tag", "edge,latest"]).exits(0).json()).len(), 2);
 }
 
 #[test]
 fn an_older_release_does_not_get_latest() {
-    let env = start_env(LINES);
-    let (old, new) = (released(&env, "refs/tags/v1.4.0", "20"), released(&env, "refs/tags/v1.5.0", "10"));
+    let env = start_env(LINE_RULES);
+    let (old, new) =
+        (approved_release(&env, "refs/tags/v1.4.0", "20"), approved_release(&env, "refs/tags/v1.5.0", "10"));
     // `latest` is missing, as after an interrupted promotion. The list of tags shows the newer release.
     promote(&env, &new, &["--tag", "1.5.0"]).exits(0);
     let report = promote(&env, &old, &[]).exits(0).json();
     let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.0 created", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
-    assert_eq!(["1", "latest"].map(|tag| env.named(tag)), [env.named("1.5.0"), env.named("1.5.0")]);
+    assert_eq!(
+        ["1", "latest"].map(|tag| env.tag_digest(tag)),
+        [env.tag_digest("1.5.0"), env.tag_digest("1.5.0")]
+    );
     // A version tag without votes does not matter.
-    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "1.4.0").unwrap().body;
+    let index = quorate_bed::client::get_manifest(&env.host(), "acme/app", "1.4.0").unwrap().body;
     let kind = "application/vnd.oci.image.index.v1+json";
     let status = quorate_bed::client::put_manifest(&env.host(), "acme/app", "99.0.0", kind, &index);
     assert_eq!(status.unwrap(), 201);
-    let next = released(&env, "refs/tags/v1.6.0", "30");
+    let next = approved_release(&env, "refs/tags/v1.6.0", "30");
     assert_eq!(tag_results(&promote(&env, &next, &["--tag", "latest"]).exits(0).json()), ["latest moved"]);
 }
 
 #[test]
 fn a_version_tag_without_an_image_blocks_no_release() {
-    let env = start_env(LINES);
-    let (old, new) = (released(&env, "refs/tags/v1.4.0", "20"), released(&env, "refs/tags/v1.5.0", "10"));
+    let env = start_env(LINE_RULES);
+    let (old, new) =
+        (approved_release(&env, "refs/tags/v1.4.0", "20"), approved_release(&env, "refs/tags/v1.5.0", "10"));
     promote(&env, &new, &["--tag", "1.5.0"]).exits(0);
-    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "1.5.0").unwrap().body;
+    let index = quorate_bed::client::get_manifest(&env.host(), "acme/app", "1.5.0").unwrap().body;
     let kind = "application/vnd.oci.image.index.v1+json";
     let status = quorate_bed::client::put_manifest(&env.host(), "acme/app", "99.0.0", kind, &index);
     assert_eq!(status.unwrap(), 201);
-    let answers = |answer: Answer| {
+    let answers = |answer: CannedResponse| {
         env.bed.registry.clear_faults();
-        env.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("/manifests/99.0.0"));
+        env.bed.registry.add_fault(Fault::new(FaultAction::Status(answer)).path("/manifests/99.0.0"));
     };
 
     // The list has the tag, but its image is missing, or is larger than any index.
     let promoted = ["1 skipped tag-not-newest", "latest skipped tag-not-newest"];
-    for answer in [Answer::status(404), Answer::status(200).body(kind, vec![b' '; 5 << 20])] {
+    for answer in [CannedResponse::status(404), CannedResponse::status(200).body(kind, vec![b' '; 5 << 20])] {
         answers(answer);
         let report = promote(&env, &old, &["--tag", "1,latest"]).exits(1).json();
         assert_eq!(tag_results(&report), promoted);
         assert!(report["tags"][1]["detail"].as_str().unwrap().starts_with("`1.5.0` is"), "{report}");
     }
     // An image that cannot be read may be a newer release.
-    answers(Answer::status(503));
-    promote(&env, &old, &["--tag", "1,latest"]).exits(3).says("registry-server-error");
-    assert_eq!(env.named("latest"), None);
+    answers(CannedResponse::status(503));
+    promote(&env, &old, &["--tag", "1,latest"]).exits(3).fails_with("registry-server-error");
+    assert_eq!(env.tag_digest("latest"), None);
 }
 
 #[test]
 fn a_tag_moves_from_a_withdrawn_release_to_the_newest_valid_one() {
-    let env = start_env(LINES);
+    let env = start_env(LINE_RULES);
     let [old, good, bad] =
         [("refs/tags/v1.0.0", "10"), ("refs/tags/v1.1.0", "20"), ("refs/tags/v1.2.0", "30")]
-            .map(|(git_ref, sequence)| released(&env, git_ref, sequence));
+            .map(|(git_ref, sequence)| approved_release(&env, git_ref, sequence));
     for release in [&old, &good, &bad] {
         promote(&env, release, &[]).exits(0);
     }
     let commit = image::digest(b"30")[7..47].to_owned();
     let config = image::digest(b"of no image");
     let lines = format!(
-        "{LINES}[[image.withdrawn]]\nconfigs = [\"{config}\"]\ncommit = \"{commit}\"\nreason = \"bad\"\n"
+        "{LINE_RULES}[[image.withdrawn]]\nconfigs = [\"{config}\"]\ncommit = \"{commit}\"\nreason = \"bad\"\n"
     );
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
-    env.quorate(&["verify", &env.at("latest")]).exits(1).says("withdrawn");
+    env.write(
+        "quorate.toml",
+        env.policy_text(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1),
+    );
+    env.quorate(&["verify", &env.reference("latest")]).exits(1).fails_with("withdrawn");
     let report = promote(&env, &old, &["--tag", "latest"]).exits(0).json();
     assert_eq!(tag_results(&report), ["latest skipped tag-not-newest"]);
-    assert_eq!(env.named("latest").unwrap(), good.digest);
+    assert_eq!(env.tag_digest("latest").unwrap(), good.digest);
 }
 
 /// `app` for two platforms and `app-cuda` for one, in one repository.
-fn two_images(env: &TestEnv) {
+fn write_two_image_policy(env: &TestEnv) {
     let (targets, cuda) = ("targets = [\"app\"]\n", "targets = [\"app-cuda\"]\n");
     let tag = |name: &str, rule: &str| format!("[[image.tag]]\nname = \"{name}\"\nrule = \"{rule}\"\n");
     let second = format!(
@@ -376,26 +404,27 @@ fn two_images(env: &TestEnv) {
         tag("{version}-cuda", "immutable"),
         tag("latest-cuda", "newest"),
     );
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{targets}\n{second}"), 1));
+    env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", &format!("{targets}\n{second}"), 1));
 }
 
 #[test]
 fn two_images_of_one_repository_have_their_own_platforms_votes_and_tags() {
-    let env = TestEnv::open();
-    two_images(&env);
+    let env = TestEnv::start();
+    write_two_image_policy(&env);
     let vote = |image: &str, config: &str, system: &str, target: &str| {
         for builder in ["github", "garnix"] {
             let more = ["--ref", "refs/tags/v1.4.2", "--target", target];
             env.attest_as(image, builder, system, config, &more).exits(0);
         }
     };
-    let app = env.release("git-1", "app");
+    let app = env.assemble_candidate("git-1", "app");
     for (image, (_, system)) in app.images.iter().zip([AMD64, ARM64]) {
         vote(&app.reference, &image.config_digest, system, "app");
     }
     let single = env.push("git-1-cuda-amd64", "amd64", "cuda");
-    let cuda = env.at("git-1-cuda");
-    let run = ["assemble", &cuda, &env.at("git-1-cuda-amd64"), "--policy", "quorate.toml", "-o", "json"];
+    let cuda = env.reference("git-1-cuda");
+    let run =
+        ["assemble", &cuda, &env.reference("git-1-cuda-amd64"), "--policy", "quorate.toml", "-o", "json"];
     let digest = env.quorate(&run).exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
     vote(&cuda, &single.config_digest, AMD64.1, "app-cuda");
 
@@ -406,21 +435,23 @@ fn two_images_of_one_repository_have_their_own_platforms_votes_and_tags() {
     );
     assert_eq!(tag_results(&promote(&env, &app, &[]).exits(0).json()), ["1.4.2 created", "latest created"]);
     for tag in ["latest", "latest-cuda", "1.4.2", "1.4.2-cuda"] {
-        env.quorate(&["verify", &env.at(tag)]).exits(0);
+        env.quorate(&["verify", &env.reference(tag)]).exits(0);
     }
     for release in [&app, &cuda] {
         env.quorate(&["verify", &format!("{}@{}", env.repository(), release.digest)]).exits(0);
     }
 
     // Neither image can have a tag of the other, even if it is moved by hand.
-    promote(&env, &cuda, &["--tag", "latest"]).exits(1).says("platform-missing");
-    promote(&env, &app, &["--tag", "latest-cuda"]).exits(1).says("platform-extra");
-    promote(&env, &app, &["--tag", "latest,latest-cuda"]).exits(2).says("a release belongs to one rule");
-    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "latest-cuda").unwrap().body;
+    promote(&env, &cuda, &["--tag", "latest"]).exits(1).fails_with("platform-missing");
+    promote(&env, &app, &["--tag", "latest-cuda"]).exits(1).fails_with("platform-extra");
+    promote(&env, &app, &["--tag", "latest,latest-cuda"])
+        .exits(2)
+        .fails_with("a release belongs to one rule");
+    let index = quorate_bed::client::get_manifest(&env.host(), "acme/app", "latest-cuda").unwrap().body;
     let kind = "application/vnd.oci.image.index.v1+json";
     let status = quorate_bed::client::put_manifest(&env.host(), "acme/app", "latest", kind, &index);
     assert_eq!(status.unwrap(), 201);
-    env.quorate(&["verify", &env.at("latest")]).exits(1).says("platform-missing");
+    env.quorate(&["verify", &env.reference("latest")]).exits(1).fails_with("platform-missing");
 }
 
 #[test]
@@ -431,7 +462,7 @@ fn a_tag_accepts_only_the_targets_of_its_rule() {
          [[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\ntargets = [\"app\"]\n\
          [[image.tag]]\nname = \"{version}-slim\"\nrule = \"immutable\"\ntargets = [\"app-slim\"]\n",
     );
-    let slim = env.release("git-1-slim", "slim");
+    let slim = env.assemble_candidate("git-1-slim", "slim");
     for builder in ["github", "garnix"] {
         for (_, system) in [AMD64, ARM64] {
             let more = ["--ref", "refs/tags/v1.4.2", "--target", "app-slim"];
@@ -445,7 +476,7 @@ fn a_tag_accepts_only_the_targets_of_its_rule() {
     assert!(detail.contains("takes releases of the target app"), "{detail}");
 }
 
-fn delete(env: &TestEnv, image: &image::Image) {
+fn delete_manifest(env: &TestEnv, image: &image::Image) {
     let path = format!("/v2/acme/app/manifests/{}", image.manifest_digest);
     assert_eq!(client::send(&env.host(), "DELETE", &path, &[], &[]).unwrap().status, 202);
 }
@@ -453,33 +484,34 @@ fn delete(env: &TestEnv, image: &image::Image) {
 /// Clean-up jobs delete images without a tag of their own, and so those in the index that `latest` names.
 #[test]
 fn a_release_whose_images_were_deleted_holds_none_up() {
-    let env = start_env(LINES);
-    let old = released(&env, "refs/tags/v1.5.0", "10");
+    let env = start_env(LINE_RULES);
+    let old = approved_release(&env, "refs/tags/v1.5.0", "10");
     promote(&env, &old, &[]).exits(0);
     // The image that is left tells which release it is.
-    delete(&env, &old.images[0]);
-    let fix = released(&env, "refs/tags/v1.4.3", "20");
+    delete_manifest(&env, &old.images[0]);
+    let fix = approved_release(&env, "refs/tags/v1.4.3", "20");
     let report = promote(&env, &fix, &[]).exits(0).json();
     let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.3 created", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
-    let new = released(&env, "refs/tags/v1.5.1", "30");
+    let new = approved_release(&env, "refs/tags/v1.5.1", "30");
     let report = promote(&env, &new, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.5 moved", "1.5.1 created", "latest moved"]);
 
-    new.images.iter().for_each(|image| delete(&env, image));
-    env.quorate(&["verify", &env.at("latest")]).exits(1).says("child-absent");
-    let next = released(&env, "refs/tags/v1.5.2", "40");
+    new.images.iter().for_each(|image| delete_manifest(&env, image));
+    env.quorate(&["verify", &env.reference("latest")]).exits(1).fails_with("child-absent");
+    let next = approved_release(&env, "refs/tags/v1.5.2", "40");
     let report = promote(&env, &next, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.5 moved", "1.5.2 created", "latest moved"]);
     // An immutable tag never moves.
-    promote(&env, &next, &["--tag", "1.5.1"]).exits(1).says("tag-version");
+    promote(&env, &next, &["--tag", "1.5.1"]).exits(1).fails_with("tag-version");
 
     // What is left of an image that nobody attested tells nothing.
-    let stranger = env.release("git-50", "stranger");
-    by_hand(&env, "git-50", "latest");
-    delete(&env, &stranger.images[0]);
-    let last = released(&env, "refs/tags/v1.5.3", "60");
-    let refused = promote(&env, &last, &[]).exits(1).says(&format!("--adopt {}", stranger.digest)).json();
+    let stranger = env.assemble_candidate("git-50", "stranger");
+    move_tag_by_hand(&env, "git-50", "latest");
+    delete_manifest(&env, &stranger.images[0]);
+    let last = approved_release(&env, "refs/tags/v1.5.3", "60");
+    let refused =
+        promote(&env, &last, &[]).exits(1).fails_with(&format!("--adopt {}", stranger.digest)).json();
     let latest = &refused["tags"].as_array().unwrap()[3];
     assert_eq!(latest["reason"], "tag-unverified");
     assert!(latest["detail"].as_str().unwrap().contains("child-absent"), "{latest}");
@@ -489,15 +521,15 @@ fn a_release_whose_images_were_deleted_holds_none_up() {
 /// The old workflow pushed `latest` for each commit, and `1` for each git tag.
 #[test]
 fn tags_of_several_old_images_are_adopted() {
-    let env = start_env(LINES);
+    let env = start_env(LINE_RULES);
     env.push("latest", "amd64", "the last commit");
     env.push("1", "amd64", "the last release");
-    let mut old = ["1", "latest"].map(|tag| env.named(tag).unwrap());
+    let mut old = ["1", "latest"].map(|tag| env.tag_digest(tag).unwrap());
     old.sort();
     let both = old.join(",");
-    let first = released(&env, "refs/tags/v1.5.0", "10");
-    promote(&env, &first, &["--adopt", &old[0]]).exits(1).says(&format!("--adopt {both}"));
-    assert_eq!(env.named("1.5.0"), None);
+    let first = approved_release(&env, "refs/tags/v1.5.0", "10");
+    promote(&env, &first, &["--adopt", &old[0]]).exits(1).fails_with(&format!("--adopt {both}"));
+    assert_eq!(env.tag_digest("1.5.0"), None);
     let report = promote(&env, &first, &["--adopt", &both]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.5 created", "1.5.0 created", "latest moved"]);
 }
@@ -505,43 +537,46 @@ fn tags_of_several_old_images_are_adopted() {
 /// Projects that package the version of another one count their builds after a `+`.
 #[test]
 fn versions_that_differ_in_build_metadata_need_tags_of_their_own() {
-    let env = TestEnv::open();
-    let first = released(&env, "refs/tags/v1.30.1+k3s1", "10");
+    let env = TestEnv::start();
+    let first = approved_release(&env, "refs/tags/v1.30.1+k3s1", "10");
     assert_eq!(
         tag_results(&promote(&env, &first, &[]).exits(0).json()),
         ["1.30.1 created", "latest created"]
     );
-    let second = released(&env, "refs/tags/v1.30.1+k3s2", "20");
+    let second = approved_release(&env, "refs/tags/v1.30.1+k3s2", "20");
     let own = "v1.30.1-k3s2,latest";
-    promote(&env, &second, &[]).exits(1).says("build metadata").says(&format!("`--tag {own}`"));
+    promote(&env, &second, &[]).exits(1).fails_with("build metadata").fails_with(&format!("`--tag {own}`"));
     let report = promote(&env, &second, &["--tag", own]).exits(0).json();
     assert_eq!(tag_results(&report), ["v1.30.1-k3s2 created", "latest moved"]);
-    env.quorate(&["verify", &env.at("v1.30.1-k3s2"), &env.at("latest")]).exits(0);
+    env.quorate(&["verify", &env.reference("v1.30.1-k3s2"), &env.reference("latest")]).exits(0);
     // If the policy has no such tags, only another version helps.
-    let env = self::start_env(LINES);
-    promote(&env, &released(&env, "refs/tags/v1.30.1+k3s1", "10"), &[]).exits(0);
-    let second = released(&env, "refs/tags/v1.30.1+k3s2", "20");
-    promote(&env, &second, &[]).exits(1).says("build metadata").says("choose a new version");
+    let env = self::start_env(LINE_RULES);
+    promote(&env, &approved_release(&env, "refs/tags/v1.30.1+k3s1", "10"), &[]).exits(0);
+    let second = approved_release(&env, "refs/tags/v1.30.1+k3s2", "20");
+    promote(&env, &second, &[]).exits(1).fails_with("build metadata").fails_with("choose a new version");
 }
 
 #[test]
 fn a_refusal_names_how_a_tag_was_changed() {
-    let env = start_env(LINES);
-    promote(&env, &released(&env, "refs/tags/v1.5.0", "10"), &[]).exits(0);
+    let env = start_env(LINE_RULES);
+    promote(&env, &approved_release(&env, "refs/tags/v1.5.0", "10"), &[]).exits(0);
     // The git tag was deleted, and created on another commit.
-    let again = released(&env, "refs/tags/v1.5.0", "20");
-    let refused =
-        promote(&env, &again, &[]).exits(1).says("tag-immutable").says("release under a new version").json();
+    let again = approved_release(&env, "refs/tags/v1.5.0", "20");
+    let refused = promote(&env, &again, &[])
+        .exits(1)
+        .fails_with("tag-immutable")
+        .fails_with("release under a new version")
+        .json();
     assert_eq!(refused["outcome"], "refused");
     // `docker pull`, `docker tag` and `docker push` leave the image of one platform.
-    by_hand_as(&env, "git-10-amd64", "latest", image::MANIFEST);
-    env.quorate(&["verify", &env.at("latest")]).exits(1).says("not-an-index");
-    let next = released(&env, "refs/tags/v1.5.1", "30");
-    let refused = promote(&env, &next, &[]).exits(1).says("tag-unverified").json();
+    move_tag_by_hand_as(&env, "git-10-amd64", "latest", image::MANIFEST);
+    env.quorate(&["verify", &env.reference("latest")]).exits(1).fails_with("not-an-index");
+    let next = approved_release(&env, "refs/tags/v1.5.1", "30");
+    let refused = promote(&env, &next, &[]).exits(1).fails_with("tag-unverified").json();
     assert!(refused["tags"].to_string().contains("not-an-index"), "{refused}");
     let empty =
         br#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[]}"#;
     let kind = "application/vnd.oci.image.index.v1+json";
     assert_eq!(client::put_manifest(&env.host(), "acme/app", "empty", kind, empty).unwrap(), 201);
-    env.quorate(&["verify", &env.at("empty")]).exits(1).says("platform-missing");
+    env.quorate(&["verify", &env.reference("empty")]).exits(1).fails_with("platform-missing");
 }

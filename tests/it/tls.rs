@@ -12,8 +12,8 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use quorate_bed::image::Image;
-use quorate_bed::{Answer, Auth, Authority, Fault, FaultAction, Registry, RegistryOptions};
-use quorate_support::{AMD64, COMMIT, NAR_HASH, Run, TestEnv};
+use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, TlsAuthority};
+use quorate_support::{AMD64, COMMIT, NAR_HASH, ProgramOutput, TestEnv};
 
 /// A proxy that records the first line of each connection.
 struct Proxy {
@@ -28,17 +28,17 @@ impl Proxy {
     }
 
     /// A SOCKS proxy that connects every name to `tunnel` (RFC 1928).
-    fn socks(tunnel: SocketAddr) -> Self {
+    fn start_socks(tunnel: SocketAddr) -> Self {
         Self::listen("socks5h", move |mut client, lines| {
             // The version, and the login methods.
-            let ways = take(&mut client, 2)[1];
-            take(&mut client, ways);
+            let ways = read_bytes(&mut client, 2)[1];
+            read_bytes(&mut client, ways);
             client.write_all(&[5, 0]).unwrap();
             // The command is to connect to a name, not to an address.
-            assert_eq!(take(&mut client, 4), [5, 1, 0, 3]);
-            let length = take(&mut client, 1)[0];
-            let name = String::from_utf8(take(&mut client, length)).unwrap();
-            let port = u16::from_be_bytes(take(&mut client, 2).try_into().unwrap());
+            assert_eq!(read_bytes(&mut client, 4), [5, 1, 0, 3]);
+            let length = read_bytes(&mut client, 1)[0];
+            let name = String::from_utf8(read_bytes(&mut client, length)).unwrap();
+            let port = u16::from_be_bytes(read_bytes(&mut client, 2).try_into().unwrap());
             lines.lock().unwrap().push(format!("{name}:{port}"));
             client.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).unwrap();
             relay(client, TcpStream::connect(tunnel).unwrap());
@@ -60,7 +60,7 @@ impl Proxy {
     }
 
     /// The requests since the last call. A client may open a connection that it does not use.
-    fn asked(&self) -> Vec<String> {
+    fn take_requests(&self) -> Vec<String> {
         let asked = std::mem::take(&mut *self.asked.lock().unwrap());
         asked.into_iter().filter(|line| !line.is_empty()).collect()
     }
@@ -84,7 +84,7 @@ fn forward(mut client: TcpStream, tunnel: SocketAddr, plain: SocketAddr, lines: 
     relay(client, server);
 }
 
-fn take(client: &mut TcpStream, length: u8) -> Vec<u8> {
+fn read_bytes(client: &mut TcpStream, length: u8) -> Vec<u8> {
     let mut bytes = vec![0; length.into()];
     client.read_exact(&mut bytes).unwrap();
     bytes
@@ -102,32 +102,32 @@ fn relay(mut client: TcpStream, mut server: TcpStream) {
 }
 
 fn start_env() -> TestEnv {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     for architecture in ["amd64", "arm64"] {
         env.push(architecture, architecture, "hello");
     }
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     env
 }
 
-fn plain(env: &TestEnv) -> SocketAddr {
+fn plain_address(env: &TestEnv) -> SocketAddr {
     env.host().parse().unwrap()
 }
 
 /// Reads two images from `host`.
-fn read(env: &TestEnv, host: &str, more: &[&str], environment: &[(&str, &str)]) -> Run {
+fn read_images(env: &TestEnv, host: &str, more: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
     let [target, amd64, arm64] = ["all", "amd64", "arm64"].map(|tag| format!("{host}/acme/app:{tag}"));
     run(env, &[&["assemble", "--dry-run", &target, &amd64, &arm64], more].concat(), environment)
 }
 
 /// Runs a command with `environment`, and without the proxies and TLS roots in the environment of the test.
-fn run(env: &TestEnv, arguments: &[&str], environment: &[(&str, &str)]) -> Run {
+fn run(env: &TestEnv, arguments: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
     let mut command = env.command(arguments);
     for name in ["http_proxy", "https_proxy", "all_proxy", "no_proxy", "ssl_cert_file", "ssl_cert_dir"] {
         command.env_remove(name).env_remove(name.to_uppercase());
     }
     let output = command.envs(environment.iter().copied()).stdin(Stdio::null()).output().unwrap();
-    Run {
+    ProgramOutput {
         code: output.status.code().unwrap_or(-1),
         stdout: String::from_utf8(output.stdout).unwrap(),
         stderr: String::from_utf8(output.stderr).unwrap(),
@@ -139,34 +139,34 @@ fn one_http2_connection_serves_a_run() {
     let env = start_env();
     let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
     env.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&env));
+    let proxy = Proxy::start(tls, plain_address(&env));
     let environment = [("HTTPS_PROXY", proxy.url.as_str())];
-    read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
-    assert_eq!(proxy.asked(), ["CONNECT registry.example:443 HTTP/1.1"]);
+    read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    assert_eq!(proxy.take_requests(), ["CONNECT registry.example:443 HTTP/1.1"]);
     // Two manifests and their configurations.
-    let log = env.bed.registry.log();
+    let log = env.bed.registry.requests();
     assert_eq!(log.len(), 4);
     assert!(log.iter().all(|r| r.http2));
 }
 
 #[test]
 fn streamed_uploads_work_over_http2() {
-    let (env, other) = (TestEnv::open(), Registry::start(RegistryOptions::default()));
+    let (env, other) = (TestEnv::start(), Registry::start(RegistryOptions::default()));
     let image = Image::build("linux", "amd64", None, &[("message", b"hello", 0o644)]);
     image.push(&other.host(), "builds/app", "git-1-amd64").unwrap();
     let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
     env.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&env));
+    let proxy = Proxy::start(tls, plain_address(&env));
     let source = format!("{}/builds/app:git-1-amd64", other.host());
     let options = ["--platforms", "linux/amd64", "--ca-file", "ca.pem", "--timeout", "30"];
     let arguments = [&["assemble", "registry.example/acme/app:git-1", &source], &options[..]].concat();
     run(&env, &arguments, &[("HTTPS_PROXY", &proxy.url)]).exits(0);
     // A layer and a configuration, each read and sent once.
-    let sent = env.bed.registry.log();
+    let sent = env.bed.registry.requests();
     let sent: Vec<_> = sent.iter().filter(|r| r.method == "PUT" && r.path.contains("/blobs/")).collect();
     assert_eq!(sent.len(), 2);
     assert!(sent.iter().all(|r| r.http2));
-    assert_eq!(other.log().iter().filter(|r| r.path.ends_with(&image.layer_digest)).count(), 1);
+    assert_eq!(other.requests().iter().filter(|r| r.path.ends_with(&image.layer_digest)).count(), 1);
 }
 
 #[test]
@@ -183,20 +183,20 @@ fn a_token_is_requested_on_the_same_connection() {
     }
     let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
     env.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&env));
+    let proxy = Proxy::start(tls, plain_address(&env));
     let environment = [("HTTPS_PROXY", proxy.url.as_str())];
-    env.bed.registry.clear_log();
-    let run = read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment);
-    run.exits(3).says("registry-denied");
+    env.bed.registry.clear_requests();
+    let run = read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment);
+    run.exits(3).fails_with("registry-denied");
     assert!(env.bed.registry.writes().is_empty());
     // "ci:secret" in base64.
     env.write("config.json", r#"{"auths":{"registry.example":{"auth":"Y2k6c2VjcmV0"}}}"#);
-    proxy.asked();
-    env.bed.registry.clear_log();
-    read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
-    assert_eq!(proxy.asked(), ["CONNECT registry.example:443 HTTP/1.1"]);
+    proxy.take_requests();
+    env.bed.registry.clear_requests();
+    read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    assert_eq!(proxy.take_requests(), ["CONNECT registry.example:443 HTTP/1.1"]);
     // The challenge, the token, two manifests and their configurations.
-    let log = env.bed.registry.log();
+    let log = env.bed.registry.requests();
     assert_eq!(log.len(), 6);
     assert!(log.iter().all(|r| r.http2));
     assert_eq!(log.iter().filter(|r| r.path == "/token").count(), 1);
@@ -207,11 +207,11 @@ fn a_registry_without_http2_works() {
     let env = start_env();
     let (tls, ca) = env.bed.registry.listen_tls("registry.example", false);
     env.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&env));
+    let proxy = Proxy::start(tls, plain_address(&env));
     let environment = [("HTTPS_PROXY", proxy.url.as_str())];
-    read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
-    assert!(proxy.asked().iter().all(|line| line.starts_with("CONNECT registry.example:443 ")));
-    let log = env.bed.registry.log();
+    read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    assert!(proxy.take_requests().iter().all(|line| line.starts_with("CONNECT registry.example:443 ")));
+    let log = env.bed.registry.requests();
     assert_eq!(log.len(), 4);
     assert!(log.iter().all(|r| !r.http2));
 }
@@ -224,7 +224,7 @@ fn only_trusted_certificates_are_accepted() {
     env.write("ca.pem", ca);
     env.write("other.pem", other);
     env.write("none.pem", "nothing\n");
-    let proxy = Proxy::start(tls, plain(&env));
+    let proxy = Proxy::start(tls, plain_address(&env));
     let absolute = |name: &str| env.path(name).display().to_string();
     let (ca, other) = (absolute("ca.pem"), absolute("other.pem"));
     // The host, the option, `SSL_CERT_FILE`, and the reason if the command fails.
@@ -240,11 +240,11 @@ fn only_trusted_certificates_are_accepted() {
         ("registry.example", Some("absent.pem"), None, Some("registry-setup")),
         ("registry.example", None, Some(&absolute("absent.pem")), Some("registry-setup")),
     ] {
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         let more: Vec<&str> = option.map_or(vec![], |file| vec!["--ca-file", file]);
         let mut environment = vec![("HTTPS_PROXY", proxy.url.as_str())];
         environment.extend(variable.map(|file| ("SSL_CERT_FILE", file.as_str())));
-        let run = read(&env, host, &more, &environment);
+        let run = read_images(&env, host, &more, &environment);
         match expected {
             None => assert_eq!(run.code, 0, "{host} {option:?} {variable:?}: {}", run.stderr),
             Some(reason) => {
@@ -253,7 +253,7 @@ fn only_trusted_certificates_are_accepted() {
                 let hint = if host == "another.example" { "check the name" } else { "--ca-file" };
                 assert!(run.stderr.contains(hint), "{host} {option:?} {variable:?}: {}", run.stderr);
                 run.exits(3);
-                assert!(env.bed.registry.log().is_empty(), "no request was sent");
+                assert!(env.bed.registry.requests().is_empty(), "no request was sent");
             }
         }
     }
@@ -264,7 +264,7 @@ fn only_trusted_certificates_are_accepted() {
 fn a_self_signed_certificate_is_trusted_only_for_itself() {
     let (name, day) = ("registry.example", Duration::from_secs(24 * 60 * 60));
     let (env, now) = (start_env(), SystemTime::now());
-    let (own, other) = (Authority::self_signed(name), Authority::self_signed(name));
+    let (own, other) = (TlsAuthority::self_signed(name), TlsAuthority::self_signed(name));
     // The certificate of the server, the trusted certificate, the requested
     // host, and the reason for a refusal.
     for (shown, given, host, refused) in [
@@ -274,25 +274,34 @@ fn a_self_signed_certificate_is_trusted_only_for_itself() {
         (&own, Some(&own), "another.example", Some("not valid for name")),
         (&own.sign_another(name), Some(&own), name, Some("may not sign others")),
         (&own.clone().with_key_of(&other), Some(&own), name, Some("BadSignature")),
-        (&Authority::self_signed_until(name, now - day / 24), None, name, Some("certificate expired")),
-        (&Authority::self_signed_until(name, now + 3 * day), None, name, Some("certificate not valid yet")),
+        (&TlsAuthority::self_signed_until(name, now - day / 24), None, name, Some("certificate expired")),
+        (
+            &TlsAuthority::self_signed_until(name, now + 3 * day),
+            None,
+            name,
+            Some("certificate not valid yet"),
+        ),
     ] {
-        let tls = env.bed.registry.listen_as(shown, true);
-        let proxy = Proxy::start(tls, plain(&env));
-        env.bed.registry.clear_log();
+        let tls = env.bed.registry.listen_tls_with(shown, true);
+        let proxy = Proxy::start(tls, plain_address(&env));
+        env.bed.registry.clear_requests();
         // An expired certificate is refused although it is the trusted one.
         let is_dated = refused.is_some_and(|why| why.starts_with("certificate"));
         let file = given.or(is_dated.then_some(shown));
-        env.write("ca.pem", file.map_or(String::new(), Authority::certificate));
+        env.write("ca.pem", file.map_or(String::new(), TlsAuthority::certificate_pem));
         let more: &[&str] = if file.is_some() { &["--ca-file", "ca.pem"] } else { &[] };
-        let run = read(&env, host, more, &[("HTTPS_PROXY", &proxy.url)]);
+        let run = read_images(&env, host, more, &[("HTTPS_PROXY", &proxy.url)]);
         match refused {
             None => {
-                assert!(run.code == 0 && env.bed.registry.log().iter().all(|r| r.http2), "{}", run.stderr);
+                assert!(
+                    run.code == 0 && env.bed.registry.requests().iter().all(|r| r.http2),
+                    "{}",
+                    run.stderr
+                );
             }
             Some(why) => {
-                run.exits(3).says("registry-unreachable").says(why);
-                assert!(env.bed.registry.log().is_empty(), "no request was sent");
+                run.exits(3).fails_with("registry-unreachable").fails_with(why);
+                assert!(env.bed.registry.requests().is_empty(), "no request was sent");
             }
         }
     }
@@ -301,17 +310,19 @@ fn a_self_signed_certificate_is_trusted_only_for_itself() {
 #[test]
 fn a_ca_file_may_have_any_usual_format() {
     let env = start_env();
-    let own = Authority::self_signed("registry.example");
-    let proxy = Proxy::start(env.bed.registry.listen_as(&own, true), plain(&env));
-    let pem = own.certificate();
+    let own = TlsAuthority::self_signed("registry.example");
+    let proxy = Proxy::start(env.bed.registry.listen_tls_with(&own, true), plain_address(&env));
+    let pem = own.certificate_pem();
     let base64: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
     for file in [
         data_encoding::BASE64.decode(base64.as_bytes()).unwrap(),
         format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes(),
-        format!("subject=CN = registry.example\n{}{pem}", Authority::generate("other.example").root()).into(),
+        format!("subject=CN = registry.example\n{}{pem}", TlsAuthority::generate("other.example").root_pem())
+            .into(),
     ] {
         env.write("ca.crt", file);
-        read(&env, "registry.example", &["--ca-file", "ca.crt"], &[("HTTPS_PROXY", &proxy.url)]).exits(0);
+        read_images(&env, "registry.example", &["--ca-file", "ca.crt"], &[("HTTPS_PROXY", &proxy.url)])
+            .exits(0);
     }
 }
 
@@ -319,8 +330,9 @@ fn a_ca_file_may_have_any_usual_format() {
 #[test]
 fn certificates_for_docker_and_podman_are_used_for_their_host() {
     let env = start_env();
-    let [server, clients] = ["registry.example", "ci"].map(Authority::generate);
-    let proxy = Proxy::start(env.bed.registry.listen_with_client_auth(&clients, &server), plain(&env));
+    let [server, clients] = ["registry.example", "ci"].map(TlsAuthority::generate);
+    let proxy =
+        Proxy::start(env.bed.registry.listen_with_client_auth(&clients, &server), plain_address(&env));
     let home = env.path("home").display().to_string();
     let environment = [("HTTPS_PROXY", proxy.url.as_str()), ("HOME", &home), ("XDG_CONFIG_HOME", "")];
     for (place, host) in [
@@ -332,17 +344,22 @@ fn certificates_for_docker_and_podman_are_used_for_their_host() {
         fs::create_dir_all(env.path(&folder)).unwrap();
         let write = |name: &str, text: String| env.write(&format!("{folder}/{name}"), text);
         let asked = host.trim_end_matches(":443");
-        read(&env, asked, &[], &environment).exits(3).says("(registry-unreachable)");
-        write("ca.crt", server.root());
+        read_images(&env, asked, &[], &environment).exits(3).fails_with("(registry-unreachable)");
+        write("ca.crt", server.root_pem());
         // The registry requires a client certificate, so `--ca-file` does not help.
-        let run = read(&env, asked, &[], &environment).exits(3).says("(registry-unreachable)");
+        let run = read_images(&env, asked, &[], &environment).exits(3).fails_with("(registry-unreachable)");
         assert!(!run.stderr.contains("--ca-file"), "{}", run.stderr);
-        write("client.cert", clients.certificate());
-        read(&env, asked, &[], &environment).exits(3).says("(registry-setup)").says("client.key");
-        write("client.key", clients.key());
-        read(&env, asked, &[], &environment).exits(0);
+        write("client.cert", clients.certificate_pem());
+        read_images(&env, asked, &[], &environment)
+            .exits(3)
+            .fails_with("(registry-setup)")
+            .fails_with("client.key");
+        write("client.key", clients.key_pem());
+        read_images(&env, asked, &[], &environment).exits(0);
         // The files are only for this host and port.
-        read(&env, "registry.example:5001", &[], &environment).exits(3).says("(registry-unreachable)");
+        read_images(&env, "registry.example:5001", &[], &environment)
+            .exits(3)
+            .fails_with("(registry-unreachable)");
         fs::remove_dir_all(env.path("home")).unwrap();
     }
 }
@@ -352,22 +369,22 @@ fn a_socks_proxy_gets_host_names() {
     let env = start_env();
     let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
     env.write("ca.pem", ca);
-    let proxy = Proxy::socks(tls);
+    let proxy = Proxy::start_socks(tls);
     for variable in ["HTTPS_PROXY", "ALL_PROXY"] {
-        read(&env, "registry.example", &["--ca-file", "ca.pem"], &[(variable, &proxy.url)]).exits(0);
-        assert_eq!(proxy.asked(), ["registry.example:443"]);
+        read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &[(variable, &proxy.url)]).exits(0);
+        assert_eq!(proxy.take_requests(), ["registry.example:443"]);
     }
 }
 
 #[test]
 fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     // The log has a self-signed certificate. The rules for registries also apply to signing services.
-    let log = Authority::self_signed("rekor.example");
-    let tls = env.bed.registry.listen_as(&log, true);
-    env.write("ca.pem", log.certificate());
-    let proxy = Proxy::start(tls, plain(&env));
+    let log = TlsAuthority::self_signed("rekor.example");
+    let tls = env.bed.registry.listen_tls_with(&log, true);
+    env.write("ca.pem", log.certificate_pem());
+    let proxy = Proxy::start(tls, plain_address(&env));
     let attest = |more: &[&str]| {
         let config = release.images[0].config_digest.as_str();
         let built = ["--system", AMD64.1, "--config-digest", config, "--nar-hash", NAR_HASH];
@@ -376,11 +393,11 @@ fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
         run(&env, &arguments, &[("HTTPS_PROXY", &proxy.url)])
     };
     let there = ["--rekor-url", "https://rekor.example"];
-    attest(&there).exits(3).says("(service-unreachable)").says("--ca-file");
+    attest(&there).exits(3).fails_with("(service-unreachable)").fails_with("--ca-file");
     // With a trusted certificate, the answer still is not from a log.
-    let answered = attest(&[&there[..], &["--ca-file", "ca.pem"]].concat()).exits(3).says("(service-");
+    let answered = attest(&[&there[..], &["--ca-file", "ca.pem"]].concat()).exits(3).fails_with("(service-");
     assert!(!answered.stderr.contains("--ca-file"), "{}", answered.stderr);
-    let down = attest(&["--rekor-url", "http://127.0.0.1:1"]).exits(3).says("(service-unreachable)");
+    let down = attest(&["--rekor-url", "http://127.0.0.1:1"]).exits(3).fails_with("(service-unreachable)");
     assert!(!down.stderr.contains("--ca-file"), "{}", down.stderr);
     attest(&[]).exits(0);
 }
@@ -388,35 +405,37 @@ fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
 #[test]
 fn plain_http_is_only_for_named_hosts() {
     let env = start_env();
-    let proxy = Proxy::start(plain(&env), plain(&env));
+    let proxy = Proxy::start(plain_address(&env), plain_address(&env));
     let environment = [("HTTP_PROXY", proxy.url.as_str()), ("HTTPS_PROXY", &proxy.url)];
     let host = "plain.example:5000";
-    let refused = read(&env, host, &[], &environment).exits(3).says("registry-unreachable");
+    let refused = read_images(&env, host, &[], &environment).exits(3).fails_with("registry-unreachable");
     assert!(refused.stderr.contains("--plain-http plain.example:5000"), "{}", refused.stderr);
-    assert!(proxy.asked().iter().all(|line| line.starts_with("CONNECT plain.example:5000 ")));
-    assert!(env.bed.registry.log().iter().all(|r| !r.path.starts_with("/v2/")));
+    assert!(proxy.take_requests().iter().all(|line| line.starts_with("CONNECT plain.example:5000 ")));
+    assert!(env.bed.registry.requests().iter().all(|r| !r.path.starts_with("/v2/")));
     for other in ["plain.example", "example:5000"] {
-        read(&env, host, &["--plain-http", other], &environment).exits(3).says("registry-unreachable");
+        read_images(&env, host, &["--plain-http", other], &environment)
+            .exits(3)
+            .fails_with("registry-unreachable");
     }
-    proxy.asked();
-    read(&env, host, &["--plain-http", host], &environment).exits(0);
-    let asked = proxy.asked();
+    proxy.take_requests();
+    read_images(&env, host, &["--plain-http", host], &environment).exits(0);
+    let asked = proxy.take_requests();
     assert!(asked.iter().all(|line| line.starts_with("GET http://plain.example:5000/v2/")), "{asked:?}");
 }
 
 #[test]
 fn loopback_hosts_are_never_reached_through_a_proxy() {
     let env = start_env();
-    let proxy = Proxy::start(plain(&env), plain(&env));
+    let proxy = Proxy::start(plain_address(&env), plain_address(&env));
     let everywhere =
         ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "ALL_PROXY"].map(|name| (name, proxy.url.as_str()));
-    let port = plain(&env).port();
+    let port = plain_address(&env).port();
     for host in [env.host(), format!("localhost:{port}")] {
-        read(&env, &host, &[], &everywhere).exits(0);
+        read_images(&env, &host, &[], &everywhere).exits(0);
     }
-    assert!(proxy.asked().is_empty());
-    read(&env, "plain.example", &["--plain-http", "plain.example"], &everywhere).exits(0);
-    assert!(!proxy.asked().is_empty(), "other hosts are");
+    assert!(proxy.take_requests().is_empty());
+    read_images(&env, "plain.example", &["--plain-http", "plain.example"], &everywhere).exits(0);
+    assert!(!proxy.take_requests().is_empty(), "other hosts are");
 }
 
 /// The answer of Go's `net/http`, which most registries use, to plain http on a TLS port.
@@ -429,29 +448,29 @@ fn loopback_hosts_use_tls_if_they_are_named() {
     env.write("ca.pem", ca);
     let host = format!("localhost:{}", tls.port());
     let wished = ["--ca-file", "ca.pem", "--tls", &host];
-    read(&env, &host, &wished, &[]).exits(0);
+    read_images(&env, &host, &wished, &[]).exits(0);
     // No proxy is used, and `--tls` overrides `--plain-http`.
     let proxy = Proxy::start(tls, tls);
-    read(&env, &host, &wished, &[("HTTPS_PROXY", &proxy.url), ("QUORATE_PLAIN_HTTP", &host)]).exits(0);
-    assert!(proxy.asked().is_empty());
-    assert!(env.bed.registry.log().iter().all(|r| r.http2));
-    env.bed.registry.clear_log();
+    read_images(&env, &host, &wished, &[("HTTPS_PROXY", &proxy.url), ("QUORATE_PLAIN_HTTP", &host)]).exits(0);
+    assert!(proxy.take_requests().is_empty());
+    assert!(env.bed.registry.requests().iter().all(|r| r.http2));
+    env.bed.registry.clear_requests();
     for more in [&wished[2..], &["--ca-file", "ca.pem", "--tls", "localhost"], &wished[..2]] {
-        read(&env, &host, more, &[]).exits(3).says("registry-unreachable");
+        read_images(&env, &host, more, &[]).exits(3).fails_with("registry-unreachable");
     }
-    assert!(env.bed.registry.log().is_empty(), "no request came through");
+    assert!(env.bed.registry.requests().is_empty(), "no request came through");
 }
 
 #[test]
 fn a_server_that_requires_tls_is_recognised() {
     let env = start_env();
-    let answer = Answer::status(400).body("text/plain; charset=utf-8", WANTS_TLS);
-    env.bed.registry.fault(Fault::new(FaultAction::Status(answer)));
+    let answer = CannedResponse::status(400).body("text/plain; charset=utf-8", WANTS_TLS);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(answer)));
     let host = env.host();
-    let run = read(&env, &host, &[], &[]).exits(3).says("registry-refused");
+    let run = read_images(&env, &host, &[], &[]).exits(3).fails_with("registry-refused");
     assert!(run.stderr.contains(&format!("hint: the server requires TLS: --tls {host}")), "{}", run.stderr);
     env.bed.registry.clear_faults();
-    let run = read(&env, &host, &["--tls", &host], &[]).exits(3).says("registry-unreachable");
+    let run = read_images(&env, &host, &["--tls", &host], &[]).exits(3).fails_with("registry-unreachable");
     assert!(run.stderr.contains(&format!("leave out --tls {host}")), "{}", run.stderr);
-    read(&env, &host, &[], &[]).exits(0);
+    read_images(&env, &host, &[], &[]).exits(0);
 }

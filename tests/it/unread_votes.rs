@@ -1,28 +1,28 @@
 //! A dissent that can be read counts, and a failed read is never an empty result.
 
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
-use quorate_support::{AMD64, NAR_HASH, Release, Run, TestEnv};
+use quorate_support::{AMD64, NAR_HASH, ProgramOutput, Release, TestEnv};
 
 /// A release with a quorum, which `promote --to` has copied from the registry of the test environment to a mirror.
-struct Mirrored {
+struct MirroredRelease {
     env: TestEnv,
     release: Release,
     mirror: Registry,
 }
 
-impl Mirrored {
+impl MirroredRelease {
     fn new() -> Self {
-        let (env, mirror) = (TestEnv::open(), Registry::start(RegistryOptions::default()));
-        let release = env.agreed("git-1", "1");
+        let (env, mirror) = (TestEnv::start(), Registry::start(RegistryOptions::default()));
+        let release = env.approved_release("git-1", "1");
         let mirrored = Self { env, release, mirror };
         let Self { env, release, .. } = &mirrored;
         let origin = format!("repository = \"{}\"", env.repository());
         let rule = format!("repository = \"{}\"\nnames = [\"{}\"]", mirrored.repository(), env.repository());
-        env.write("mirror.toml", env.policy(2).replacen(&origin, &rule, 1));
+        env.write("mirror.toml", env.policy_text(2).replacen(&origin, &rule, 1));
         mirrored
             .run(&["promote", &release.reference, "--to", &mirrored.repository(), "--tag", "1.0.0"])
             .exits(0);
-        env.settings();
+        env.install_node_settings();
         std::fs::copy(env.path("mirror.toml"), env.path("etc/quorate.toml")).unwrap();
         env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
         mirrored
@@ -32,7 +32,7 @@ impl Mirrored {
         format!("{}/mirror/app", self.mirror.host())
     }
 
-    fn run(&self, arguments: &[&str]) -> Run {
+    fn run(&self, arguments: &[&str]) -> ProgramOutput {
         self.env.quorate_with(arguments, &[("QUORATE_POLICY", "mirror.toml")])
     }
 
@@ -52,32 +52,32 @@ impl Mirrored {
     }
 }
 
-fn dissent(env: &TestEnv, release: &Release) -> Run {
+fn dissent(env: &TestEnv, release: &Release) -> ProgramOutput {
     let other = NAR_HASH.replace("pQpa", "aaaa");
     env.attest(release, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0)
 }
 
 #[test]
 fn a_later_dissent_at_the_origin_counts_in_a_mirror() {
-    let mirrored = Mirrored::new();
+    let mirrored = MirroredRelease::new();
     assert_eq!(mirrored.judge("its origin"), [(0, false); 4]);
     dissent(&mirrored.env, &mirrored.release);
     assert_eq!(mirrored.judge("a builder disagrees"), [(1, true); 4]);
     // The node has kept the dissent. The other commands cannot know it.
-    mirrored.env.bed.registry.fault(Fault::status(503));
+    mirrored.env.bed.registry.add_fault(Fault::status(503));
     assert_eq!(mirrored.judge("its origin cannot be reached"), [(0, true), (0, true), (0, true), (1, false)]);
 }
 
 #[test]
 fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
-    let mirrored = Mirrored::new();
+    let mirrored = MirroredRelease::new();
     let origin = &mirrored.env.bed.registry;
-    origin.fault(Fault::new(FaultAction::Reset));
+    origin.add_fault(Fault::new(FaultAction::Reset));
     assert_eq!(mirrored.judge("its origin cannot be reached"), [(0, true); 4]);
     let report = mirrored.run(&["verify", &format!("{}:1.0.0", mirrored.repository()), "-o", "json"]).json();
     assert_eq!(report["notes"][0]["code"], "origin-unread");
     origin.clear_faults();
-    origin.fault(Fault::status(403));
+    origin.add_fault(Fault::status(403));
     let [verify, pack, promote, (node, _)] =
         mirrored.judge("which the policy lists in `names`, cannot be read");
     assert_eq!([verify, pack, promote], [(3, true); 3]);
@@ -86,33 +86,35 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
 
 #[test]
 fn the_origin_needs_an_answer_of_its_other_names() {
-    let Mirrored { env, release, mirror } = Mirrored::new();
+    let MirroredRelease { env, release, mirror } = MirroredRelease::new();
     let names = format!("quorum = 2\nnames = [\"{}\", \"{}/mirror/app\"]", env.repository(), mirror.host());
-    env.write("quorate.toml", env.policy(2).replacen("quorum = 2", &names, 1));
+    env.write("quorate.toml", env.policy_text(2).replacen("quorum = 2", &names, 1));
     env.quorate(&["verify", &release.reference]).exits(0);
-    mirror.fault(Fault::status(503));
+    mirror.add_fault(Fault::status(503));
     env.quorate(&["verify", &release.reference])
         .exits(3)
-        .says("mirror/app`, which the policy lists in `names`");
+        .fails_with("mirror/app`, which the policy lists in `names`");
     // A known dissent is a refusal, whatever the other repository has.
     dissent(&env, &release);
-    env.quorate(&["verify", &release.reference]).exits(1).says("a builder disagrees");
+    env.quorate(&["verify", &release.reference]).exits(1).fails_with("a builder disagrees");
 }
 
 #[test]
 fn a_dissent_that_is_not_listed_yet_stops_a_promotion() {
-    let env = TestEnv::open();
-    let release = env.agreed("git-1", "1");
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
     let path = format!("/v2/acme/app/referrers/{}", release.images[0].manifest_digest);
     let cached_list = client::get(&env.host(), &path, None).unwrap().body;
-    env.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list.clone())).path(&path));
+    env.bed.registry.add_fault(Fault::new(FaultAction::Replace(cached_list.clone())).path(&path));
     env.quorate(&["promote", &release.reference, "--dry-run"]).exits(0);
     dissent(&env, &release);
-    env.bed.registry.fault(Fault::status(403).path(".q-basement.0"));
-    env.quorate(&["promote", &release.reference]).exits(3).says("registry-denied");
+    env.bed.registry.add_fault(Fault::status(403).path(".q-basement.0"));
+    env.quorate(&["promote", &release.reference]).exits(3).fails_with("registry-denied");
     env.bed.registry.clear_faults();
-    env.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list)).path(&path));
-    env.quorate(&["promote", &release.reference]).exits(1).says("a builder disagrees");
-    env.quorate(&["pack", &release.reference, "--out", "app.pack.json"]).exits(1).says("a builder disagrees");
-    assert_eq!(env.named("latest"), None);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Replace(cached_list)).path(&path));
+    env.quorate(&["promote", &release.reference]).exits(1).fails_with("a builder disagrees");
+    env.quorate(&["pack", &release.reference, "--out", "app.pack.json"])
+        .exits(1)
+        .fails_with("a builder disagrees");
+    assert_eq!(env.tag_digest("latest"), None);
 }

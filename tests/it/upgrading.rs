@@ -4,22 +4,22 @@
 
 use std::fs;
 
-use quorate_bed::Authority;
-use quorate_support::webhook_client::{WebhookClient, pod};
-use quorate_support::{AMD64, ARM64, Run, SOURCE, TestEnv, build};
+use quorate_bed::TlsAuthority;
+use quorate_support::webhook_client::{WebhookClient, pod_with_image};
+use quorate_support::{AMD64, ARM64, ProgramOutput, SOURCE, TestEnv, build_image};
 use serde_json::{Value, json};
 
-const PAGE: &str = include_str!("../../CHANGELOG.md");
+const CHANGELOG: &str = include_str!("../../CHANGELOG.md");
 
 /// The code on the page that begins with this text.
-fn line(begins: &str) -> String {
-    let found = PAGE.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
+fn changelog_line(begins: &str) -> String {
+    let found = CHANGELOG.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
     found.unwrap_or_else(|| panic!("the page has no line `{begins}`")).to_owned()
 }
 
 /// Writes a policy for images of one platform that one builder releases, with one more line.
 fn write_policy(env: &TestEnv, more: &str) {
-    let policy = env.policy(1).replace(", \"linux/arm64\"", "");
+    let policy = env.policy_text(1).replace(", \"linux/arm64\"", "");
     env.write(
         "quorate.toml",
         policy.replacen("quorum = 1\n", &format!("quorum = 1\nsingle = true\n{more}\n"), 1),
@@ -32,92 +32,95 @@ fn push_and_attest(env: &TestEnv, sequence: &str, git_ref: &str) -> String {
     let image = env.push(&tag, AMD64.0, &tag);
     let commit = format!("{sequence:0>40}");
     let more = ["--sequence", sequence, "--commit", &commit, "--ref", git_ref];
-    env.attest_as(&env.at(&tag), "github", AMD64.1, &image.config_digest, &more).exits(0);
-    env.at(&tag)
+    env.attest_as(&env.reference(&tag), "github", AMD64.1, &image.config_digest, &more).exits(0);
+    env.reference(&tag)
 }
 
 #[test]
 fn a_repeated_push_compresses_a_tag_again() {
-    let env = TestEnv::open();
-    env.write("image.tar", build("amd64", "hello").docker_archive());
+    let env = TestEnv::start();
+    env.write("image.tar", build_image("amd64", "hello").docker_archive());
     let push = |tag: &str, more: &str| {
-        let target = env.at(tag);
+        let target = env.reference(tag);
         let arguments = ["push", "image.tar", &target].into_iter().chain(more.split_whitespace());
         env.quorate(&arguments.collect::<Vec<_>>()).exits(0);
-        env.named(tag)
+        env.tag_digest(tag)
     };
     let (plain, compressed) = (push("git-a", "--compress none"), push("git-b", ""));
     assert_eq!(push("git-a", ""), plain);
-    assert_eq!(push("git-a", &line("--compress gzip")), compressed);
+    assert_eq!(push("git-a", &changelog_line("--compress gzip")), compressed);
 }
 
 #[test]
 fn latest_follows_every_build_again() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let promote = |image: &str, tags: &str| env.quorate(&["promote", image, "--tag", tags]);
     write_policy(&env, "");
     let (release, next) =
         (push_and_attest(&env, "10", "refs/tags/v1.0.0"), push_and_attest(&env, "20", "refs/heads/main"));
     promote(&release, "1.0.0,latest").exits(0);
-    let newest = env.named("latest");
+    let newest = env.tag_digest("latest");
     promote(&next, "latest");
-    assert_eq!(env.named("latest"), newest);
+    assert_eq!(env.tag_digest("latest"), newest);
 
-    let rules = line("tag = [{ name = \"latest\", rule = \"forward\"");
+    let rules = changelog_line("tag = [{ name = \"latest\", rule = \"forward\"");
     write_policy(&env, &rules);
     promote(&next, "latest").exits(0);
-    assert_eq!(env.named("latest"), env.named("git-20"));
+    assert_eq!(env.tag_digest("latest"), env.tag_digest("git-20"));
     // Older releases and existing versions are refused as before.
-    promote(&release, "latest").exits(1).says("tag-backwards");
-    promote(&next, "1.0.0").exits(1).says("tag-immutable");
+    promote(&release, "latest").exits(1).fails_with("tag-backwards");
+    promote(&next, "1.0.0").exits(1).fails_with("tag-immutable");
     let checked = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     assert_eq!(checked["images"][0]["tags"][0]["rule"], "forward");
 }
 
 #[test]
 fn an_empty_variable_is_an_error_again() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     write_policy(&env, "");
     let release = push_and_attest(&env, "10", "refs/tags/v1.2.0");
-    let input = line("tags: ");
+    let input = changelog_line("tags: ");
     let input = input.trim_start_matches("tags: ").trim_matches('"');
     let tags = |variable: &str| format!("--tag={}", input.replace("${{ vars.TAGS }}", variable));
-    env.quorate(&["promote", &release, &tags("")]).exits(2).says("is not a tag");
-    assert_eq!(env.named("latest"), None);
+    env.quorate(&["promote", &release, &tags("")]).exits(2).fails_with("is not a tag");
+    assert_eq!(env.tag_digest("latest"), None);
     env.quorate(&["promote", &release, &tags("latest,1.2.0")]).exits(0);
-    assert!(env.named("latest").is_some() && env.named("1.2.0").is_some());
+    assert!(env.tag_digest("latest").is_some() && env.tag_digest("1.2.0").is_some());
 }
 
 #[test]
 fn version_tags_begin_with_v_again() {
-    let env = TestEnv::open();
-    write_policy(&env, &line("tag = [{ name = \"latest\", rule = \"newest\""));
+    let env = TestEnv::start();
+    write_policy(&env, &changelog_line("tag = [{ name = \"latest\", rule = \"newest\""));
     let release = push_and_attest(&env, "10", "refs/tags/v1.2.0");
     env.quorate(&["promote", &release]).exits(0);
-    assert_eq!((env.named("latest"), env.named("1.2.0")), (env.named("v1.2.0"), None));
-    assert!(env.named("v1.2.0").is_some());
+    assert_eq!((env.tag_digest("latest"), env.tag_digest("1.2.0")), (env.tag_digest("v1.2.0"), None));
+    assert!(env.tag_digest("v1.2.0").is_some());
 }
 
 /// The manifest digest of this image in release af3bda1.
-const PLAIN: &str = "sha256:90dd88212374626347b50f30b49204038600d47a17407229c94df6b415bdb868";
+const UNCOMPRESSED_DIGEST: &str = "sha256:90dd88212374626347b50f30b49204038600d47a17407229c94df6b415bdb868";
 
 #[test]
 fn push_gives_the_old_digest_again() {
-    let env = TestEnv::open();
-    env.write("image.tar", build("amd64", "hello").docker_archive());
-    let digest = |run: Run| run.exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
+    let env = TestEnv::start();
+    env.write("image.tar", build_image("amd64", "hello").docker_archive());
+    let digest = |run: ProgramOutput| run.exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
     let push = ["push", "image.tar", "r.example/app", "--dry-run", "-o", "json"];
-    assert_ne!(digest(env.quorate(&push)), PLAIN);
-    let option = line("--compress none");
-    assert_eq!(digest(env.quorate(&[&push[..], &option.split(' ').collect::<Vec<_>>()].concat())), PLAIN);
-    let variable = line("QUORATE_COMPRESS");
-    assert_eq!(digest(env.quorate_with(&push, &[variable.split_once('=').unwrap()])), PLAIN);
+    assert_ne!(digest(env.quorate(&push)), UNCOMPRESSED_DIGEST);
+    let option = changelog_line("--compress none");
+    assert_eq!(
+        digest(env.quorate(&[&push[..], &option.split(' ').collect::<Vec<_>>()].concat())),
+        UNCOMPRESSED_DIGEST
+    );
+    let variable = changelog_line("QUORATE_COMPRESS");
+    assert_eq!(digest(env.quorate_with(&push, &[variable.split_once('=').unwrap()])), UNCOMPRESSED_DIGEST);
 }
 
 #[test]
 fn a_dissent_by_another_spelling_is_waived() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let vote = |builder: &str, more: &[&str]| {
         for (_, system) in [AMD64, ARM64] {
             env.attest(&release, builder, system, more).exits(0);
@@ -136,22 +139,22 @@ fn a_dissent_by_another_spelling_is_waived() {
         cells.filter(|cell| cell["builder"] == "garnix").map(|cell| cell["statements"][0].clone());
     let statements: Vec<Value> = statements.collect();
     assert_eq!(statements.len(), 2, "{found:#}");
-    let waiver = line("waive = ");
+    let waiver = changelog_line("waive = ");
     let entry = waiver.trim_start_matches("waive = [").trim_end_matches(']');
     let waive = statements.iter().map(|one| entry.replace("sha256:…", one.as_str().unwrap()));
     let waive: Vec<String> = waive.collect();
-    env.write("quorate.toml", format!("waive = [{}]\n{}", waive.join(", "), env.policy(2)));
+    env.write("quorate.toml", format!("waive = [{}]\n{}", waive.join(", "), env.policy_text(2)));
     assert_eq!(verify().exits(0).json()["verdict"], "met");
 }
 
 #[test]
 fn only_the_refs_that_are_named_count() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let other = push_and_attest(&env, "10", "refs/heads/other");
     let verify = || env.quorate(&["verify", &other]);
     write_policy(&env, "refs = [\"refs/heads/*\"]");
     verify().exits(0);
-    write_policy(&env, &line("refs = [\"refs/heads"));
+    write_policy(&env, &changelog_line("refs = [\"refs/heads"));
     verify().exits(1);
     let main = push_and_attest(&env, "20", "refs/heads/main");
     env.quorate(&["verify", &main]).exits(0);
@@ -160,12 +163,12 @@ fn only_the_refs_that_are_named_count() {
 /// The `jq` filter on the page leaves out only this weakness.
 #[test]
 fn names_that_look_alike_can_be_left_out() {
-    let env = TestEnv::open();
-    let policy = env.policy(2).replace("\"GitHub\"", "\"Acme I\"").replace("\"Acme\"", "\"Acme l\"");
+    let env = TestEnv::start();
+    let policy = env.policy_text(2).replace("\"GitHub\"", "\"Acme I\"").replace("\"Acme\"", "\"Acme l\"");
     let sources = format!("quorum = 2\nsources = [{SOURCE:?}]\n");
     env.write("quorate.toml", policy.replacen("quorum = 2\n", &sources, 1));
     env.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(1);
-    let line = line("quorate policy check");
+    let line = changelog_line("quorate policy check");
     let (command, filter) = line.split_once(" | jq -e ").unwrap();
     assert_eq!(filter, "'[.images[].weak[] | select(.code != \"alike\")] == []'");
     let words: Vec<&str> = command.split(' ').skip(1).collect();
@@ -177,61 +180,61 @@ fn names_that_look_alike_can_be_left_out() {
 
 #[test]
 fn a_local_registry_is_asked_without_tls_again() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     let folder = format!(".docker/certs.d/{}", env.host());
     fs::create_dir_all(env.path(&folder)).unwrap();
-    env.write(&format!("{folder}/ca.crt"), Authority::generate("localhost").root());
+    env.write(&format!("{folder}/ca.crt"), TlsAuthority::generate("localhost").root_pem());
     let resolve = ["resolve", &release.reference];
     env.quorate(&[&resolve[..], &["--timeout", "2"]].concat()).exits(3);
-    let option = line("--plain-http").replace("localhost:5000", &env.host());
+    let option = changelog_line("--plain-http").replace("localhost:5000", &env.host());
     env.quorate(&[&resolve[..], &option.split(' ').collect::<Vec<_>>()].concat()).exits(0);
-    env.quorate_with(&resolve, &[(&line("QUORATE_PLAIN_HTTP"), &env.host())]).exits(0);
+    env.quorate_with(&resolve, &[(&changelog_line("QUORATE_PLAIN_HTTP"), &env.host())]).exits(0);
 }
 
 /// `tests/it/assemble.rs` runs this option.
 #[test]
 fn the_platforms_of_one_image_can_be_named() {
-    assert_eq!(line("--platforms"), "--platforms linux/amd64");
+    assert_eq!(changelog_line("--platforms"), "--platforms linux/amd64");
 }
 
 #[test]
 fn a_date_tag_fits_any_version_again() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     write_policy(&env, "");
     let release = push_and_attest(&env, "10", "refs/tags/v1.4.2");
     let promote = || env.quorate(&["promote", &release, "--tag", "2026.01.05,1.4.2,latest"]);
-    promote().exits(1).says("tag-version");
-    write_policy(&env, &line("tag = [{ name = \"20*\""));
+    promote().exits(1).fails_with("tag-version");
+    write_policy(&env, &changelog_line("tag = [{ name = \"20*\""));
     promote().exits(0);
-    env.quorate(&["verify", &env.at("2026.01.05")]).exits(0);
+    env.quorate(&["verify", &env.reference("2026.01.05")]).exits(0);
 }
 
 #[test]
 fn a_strict_check_accepts_branches_again() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let check = |more: &str| {
         let latest = "tag = [{ name = \"latest\", rule = \"newest\", refs = [\"refs/tags/v*\"] }]";
         let rule = format!("quorum = 2\nsources = [{SOURCE:?}]\n{latest}\n{more}\n");
-        env.write("quorate.toml", env.policy(2).replacen("quorum = 2\n", &rule, 1));
+        env.write("quorate.toml", env.policy_text(2).replacen("quorum = 2\n", &rule, 1));
         env.quorate(&["policy", "check", "quorate.toml", "--strict"])
     };
     assert!(check("").exits(1).stdout.contains("any-branch"));
-    check(&line("refs = [\"refs/*\"]")).exits(0);
+    check(&changelog_line("refs = [\"refs/*\"]")).exits(0);
 }
 
 #[test]
 fn a_workload_with_a_refused_image_gets_a_warning_again() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", "version = 1\nmode = \"enforce\"\n");
-    let pod = pod(&env.release("git-1", "1").reference);
+    let pod = pod_with_image(&env.assemble_candidate("git-1", "1").reference);
     let deployment = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "spec": { "template": pod } });
     let ask = |options: &[&str], object: &Value| {
-        let webhook = WebhookClient::with(&env, options);
-        tokio::runtime::Runtime::new().unwrap().block_on(webhook.ask("/validate", "shop", object))
+        let webhook = WebhookClient::start_with(&env, options);
+        tokio::runtime::Runtime::new().unwrap().block_on(webhook.review("/validate", "shop", object))
     };
     assert_eq!(ask(&[], &deployment)["allowed"], false);
-    let option = line("--refuse-only-pods");
+    let option = changelog_line("--refuse-only-pods");
     let response = ask(&[&option], &deployment);
     assert!(
         response["allowed"] == true && response["warnings"].to_string().contains("missing"),
@@ -242,7 +245,7 @@ fn a_workload_with_a_refused_image_gets_a_warning_again() {
 
 #[test]
 fn manifests_ignore_the_variables_of_other_commands_again() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let print = |before: &str| {
         let script = format!(
             "unset QUORATE_TRUSTED_ROOT
@@ -250,18 +253,22 @@ fn manifests_ignore_the_variables_of_other_commands_again() {
             {before} quorate webhook manifests --image ghcr.io/acme/quorate@sha256:{}",
             "a".repeat(64)
         );
-        let objects = Run::of(&mut env.script("sh".as_ref(), &["-c", &script])).exits(0).stdout;
+        let objects = ProgramOutput::from_command(&mut env.script_command("sh".as_ref(), &["-c", &script]))
+            .exits(0)
+            .stdout;
         ["tuf.example", "acme/votes"].map(|value| objects.contains(value))
     };
-    assert_eq!((print(""), print(&line("env -u QUORATE_TUF_URL"))), ([true; 2], [false; 2]));
+    assert_eq!((print(""), print(&changelog_line("env -u QUORATE_TUF_URL"))), ([true; 2], [false; 2]));
 }
 
 #[test]
 fn an_empty_list_of_manifests_is_an_error_again() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let audit = |files: &str| {
-        Run::of(&mut env.script("sh".as_ref(), &["-c", &format!("FILES=; quorate audit {files}")]))
+        ProgramOutput::from_command(
+            &mut env.script_command("sh".as_ref(), &["-c", &format!("FILES=; quorate audit {files}")]),
+        )
     };
-    audit("$FILES").says("no login for Kubernetes");
-    assert_ne!(audit(&line("${FILES")).mentions("FILES: ").code, 0);
+    audit("$FILES").fails_with("no login for Kubernetes");
+    assert_ne!(audit(&changelog_line("${FILES")).mentions("FILES: ").code, 0);
 }

@@ -8,10 +8,10 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, client};
-use quorate_support::{AMD64, ARM64, Release, TestEnv, cell};
+use quorate_support::{AMD64, ARM64, Release, TestEnv, describe_cell};
 use serde_json::json;
 
-const BOTH: [&str; 2] = ["github", "garnix"];
+const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
 fn by_digest(env: &TestEnv, release: &Release) -> String {
     format!("{}@{}", env.repository(), release.digest)
@@ -19,28 +19,28 @@ fn by_digest(env: &TestEnv, release: &Release) -> String {
 
 #[test]
 fn a_tag_is_resolved_once_and_named() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.attest_all(&release, &BOTH);
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &TWO_BUILDERS);
     let run = env.quorate(&["verify", &release.reference]).exits(0);
     let headline = run.stdout.lines().next().unwrap();
     assert!(run.stdout.contains(&format!("\n  {}\n", release.digest)), "{}", run.stdout);
     assert_eq!(headline, format!("✓ approved  {}", by_digest(&env, &release)));
     let document = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
     assert_eq!((&document["tag"], &document["notes"]), (&"git-1".into(), &serde_json::json!([])));
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let document = env.quorate(&["verify", &by_digest(&env, &release), "-o", "json"]).exits(0).json();
     assert!(document["tag"].is_null());
-    assert!(env.bed.registry.log().iter().all(|request| !request.path.contains("git-1")));
+    assert!(env.bed.registry.requests().iter().all(|request| !request.path.contains("git-1")));
 }
 
 #[test]
 fn the_most_severe_result_of_several_images_counts() {
-    let env = TestEnv::open();
-    let (good, short) = (env.release("git-1", "hello"), env.release("git-2", "other"));
-    env.attest_all(&good, &BOTH);
+    let env = TestEnv::start();
+    let (good, short) = (env.assemble_candidate("git-1", "hello"), env.assemble_candidate("git-2", "other"));
+    env.attest_all(&good, &TWO_BUILDERS);
     let (good, short) = (good.reference, short.reference);
-    let (absent, elsewhere) = (env.at("absent"), "localhost:1/acme/app:1".to_owned());
+    let (absent, elsewhere) = (env.reference("absent"), "localhost:1/acme/app:1".to_owned());
     let run = |images: &[&str], code: i32| {
         let arguments = [&["verify", "-o", "json"], images].concat();
         env.quorate(&arguments).exits(code).json()
@@ -68,7 +68,8 @@ fn the_most_severe_result_of_several_images_counts() {
             );
         }
     }
-    let text = env.quorate(&["verify", &good, &short, &absent]).exits(1).says("votes are missing").stdout;
+    let text =
+        env.quorate(&["verify", &good, &short, &absent]).exits(1).fails_with("votes are missing").stdout;
     assert!(
         text.contains("✓ approved")
             && text.contains("✗ refused: votes are missing")
@@ -79,9 +80,9 @@ fn the_most_severe_result_of_several_images_counts() {
 
 #[test]
 fn only_requested_platforms_need_the_quorum() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    for builder in BOTH {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    for builder in TWO_BUILDERS {
         env.attest(&release, builder, AMD64.1, &[]).exits(0);
     }
     let verify = |platform: &str, code: i32| {
@@ -97,19 +98,19 @@ fn only_requested_platforms_need_the_quorum() {
     assert_eq!(absent["refusals"][0]["reason"], "platform-missing");
 
     // A dissent about one platform applies to the whole release.
-    let other = quorate_support::build("arm64", "something else");
+    let other = quorate_support::build_image("arm64", "something else");
     env.attest_as(&release.reference, "basement", ARM64.1, &other.config_digest, &["--record-dissent"])
         .exits(0);
     let refused = verify("linux/amd64", 1);
     assert_eq!(refused["verdict"], "dissent");
-    assert_eq!(cell(&refused, "linux/arm64", "basement"), "dissent signed-dissent");
+    assert_eq!(describe_cell(&refused, "linux/arm64", "basement"), "dissent signed-dissent");
     // `promote` has no such option: a tag needs the quorum on all platforms.
     env.quorate(&["promote", &release.reference, "--tag", "latest", "--platform", "linux/amd64"]).exits(2);
 }
 
 /// Writes the release to a layout, and the bundles of these builders to a folder.
-fn on_disk(env: &TestEnv, builders: &[&str]) -> (Release, String) {
-    let release = env.release("git-1", "hello");
+fn write_to_disk(env: &TestEnv, builders: &[&str]) -> (Release, String) {
+    let release = env.assemble_candidate("git-1", "hello");
     fs::create_dir(env.path("bundles")).unwrap();
     for builder in builders {
         for (architecture, system) in [AMD64, ARM64] {
@@ -117,7 +118,7 @@ fn on_disk(env: &TestEnv, builders: &[&str]) -> (Release, String) {
             env.attest(&release, builder, system, &["--bundle-out", &file, "--no-attach"]).exits(0);
         }
     }
-    let [amd64, arm64] = ["amd64", "arm64"].map(|name| env.at(&format!("git-1-{name}")));
+    let [amd64, arm64] = ["amd64", "arm64"].map(|name| env.reference(&format!("git-1-{name}")));
     env.quorate(&["assemble", "oci:layout:git-1", &amd64, &arm64]).exits(0);
     let reference = by_digest(env, &release);
     (release, reference)
@@ -125,9 +126,9 @@ fn on_disk(env: &TestEnv, builders: &[&str]) -> (Release, String) {
 
 #[test]
 fn a_layout_and_bundles_are_judged_without_a_network() {
-    let env = TestEnv::open();
-    let (release, image) = on_disk(&env, &BOTH);
-    env.bed.registry.clear_log();
+    let env = TestEnv::start();
+    let (release, image) = write_to_disk(&env, &TWO_BUILDERS);
+    env.bed.registry.clear_requests();
     let offline = ["--layout", "layout", "-o", "json"];
     let run = |image: &str, more: &[&str]| env.quorate(&[&["verify", image], &offline[..], more].concat());
     let met = run(&image, &["--bundle", "bundles"]).exits(0).json();
@@ -137,21 +138,21 @@ fn a_layout_and_bundles_are_judged_without_a_network() {
     let some = "bundles/github-amd64.json,bundles/garnix-amd64.json,bundles/github-arm64.json,bundles/github-arm64.json";
     assert_eq!(run(&image, &["--bundle", some]).exits(1).json()["verdict"], "short");
     assert_eq!(run(&image, &[]).exits(1).json()["verdict"], "short");
-    run(&env.at("absent"), &["--bundle", "bundles"]).exits(2).says("there is no image");
+    run(&env.reference("absent"), &["--bundle", "bundles"]).exits(2).fails_with("there is no image");
     // The name in the layout may also be the whole reference.
     let index = fs::read_to_string(env.path("layout/index.json")).unwrap();
     let whole = index.replace("\"git-1\"", &format!("\"{}\"", release.reference));
     assert_ne!(index, whole);
     env.write("layout/index.json", whole);
     run(&release.reference, &["--bundle", "bundles"]).exits(0);
-    assert!(env.bed.registry.log().is_empty(), "the registry was not asked");
-    env.quorate(&["verify", &image, "--layout", "bundles"]).exits(2).says("not an OCI image layout");
+    assert!(env.bed.registry.requests().is_empty(), "the registry was not asked");
+    env.quorate(&["verify", &image, "--layout", "bundles"]).exits(2).fails_with("not an OCI image layout");
 }
 
 #[test]
 fn bundles_from_files_count_in_addition_to_the_registry() {
-    let env = TestEnv::open();
-    let (release, image) = on_disk(&env, &["garnix"]);
+    let env = TestEnv::start();
+    let (release, image) = write_to_disk(&env, &["garnix"]);
     env.attest_all(&release, &["github"]);
     let run = |more: &[&str]| env.quorate(&[&["verify", &image, "-o", "json"], more].concat());
     assert_eq!(run(&[]).exits(1).json()["verdict"], "short");
@@ -168,17 +169,18 @@ fn bundles_from_files_count_in_addition_to_the_registry() {
         assert!(told.contains("ignored") && !told.contains("\n✓"), "{told}");
     }
     fs::create_dir(env.path("empty")).unwrap();
-    run(&["--bundle", "empty"]).exits(2).says("has no bundle");
-    run(&["--bundle", "absent.json"]).exits(2).says("cannot read");
+    run(&["--bundle", "empty"]).exits(2).fails_with("has no bundle");
+    run(&["--bundle", "absent.json"]).exits(2).fails_with("cannot read");
     // Files do not make up for a registry error.
-    env.bed.registry.fault(Fault::status(500).method("GET").path("/referrers/"));
+    env.bed.registry.add_fault(Fault::status(500).method("GET").path("/referrers/"));
     run(&["--bundle", "bundles", "--timeout", "3"]).exits(3);
 }
 
 #[test]
 fn votes_count_only_if_they_are_older_than_a_revocation() {
-    let env = TestEnv::open();
-    let (before, after) = (env.release("git-1", "hello"), env.release("git-2", "later"));
+    let env = TestEnv::start();
+    let (before, after) =
+        (env.assemble_candidate("git-1", "hello"), env.assemble_candidate("git-2", "later"));
     let hour = Duration::from_secs(3600);
     env.bed.tsa.set_time(Some(SystemTime::now() - 2 * hour));
     env.attest_all(&before, &["basement"]);
@@ -189,14 +191,14 @@ fn votes_count_only_if_they_are_older_than_a_revocation() {
     }
     let judged = |release: &Release, code: i32| {
         let document = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(code).json();
-        cell(&document, "linux/amd64", "basement")
+        describe_cell(&document, "linux/amd64", "basement")
     };
     for release in [&before, &after] {
         assert_eq!(judged(release, 0), "counted");
     }
     let from = Timestamp::try_from(SystemTime::now() - hour).unwrap().strftime("%Y-%m-%dT%H:%M:%SZ");
     let revoked = format!("operator = \"Acme\"\nrevoked = {{ from = {from} }}\n");
-    env.write("quorate.toml", env.policy(2).replace("operator = \"Acme\"\n", &revoked));
+    env.write("quorate.toml", env.policy_text(2).replace("operator = \"Acme\"\n", &revoked));
     assert_eq!(judged(&before, 0), "counted");
     assert_eq!(judged(&after, 1), "rejected key-revoked");
     // An attacker with the revoked key can repeat the earlier vote. This changes nothing.
@@ -231,16 +233,16 @@ fn attach_junk(env: &TestEnv, subject: &Image, n: usize) {
 
 #[test]
 fn attachments_of_one_image_use_no_memory_of_another() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let full = [("git-1", "1"), ("git-2", "2"), ("git-3", "3")].map(|(name, sequence)| {
-        let release = env.agreed(name, sequence);
+        let release = env.approved_release(name, sequence);
         (0..9).for_each(|n| attach_junk(&env, &release.images[0], n));
         by_digest(&env, &release)
     });
     for image in &full {
         env.quorate(&["verify", image]).exits(0);
     }
-    let small = by_digest(&env, &env.agreed("git-4", "4"));
+    let small = by_digest(&env, &env.approved_release("git-4", "4"));
     let mut all = vec!["verify", "-o", "json"];
     all.extend(full.iter().chain([&small]).map(String::as_str));
     let document = env.quorate(&all).exits(0).json();
@@ -249,10 +251,10 @@ fn attachments_of_one_image_use_no_memory_of_another() {
 
 #[test]
 fn a_table_of_ten_builders_fits_a_terminal() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
-    let mut policy = env.policy(2);
+    let mut policy = env.policy_text(2);
     for number in 4..=10 {
         let (name, key) = (format!("rebuilder-{number}"), format!("{number}.key"));
         env.quorate(&["key", "generate", &key]).exits(0);

@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use quorate_bed::{Fault, RegistryOptions, client, image};
-use quorate_support::{AMD64, Release, Run, TestEnv, build};
+use quorate_support::{AMD64, ProgramOutput, Release, TestEnv, build_image};
 use serde_json::Value;
 
-const BOTH: [&str; 2] = ["github", "garnix"];
+const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
-fn open_env() -> TestEnv {
+fn start_env() -> TestEnv {
     TestEnv::new(RegistryOptions { referrers: false, ..RegistryOptions::default() })
 }
 
@@ -19,7 +19,7 @@ fn vote_tag(release: &Release, slot: &str, number: usize) -> String {
 
 /// Makes the registry return 404 for all tags of attestations, as if they were new.
 fn hide_tags(env: &TestEnv) {
-    env.bed.registry.fault(Fault::status(404).method("GET").path("/manifests/sha256-"));
+    env.bed.registry.add_fault(Fault::status(404).method("GET").path("/manifests/sha256-"));
 }
 
 /// The paths of the writes to tags that contain `part`, sorted.
@@ -32,32 +32,32 @@ fn written_tags(env: &TestEnv, part: &str) -> Vec<String> {
 
 /// Copies the first vote of `github` to these tags of a slot.
 fn flood(env: &TestEnv, release: &Release, slot: &str, numbers: Range<usize>) {
-    let vote = client::manifest(&env.host(), "acme/app", &vote_tag(release, "github", 0)).unwrap().body;
+    let vote = client::get_manifest(&env.host(), "acme/app", &vote_tag(release, "github", 0)).unwrap().body;
     for tag in numbers.map(|number| vote_tag(release, slot, number)) {
         assert_eq!(client::put_manifest(&env.host(), "acme/app", &tag, image::MANIFEST, &vote).unwrap(), 201);
     }
 }
 
-fn dissent(env: &TestEnv, release: &Release) -> Run {
-    let other = build("amd64", "another result").config_digest;
+fn dissent(env: &TestEnv, release: &Release) -> ProgramOutput {
+    let other = build_image("amd64", "another result").config_digest;
     env.attest_as(&release.reference, "basement", AMD64.1, &other, &["--record-dissent"])
 }
 
 #[test]
 fn attest_waits_for_a_tag_that_appears_late() {
-    let env = open_env();
-    let release = env.release("git-1", "hello");
+    let env = start_env();
+    let release = env.assemble_candidate("git-1", "hello");
     let tag = vote_tag(&release, "github", 0);
     // Two reads come before the write.
-    env.bed.registry.fault(Fault::status(404).method("GET").path(&tag).times(2 + 5));
+    env.bed.registry.add_fault(Fault::status(404).method("GET").path(&tag).times(2 + 5));
     let run = env.attest(&release, "github", AMD64.1, &[]).exits(0);
     assert_eq!(written_tags(&env, ".q-"), [tag], "{}", run.stderr);
 }
 
 #[test]
 fn an_invisible_vote_is_neither_repeated_nor_overwritten() {
-    let env = open_env();
-    let release = env.release("git-1", "hello");
+    let env = start_env();
+    let release = env.assemble_candidate("git-1", "hello");
     let attest = || env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(0);
     hide_tags(&env);
     assert!(attest().stderr.contains("does not return it yet"));
@@ -70,14 +70,15 @@ fn an_invisible_vote_is_neither_repeated_nor_overwritten() {
     env.bed.registry.clear_faults();
     let shared = release.images[0].manifest_digest.replace(':', "-");
     let shared: Value =
-        serde_json::from_slice(&client::manifest(&env.host(), "acme/app", &shared).unwrap().body).unwrap();
+        serde_json::from_slice(&client::get_manifest(&env.host(), "acme/app", &shared).unwrap().body)
+            .unwrap();
     assert_eq!(shared["manifests"].as_array().unwrap().len(), 2);
 }
 
 #[test]
 fn without_a_folder_for_state_an_invisible_vote_is_an_error() {
-    let env = open_env();
-    let release = env.release("git-1", "hello");
+    let env = start_env();
+    let release = env.assemble_candidate("git-1", "hello");
     env.write(".local", "a file instead of a folder");
     hide_tags(&env);
     env.attest(&release, "github", AMD64.1, &["--timeout", "5"]).exits(3);
@@ -86,10 +87,10 @@ fn without_a_folder_for_state_an_invisible_vote_is_an_error() {
 
 #[test]
 fn a_repeated_copy_and_record_write_each_invisible_tag_once() {
-    let (source, target) = (open_env(), open_env());
-    let policy = source.policy(1);
+    let (source, target) = (start_env(), start_env());
+    let policy = source.policy_text(1);
     let names = format!("repository = \"{}\"\nnames = [\"{}\"]", target.repository(), source.repository());
-    let release = source.release("git-1", "hello");
+    let release = source.assemble_candidate("git-1", "hello");
     source.attest_all(&release, &["github"]);
     source
         .write("quorate.toml", policy.replace(&format!("repository = \"{}\"", source.repository()), &names));
@@ -105,16 +106,16 @@ fn a_repeated_copy_and_record_write_each_invisible_tag_once() {
     );
     // `verify` only counts the votes that every client sees.
     hide_tags(&source);
-    source.quorate(&["verify", &target.at("1.0.0")]).exits(1);
+    source.quorate(&["verify", &target.reference("1.0.0")]).exits(1);
     target.bed.registry.clear_faults();
-    source.quorate(&["verify", &target.at("1.0.0")]).exits(0);
+    source.quorate(&["verify", &target.reference("1.0.0")]).exits(0);
 }
 
 #[test]
 fn a_flood_of_one_vote_hides_neither_the_quorum_nor_a_dissent() {
-    let env = open_env();
-    let release = env.release("git-1", "hello");
-    env.attest_all(&release, &BOTH);
+    let env = start_env();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &TWO_BUILDERS);
     let verify = || env.quorate(&["verify", &release.reference]);
     for slot in ["github", "basement"] {
         flood(&env, &release, slot, 0..100);
@@ -124,7 +125,7 @@ fn a_flood_of_one_vote_hides_neither_the_quorum_nor_a_dissent() {
 
     // Only its own tag leads to the dissent.
     let shared = release.images[0].manifest_digest.replace(':', "-");
-    let index = client::manifest(&env.host(), "acme/app", &shared).unwrap();
+    let index = client::get_manifest(&env.host(), "acme/app", &shared).unwrap();
     dissent(&env, &release).exits(0);
     client::put_manifest(
         &env.host(),
@@ -134,28 +135,28 @@ fn a_flood_of_one_vote_hides_neither_the_quorum_nor_a_dissent() {
         &index.body,
     )
     .unwrap();
-    assert!(env.named(&vote_tag(&release, "basement", 100)).is_some());
+    assert!(env.tag_digest(&vote_tag(&release, "basement", 100)).is_some());
     verify().exits(1);
 }
 
 #[test]
 fn a_slot_without_room_for_a_dissent_approves_nothing() {
-    let env = open_env();
-    let release = env.release("git-1", "hello");
-    env.attest_all(&release, &BOTH);
+    let env = start_env();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &TWO_BUILDERS);
     flood(&env, &release, "basement", 0..299);
     env.quorate(&["verify", &release.reference]).exits(0);
     flood(&env, &release, "basement", 299..300);
-    dissent(&env, &release).exits(3).says("registry-too-many");
-    env.quorate(&["verify", &release.reference]).exits(3).says("registry-too-many");
+    dissent(&env, &release).exits(3).fails_with("registry-too-many");
+    env.quorate(&["verify", &release.reference]).exits(3).fails_with("registry-too-many");
 }
 
 #[test]
 fn a_vote_beyond_the_limit_of_readers_is_not_attached() {
-    let env = open_env();
-    let release = env.release("git-1", "hello");
-    env.attest_all(&release, &BOTH);
-    let vote = client::manifest(&env.host(), "acme/app", &vote_tag(&release, "github", 0)).unwrap().body;
+    let env = start_env();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &TWO_BUILDERS);
+    let vote = client::get_manifest(&env.host(), "acme/app", &vote_tag(&release, "github", 0)).unwrap().body;
     // Each is another manifest, about another image.
     for number in 1..=197 {
         let subject = image::digest(number.to_string().as_bytes());
@@ -168,8 +169,8 @@ fn a_vote_beyond_the_limit_of_readers_is_not_attached() {
     }
     let vote_again = || env.attest(&release, "github", AMD64.1, &["--again"]);
     vote_again().exits(0);
-    vote_again().exits(3).says("has 200 attestations");
+    vote_again().exits(3).fails_with("has 200 attestations");
     env.quorate(&["verify", &release.reference]).exits(0);
     dissent(&env, &release).exits(0);
-    env.quorate(&["verify", &release.reference]).exits(3).says("registry-too-many");
+    env.quorate(&["verify", &release.reference]).exits(3).fails_with("registry-too-many");
 }

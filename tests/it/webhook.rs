@@ -13,15 +13,15 @@ use futures_util::future::{join_all, select_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use quorate_bed::{Fault, FaultAction, client};
 use quorate_support::waiting::wait_for_expiry;
-use quorate_support::webhook_client::{NAME, WebhookClient, pod, trusting};
+use quorate_support::webhook_client::{WEBHOOK_SERVICE_NAME, WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_process::WebhookProcess;
-use quorate_support::{AMD64, NAR_HASH, Run, TestEnv};
+use quorate_support::{AMD64, NAR_HASH, ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
-const BOTH: [&str; 2] = ["github", "garnix"];
+const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
-fn run(work: impl Future<Output = ()>) {
+fn block_on(work: impl Future<Output = ()>) {
     tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap().block_on(work);
 }
 
@@ -30,14 +30,14 @@ const CLUSTER: &str = "version = 1\n[[namespace]]\nname = \"shop\"\nmode = \"enf
 
 #[test]
 fn a_pod_runs_only_with_the_judged_digest() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
-    env.attest_all(&good, &BOTH);
+    let (good, short) = (env.assemble_candidate("git-1", "1"), env.assemble_candidate("git-2", "2"));
+    env.attest_all(&good, &TWO_BUILDERS);
     let hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         let whole = format!("{}@{}", good.reference, good.digest);
-        let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
+        let patched = hook.review("/mutate", "shop", &pod_with_image(&good.reference)).await;
         let patch = STANDARD.decode(patched["patch"].as_str().unwrap()).unwrap();
         let expected = json!([{ "op": "replace", "path": "/spec/containers/0/image", "value": whole }]);
         assert_eq!(serde_json::from_slice::<Value>(&patch).unwrap(), expected);
@@ -49,20 +49,20 @@ fn a_pod_runs_only_with_the_judged_digest() {
             ("shop", &"quay.io/acme/app".to_owned(), false, "neither the policy nor an exemption"),
             ("other", &short.reference, true, "2 votes are missing"),
         ] {
-            let said = hook.ask("/validate", namespace, &pod(image)).await;
+            let said = hook.review("/validate", namespace, &pod_with_image(image)).await;
             assert_eq!(said["allowed"], allowed, "{image}: {said}");
             let heard =
                 if allowed { said["warnings"].to_string() } else { said["status"]["message"].to_string() };
             assert!(heard.contains(says) && (heard == "null") == says.is_empty(), "{image}: {said}");
         }
         // After a new vote, the next requests but a few are approved.
-        env.attest_all(&short, &BOTH);
+        env.attest_all(&short, &TWO_BUILDERS);
         let is_met = |said: &Value| !said["warnings"].to_string().contains("not met");
-        hook.ask_until("/validate", "other", &pod(&short.reference), is_met).await;
+        hook.review_until("/validate", "other", &pod_with_image(&short.reference), is_met).await;
 
-        assert_eq!(hook.status("/healthz").await.0, 200);
-        assert_eq!(hook.status("/readyz").await.0, 200);
-        let (_, metrics) = hook.status("/metrics").await;
+        assert_eq!(hook.get_status_page("/healthz").await.0, 200);
+        assert_eq!(hook.get_status_page("/readyz").await.0, 200);
+        let (_, metrics) = hook.get_status_page("/metrics").await;
         let line = "quorate_admission_reviews_total{path=\"validate\",kind=\"Pod\",answer=\"uncovered\"} 1";
         assert!(metrics.contains(line), "{metrics}");
         assert!(
@@ -73,12 +73,12 @@ fn a_pod_runs_only_with_the_judged_digest() {
 
 #[test]
 fn gatekeeper_gets_a_reference_or_a_reason_for_each_image() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
-    env.attest_all(&good, &BOTH);
+    let (good, short) = (env.assemble_candidate("git-1", "1"), env.assemble_candidate("git-2", "2"));
+    env.attest_all(&good, &TWO_BUILDERS);
     let hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         let question = json!({
             "apiVersion": "externaldata.gatekeeper.sh/v1beta1", "kind": "ProviderRequest",
             "request": { "keys": [good.reference, short.reference, "nginx", "quay.io/acme/db:1"] },
@@ -99,94 +99,97 @@ fn gatekeeper_gets_a_reference_or_a_reason_for_each_image() {
 
 #[test]
 fn many_requests_for_one_image_read_it_once() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let good = env.release("git-1", "1");
-    env.attest_all(&good, &BOTH);
+    let good = env.assemble_candidate("git-1", "1");
+    env.attest_all(&good, &TWO_BUILDERS);
     let hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         // All requests share one connection, as those of the API server do.
-        hook.ask("/validate", "shop", &pod("nginx")).await;
-        env.bed.registry.clear_log();
-        let whole = pod(&format!("{}@{}", env.repository(), good.digest));
-        let all = join_all((0..500).map(|_| hook.ask("/validate", "shop", &whole))).await;
+        hook.review("/validate", "shop", &pod_with_image("nginx")).await;
+        env.bed.registry.clear_requests();
+        let whole = pod_with_image(&format!("{}@{}", env.repository(), good.digest));
+        let all = join_all((0..500).map(|_| hook.review("/validate", "shop", &whole))).await;
         assert!(all.iter().all(|said| said["allowed"] == true));
         let index = format!("/manifests/{}", good.digest);
-        let looks = env.bed.registry.log().iter().filter(|request| request.path.ends_with(&index)).count();
+        let looks =
+            env.bed.registry.requests().iter().filter(|request| request.path.ends_with(&index)).count();
         assert_eq!(looks, 1);
-        let asked = env.bed.registry.log().len();
-        hook.ask("/validate", "shop", &whole).await;
-        assert_eq!(env.bed.registry.log().len(), asked, "a cached image is not read again");
+        let asked = env.bed.registry.requests().len();
+        hook.review("/validate", "shop", &whole).await;
+        assert_eq!(env.bed.registry.requests().len(), asked, "a cached image is not read again");
     });
 }
 
 #[test]
 fn slow_images_are_answered_in_time_and_delay_no_others() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let good = env.release("git-1", "1");
-    env.attest_all(&good, &BOTH);
+    let good = env.assemble_candidate("git-1", "1");
+    env.attest_all(&good, &TWO_BUILDERS);
     let hook = WebhookClient::start(&env);
-    run(async {
-        hook.ask("/validate", "shop", &pod("nginx")).await;
+    block_on(async {
+        hook.review("/validate", "shop", &pod_with_image("nginx")).await;
         // Requests of one namespace wait for images that never arrive.
-        env.bed.registry.fault(Fault::new(FaultAction::Hang).path("/manifests/slow-"));
-        let slow: Vec<Value> = (0..50).map(|number| pod(&env.at(&format!("slow-{number}")))).collect();
-        let flood = join_all(slow.iter().map(|slow| hook.ask("/validate", "shop", slow)));
+        env.bed.registry.add_fault(Fault::new(FaultAction::Hang).path("/manifests/slow-"));
+        let slow: Vec<Value> =
+            (0..50).map(|number| pod_with_image(&env.reference(&format!("slow-{number}")))).collect();
+        let flood = join_all(slow.iter().map(|slow| hook.review("/validate", "shop", slow)));
         let being_read = || {
-            let log = env.bed.registry.log();
+            let log = env.bed.registry.requests();
             log.iter().find_map(|request| request.path.split_once("/slow-")?.1.parse::<usize>().ok())
         };
         let other = async {
             while being_read().is_none() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
-            hook.ask("/validate", "other", &pod(&good.reference)).await
+            hook.review("/validate", "other", &pod_with_image(&good.reference)).await
         };
         tokio::select! {
             _ = flood => panic!("an image that never arrives was answered first"),
             said = other => assert!(!said["warnings"].to_string().contains("in time"), "{said}"),
         }
-        let said = hook.ask("/validate?timeout=2s", "shop", &slow[being_read().unwrap()]).await;
+        let said = hook.review("/validate?timeout=2s", "shop", &slow[being_read().unwrap()]).await;
         assert!(said["status"]["message"].as_str().unwrap().contains("has not answered in time"), "{said}");
     });
 }
 
 #[test]
 fn approved_images_still_run_while_their_registry_is_down() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let (good, other) = (env.release("git-1", "1"), env.release("git-2", "2"));
-    env.attest_all(&good, &BOTH);
-    env.attest_all(&other, &BOTH);
+    let (good, other) = (env.assemble_candidate("git-1", "1"), env.assemble_candidate("git-2", "2"));
+    env.attest_all(&good, &TWO_BUILDERS);
+    env.attest_all(&other, &TWO_BUILDERS);
     let hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         let whole = format!("{}@{}", good.reference, good.digest);
-        assert!(!hook.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_null());
-        env.bed.registry.fault(Fault::status(503));
+        assert!(!hook.review("/mutate", "shop", &pod_with_image(&good.reference)).await["patch"].is_null());
+        env.bed.registry.add_fault(Fault::status(503));
         let is_read_again =
-            |_: &Value| env.bed.registry.log().iter().any(|request| request.status == Some(503));
-        let patched = hook.ask_until("/mutate", "shop", &pod(&good.reference), is_read_again).await;
+            |_: &Value| env.bed.registry.requests().iter().any(|request| request.status == Some(503));
+        let patched =
+            hook.review_until("/mutate", "shop", &pod_with_image(&good.reference), is_read_again).await;
         assert!(!patched["patch"].is_null(), "{patched}");
-        let said = hook.ask("/validate", "shop", &pod(&whole)).await;
+        let said = hook.review("/validate", "shop", &pod_with_image(&whole)).await;
         assert_eq!((&said["allowed"], &said["warnings"]), (&true.into(), &Value::Null), "{said}");
-        let said = hook.ask("/validate", "other", &pod(&good.reference)).await;
+        let said = hook.review("/validate", "other", &pod_with_image(&good.reference)).await;
         assert!(said["warnings"].to_string().contains("cached votes were used"), "{said}");
-        let unknown = hook.ask("/validate", "shop", &pod(&other.reference)).await;
+        let unknown = hook.review("/validate", "shop", &pod_with_image(&other.reference)).await;
         assert_eq!(unknown["allowed"], false);
     });
 }
 
 #[test]
 fn stored_votes_outlive_the_webhook_and_its_registry() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let good = env.release("git-1", "1");
-    env.attest_all(&good, &BOTH);
+    let good = env.assemble_candidate("git-1", "1");
+    env.attest_all(&good, &TWO_BUILDERS);
     let whole = format!("{}@{}", good.reference, good.digest);
     let first = WebhookClient::start(&env);
-    run(async {
-        assert!(!first.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_null());
+    block_on(async {
+        assert!(!first.review("/mutate", "shop", &pod_with_image(&good.reference)).await["patch"].is_null());
         let (status, text) = first.get("/heard").await;
         assert_eq!(
             (status, text.trim()),
@@ -194,16 +197,17 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
             "without a client certificate"
         );
     });
-    env.bed.registry.fault(Fault::status(503));
-    let (last_read, port) = (std::time::SystemTime::now(), first.serving.reviews.port());
+    env.bed.registry.add_fault(Fault::status(503));
+    let (last_read, port) = (std::time::SystemTime::now(), first.process.reviews_address.port());
     // A new replica copies the votes of the first one. A restarted replica finds the stored votes.
-    let second = WebhookClient::with(&env, &["--keep", "second", "--twins", &format!("localhost:{port}")]);
+    let second =
+        WebhookClient::start_with(&env, &["--keep", "second", "--twins", &format!("localhost:{port}")]);
     drop(first);
     for hook in [second, WebhookClient::start(&env)] {
-        run(async {
-            let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
+        block_on(async {
+            let patched = hook.review("/mutate", "shop", &pod_with_image(&good.reference)).await;
             assert!(!patched["patch"].is_null(), "{patched}");
-            let said = hook.ask("/validate", "shop", &pod(&whole)).await;
+            let said = hook.review("/validate", "shop", &pod_with_image(&whole)).await;
             assert_eq!(said["allowed"], true, "{said}");
             assert!(said["warnings"].to_string().contains("cached votes were used"), "{said}");
         });
@@ -211,7 +215,7 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     // A certificate by another authority gives no access.
     env.quorate(&["webhook", "certificate", "stranger"]).exits(0);
     let third = WebhookClient::start(&env);
-    let twins = format!("localhost:{}", third.serving.reviews.port());
+    let twins = format!("localhost:{}", third.process.reviews_address.port());
     let stranger =
         WebhookProcess::with_certificate("stranger", &env, &["--keep", "fourth", "--twins", &twins]);
     assert_eq!(fs::read_dir(env.path("fourth")).unwrap().count(), 0);
@@ -220,26 +224,26 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     env.write("cluster.toml", format!("stale = \"1s\"\n{CLUSTER}"));
     wait_for_expiry("the kept votes", last_read + Duration::from_secs(2));
     let late = WebhookClient::start(&env);
-    run(async {
-        let said = late.ask("/validate", "shop", &pod(&whole)).await;
+    block_on(async {
+        let said = late.review("/validate", "shop", &pod_with_image(&whole)).await;
         assert!(said["allowed"] == false && said["auditAnnotations"]["answer"] == "undecided", "{said}");
     });
 }
 
 #[test]
 fn the_webhook_remembers_a_dissent() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let good = env.release("git-1", "1");
-    env.attest_all(&good, &BOTH);
-    let whole = pod(&format!("{}@{}", good.reference, good.digest));
+    let good = env.assemble_candidate("git-1", "1");
+    env.attest_all(&good, &TWO_BUILDERS);
+    let whole = pod_with_image(&format!("{}@{}", good.reference, good.digest));
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&env.host(), &referrers, None).unwrap().body;
     let other = NAR_HASH.replace("pQpa", "aaaa");
     env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
     let ask = |hook: &WebhookClient| {
         let mut said = Value::Null;
-        run(async { said = hook.ask("/validate", "shop", &whole).await });
+        block_on(async { said = hook.review("/validate", "shop", &whole).await });
         said
     };
     assert!(
@@ -248,8 +252,8 @@ fn the_webhook_remembers_a_dissent() {
             .contains("a builder disagrees: basement")
     );
     // The registry hides the dissent. A replica without stored votes misses it, the first one remembers it.
-    env.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
-    assert_eq!(ask(&WebhookClient::with(&env, &["--keep", "other"]))["allowed"], true);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
+    assert_eq!(ask(&WebhookClient::start_with(&env, &["--keep", "other"]))["allowed"], true);
     assert!(
         ask(&WebhookClient::start(&env))["status"]["message"]
             .to_string()
@@ -259,24 +263,24 @@ fn the_webhook_remembers_a_dissent() {
 
 #[test]
 fn a_new_replica_copies_a_dissent_if_its_certificate_is_by_the_same_authority() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let good = env.release("git-1", "1");
-    env.attest_all(&good, &BOTH);
+    let good = env.assemble_candidate("git-1", "1");
+    env.attest_all(&good, &TWO_BUILDERS);
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&env.host(), &referrers, None).unwrap().body;
     let other = NAR_HASH.replace("pQpa", "aaaa");
     env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
-    let whole = pod(&format!("{}@{}", good.reference, good.digest));
+    let whole = pod_with_image(&format!("{}@{}", good.reference, good.digest));
     let allowed = |hook: &WebhookClient| {
         let mut said = Value::Null;
-        run(async { said = hook.ask("/validate", "shop", &whole).await["allowed"].clone() });
+        block_on(async { said = hook.review("/validate", "shop", &whole).await["allowed"].clone() });
         said
     };
     let first = WebhookClient::start(&env);
     assert_eq!(allowed(&first), false);
-    env.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
-    let twins = format!("localhost:{}", first.serving.reviews.port());
+    env.bed.registry.add_fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
+    let twins = format!("localhost:{}", first.process.reviews_address.port());
     let next = |folder: &str, authority: &str| {
         let options = ["--keep", &format!("kept-by-{folder}"), "--twins", &twins];
         allowed(&WebhookClient::with_certificate(folder, authority, &env, &options))
@@ -303,27 +307,28 @@ fn a_new_replica_copies_a_dissent_if_its_certificate_is_by_the_same_authority() 
 
 #[test]
 fn clients_that_send_slowly_do_not_delay_others() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
     let hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         // Each client sends half a request on its own connection.
         let sent = Arc::new(Semaphore::new(0));
         let slow = (0..150).map(|_| {
-            let client = trusting(&env.path("hook/ca.crt")).resolve(NAME, hook.serving.reviews);
+            let client = client_trusting(&env.path("hook/ca.crt"))
+                .resolve(WEBHOOK_SERVICE_NAME, hook.process.reviews_address);
             let (client, sent) = (client.build().unwrap(), sent.clone());
             let rest = stream::once(async move {
                 sent.add_permits(1);
                 std::future::pending::<Result<Vec<u8>, std::io::Error>>().await
             });
             let half = stream::once(async { Ok(b"{\"apiVersion\":".to_vec()) }).chain(rest);
-            let request = client.post(format!("{}/validate", hook.reviews));
+            let request = client.post(format!("{}/validate", hook.reviews_url));
             request.body(reqwest::Body::wrap_stream(half)).send().boxed()
         });
         let mut slow = select_all(slow);
         let good = async {
             let _all = sent.acquire_many(150).await.unwrap();
-            hook.ask("/validate", "shop", &pod("nginx")).await
+            hook.review("/validate", "shop", &pod_with_image("nginx")).await
         };
         tokio::select! {
             said = good => assert_eq!(said["allowed"], true),
@@ -334,10 +339,10 @@ fn clients_that_send_slowly_do_not_delay_others() {
 
 #[test]
 fn malformed_requests_get_an_error() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
     let hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         for (path, body, status, says) in [
             ("/validate", "{".to_owned(), 400, "not an AdmissionReview"),
             ("/validate", "{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}".to_owned(), 400, "`v1`"),
@@ -348,9 +353,9 @@ fn malformed_requests_get_an_error() {
             assert!(code == status && text.contains(says), "{code} {text}");
         }
         // An object of 10 MB is accepted.
-        let mut large = pod("nginx");
+        let mut large = pod_with_image("nginx");
         large["metadata"]["annotations"] = json!({ "much": "x".repeat(10 << 20) });
-        assert_eq!(hook.ask("/validate", "shop", &large).await["allowed"], true);
+        assert_eq!(hook.review("/validate", "shop", &large).await["allowed"], true);
         assert_eq!(hook.get("/validate").await.0, 405);
     });
 }
@@ -358,14 +363,14 @@ fn malformed_requests_get_an_error() {
 #[test]
 #[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
 fn slow_changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
     let mut hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         let until = async |namespace: &str, is: &dyn Fn(&Value) -> bool| {
             let changed = Instant::now();
             loop {
-                let said = hook.ask("/validate", namespace, &pod("quay.io/acme/db")).await;
+                let said = hook.review("/validate", namespace, &pod_with_image("quay.io/acme/db")).await;
                 if is(&said) {
                     break;
                 }
@@ -383,34 +388,34 @@ fn slow_changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
             said["allowed"] == true && said["warnings"].to_string().contains("still uses the old ones")
         })
         .await;
-        assert!(hook.status("/metrics").await.1.contains("quorate_rules_current 0"));
+        assert!(hook.get_status_page("/metrics").await.1.contains("quorate_rules_current 0"));
         env.write("cluster.toml", &more);
         until("shop", &|said| said["warnings"].is_null()).await;
-        assert!(hook.status("/metrics").await.1.contains("quorate_rules_current 1"));
+        assert!(hook.get_status_page("/metrics").await.1.contains("quorate_rules_current 1"));
         // Another certificate by the same authority.
         let before = fs::read(env.path("hook/tls.crt")).unwrap();
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
         assert_ne!(fs::read(env.path("hook/tls.crt")).unwrap(), before);
         until("shop", &|said| said["allowed"] == true).await;
     });
-    hook.serving.terminate();
-    run(async {
+    hook.process.terminate();
+    block_on(async {
         // New clients are sent elsewhere.
-        while hook.status("/readyz").await.0 != 503 {
+        while hook.get_status_page("/readyz").await.0 != 503 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         assert_eq!(
-            hook.ask("/validate", "shop", &pod("nginx")).await["allowed"],
+            hook.review("/validate", "shop", &pod_with_image("nginx")).await["allowed"],
             true,
             "requests are still answered"
         );
     });
-    assert_eq!(hook.serving.ended(), Some(0));
+    assert_eq!(hook.process.wait_for_exit(), Some(0));
 }
 
 #[test]
 fn the_manifests_of_an_installation_are_reproducible() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let print = |cluster: &str| {
@@ -441,22 +446,22 @@ fn the_manifests_of_an_installation_are_reproducible() {
         assert!(watched.contains(part) && !text.contains(part), "{part}: {watched}");
     }
     let tag = ["webhook", "manifests", "--image", "ghcr.io/acme/quorate:1"];
-    env.quorate(&tag).exits(2).says("needs a digest");
+    env.quorate(&tag).exits(2).fails_with("needs a digest");
     let key = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.key"];
-    env.quorate(&key).exits(2).says("is not a certificate");
+    env.quorate(&key).exits(2).fails_with("is not a certificate");
 
     // The policy may name the trusted root of the option, but no other file of that name.
-    env.write("quorate.toml", env.policy(2) + "\n[trust.own]\ntrusted_root = \"trusted_root.json\"\n");
+    env.write("quorate.toml", env.policy_text(2) + "\n[trust.own]\ntrusted_root = \"trusted_root.json\"\n");
     fs::copy(env.path("root.json"), env.path("trusted_root.json")).unwrap();
     let same = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.crt"];
     let both = env.quorate(&same).exits(0).stdout;
     assert!(both.contains("- /etc/quorate/trusted_root.json"), "{both}");
     env.write("trusted_root.json", fs::read_to_string(env.path("root.json")).unwrap() + "\n");
-    env.quorate(&same).exits(2).says("rename the file that the policy names");
+    env.quorate(&same).exits(2).fails_with("rename the file that the policy names");
 }
 
 /// The objects that are printed, with more options.
-fn printed(env: &TestEnv, more: &[&str]) -> Vec<Value> {
+fn printed_manifests(env: &TestEnv, more: &[&str]) -> Vec<Value> {
     if !env.path("hook").exists() {
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     }
@@ -467,12 +472,12 @@ fn printed(env: &TestEnv, more: &[&str]) -> Vec<Value> {
 }
 
 #[track_caller]
-fn of_kind<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
+fn object_of_kind<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
     objects.iter().find(|object| object["kind"] == kind).unwrap_or_else(|| panic!("no {kind}"))
 }
 
 /// What the Pod security level `restricted` (Kubernetes 1.37) refuses in a Pod.
-fn violations(pod: &Value) -> Vec<&'static str> {
+fn pod_security_violations(pod: &Value) -> Vec<&'static str> {
     let context = &pod["securityContext"];
     let containers = ["initContainers", "containers"].map(|list| pod[list].as_array().cloned());
     let containers: Vec<Value> = containers.into_iter().flatten().flatten().collect();
@@ -511,23 +516,24 @@ fn violations(pod: &Value) -> Vec<&'static str> {
 
 #[test]
 fn the_webhook_may_start_in_every_cluster() {
-    let env = TestEnv::open();
-    let objects = printed(&env, &["--monitor"]);
-    let template = &of_kind(&objects, "Deployment")["spec"]["template"];
-    let job = &of_kind(&objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"]["spec"];
+    let env = TestEnv::start();
+    let objects = printed_manifests(&env, &["--monitor"]);
+    let template = &object_of_kind(&objects, "Deployment")["spec"]["template"];
+    let job = &object_of_kind(&objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"]["spec"];
     let pod = &template["spec"];
     // Its own namespace admits nothing else.
-    let level = &of_kind(&objects, "Namespace")["metadata"]["labels"]["pod-security.kubernetes.io/enforce"];
+    let level =
+        &object_of_kind(&objects, "Namespace")["metadata"]["labels"]["pod-security.kubernetes.io/enforce"];
     assert_eq!(level, "restricted");
-    assert_eq!((violations(pod), violations(job)), (vec![], vec![]));
+    assert_eq!((pod_security_violations(pod), pod_security_violations(job)), (vec![], vec![]));
     let plain = json!({ "containers": [{ "image": "a" }], "volumes": [{ "hostPath": {} }] });
     assert_eq!(
-        violations(&plain),
+        pod_security_violations(&plain),
         ["volumes", "allowPrivilegeEscalation", "capabilities", "runAsNonRoot", "seccompProfile"]
     );
 
     // GKE admits Pods of this priority only where a quota for it is.
-    let quota = &of_kind(&objects, "ResourceQuota")["spec"];
+    let quota = &object_of_kind(&objects, "ResourceQuota")["spec"];
     let scope = &quota["scopeSelector"]["matchExpressions"][0];
     assert_eq!((&scope["scopeName"], &scope["operator"]), (&"PriorityClass".into(), &"In".into()));
     assert_eq!(scope["values"], json!([pod["priorityClassName"]]));
@@ -539,8 +545,8 @@ fn the_webhook_may_start_in_every_cluster() {
     }
 
     // The control plane of a private cluster of GKE reaches one port that a user may open.
-    let objects = printed(&env, &["--port", "10250"]);
-    let pod = &of_kind(&objects, "Deployment")["spec"]["template"]["spec"];
+    let objects = printed_manifests(&env, &["--port", "10250"]);
+    let pod = &object_of_kind(&objects, "Deployment")["spec"]["template"]["spec"];
     let container = &pod["containers"][0];
     assert_eq!(container["ports"][0], json!({ "name": "webhook", "containerPort": 10250 }));
     let arguments = container["args"].to_string();
@@ -551,16 +557,16 @@ fn the_webhook_may_start_in_every_cluster() {
     );
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let status = ["webhook", "manifests", "--image", &image, "--port", "8080"];
-    env.quorate(&status).exits(2).says("needs the port 8080 for its status");
+    env.quorate(&status).exits(2).fails_with("needs the port 8080 for its status");
 }
 
 #[test]
 fn namespaces_are_left_out_in_addition_to_those_that_a_cluster_starts_with() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let left_out = |more: &[&str]| {
-        let objects = printed(&env, more);
+        let objects = printed_manifests(&env, more);
         let [one, other] = ["Mutating", "Validating"].map(|kind| {
-            let hook = &of_kind(&objects, &format!("{kind}WebhookConfiguration"))["webhooks"][0];
+            let hook = &object_of_kind(&objects, &format!("{kind}WebhookConfiguration"))["webhooks"][0];
             let expression = &hook["namespaceSelector"]["matchExpressions"][0];
             assert_eq!(expression["operator"], "NotIn");
             expression["values"].clone()
@@ -576,28 +582,28 @@ fn namespaces_are_left_out_in_addition_to_those_that_a_cluster_starts_with() {
 
 #[test]
 fn namespaces_of_the_cluster_are_not_changed() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let has = |namespace: &str, kind: &str| {
-        printed(&env, &["--namespace", namespace]).iter().any(|object| object["kind"] == kind)
+        printed_manifests(&env, &["--namespace", namespace]).iter().any(|object| object["kind"] == kind)
     };
     assert!(!has("kube-system", "Namespace") && !has("kube-system", "ResourceQuota"));
     assert!(!has("default", "Namespace") && has("default", "ResourceQuota"));
     assert!(has("gate", "Namespace"));
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let pattern = ["webhook", "manifests", "--image", &image, "--leave-out", "openshift-*"];
-    env.quorate(&pattern).exits(2).says("is not the name of a namespace");
+    env.quorate(&pattern).exits(2).fails_with("is not the name of a namespace");
 }
 
 #[test]
 fn options_for_registries_reach_the_webhook_or_are_refused() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.quorate(&["webhook", "certificate", "company"]).exits(0);
     let certificate = fs::read_to_string(env.path("company/ca.crt")).unwrap();
     let more = ["--ca-file", "company/ca.crt", "--plain-http", "registry.local:5000", "--monitor"];
-    let objects = printed(&env, &more);
-    assert_eq!(of_kind(&objects, "ConfigMap")["data"]["ca.crt"], certificate.as_str());
-    let template = &of_kind(&objects, "Deployment")["spec"]["template"];
-    let job = &of_kind(&objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"];
+    let objects = printed_manifests(&env, &more);
+    assert_eq!(object_of_kind(&objects, "ConfigMap")["data"]["ca.crt"], certificate.as_str());
+    let template = &object_of_kind(&objects, "Deployment")["spec"]["template"];
+    let job = &object_of_kind(&objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"];
     for pod in [template, job] {
         let arguments = pod["spec"]["containers"][0]["args"].to_string();
         for option in [r#""--ca-file","/etc/quorate/ca.crt""#, r#""--plain-http","registry.local:5000""#] {
@@ -607,47 +613,51 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
     // Another certificate replaces the Pods.
     let before = template["metadata"]["annotations"].clone();
     env.quorate(&["webhook", "certificate", "other"]).exits(0);
-    let objects = printed(&env, &["--ca-file", "other/ca.crt"]);
-    assert_ne!(of_kind(&objects, "Deployment")["spec"]["template"]["metadata"]["annotations"], before);
+    let objects = printed_manifests(&env, &["--ca-file", "other/ca.crt"]);
+    assert_ne!(object_of_kind(&objects, "Deployment")["spec"]["template"]["metadata"]["annotations"], before);
 
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let manifests = |more: &[&str], environment: &[(&str, &str)]| {
         env.quorate_with(&[&["webhook", "manifests", "--image", &image], more].concat(), environment)
     };
-    manifests(&["--ca-file", "missing.crt"], &[]).exits(2).says("missing.crt");
+    manifests(&["--ca-file", "missing.crt"], &[]).exits(2).fails_with("missing.crt");
     manifests(&["--ca-file", "company/ca.key"], &[]).exits(2);
     let both = format!("{certificate}{}", fs::read_to_string(env.path("company/ca.key")).unwrap());
     env.write("both.pem", both);
-    manifests(&["--ca-file", "both.pem"], &[]).exits(2).says("private key");
-    manifests(&["--creds", "gcp"], &[]).exits(2).says("quorate-registry");
-    manifests(&["--timeout", "5"], &[]).exits(2).says("has no effect");
+    manifests(&["--ca-file", "both.pem"], &[]).exits(2).fails_with("private key");
+    manifests(&["--creds", "gcp"], &[]).exits(2).fails_with("quorate-registry");
+    manifests(&["--timeout", "5"], &[]).exits(2).fails_with("has no effect");
     // Variables are for all commands of a job.
     manifests(&[], &[("QUORATE_CREDS", "gcp"), ("QUORATE_TIMEOUT", "5")]).exits(0);
 }
 
 #[test]
 fn the_sources_of_votes_and_trust_reach_the_webhook_and_both_jobs() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let options =
         "--evidence-from ghcr.io/acme/votes --tuf-root root.json --monitor --audit --output json --tuf-url";
     let print = |url: &str, more: &[&str]| {
         let mut command = env.command(&["webhook", "manifests", "--image", &image]);
-        Run::of(command.args(options.split(' ')).arg(url).args(more).env_remove("QUORATE_TRUSTED_ROOT"))
+        ProgramOutput::from_command(
+            command.args(options.split(' ')).arg(url).args(more).env_remove("QUORATE_TRUSTED_ROOT"),
+        )
     };
     let objects = print("https://tuf.example/", &[]).exits(0).stdout;
     let objects = serde_json::from_str::<Value>(&objects).unwrap()["items"].take();
     let passed = r#""--tuf-url","https://tuf.example/","--tuf-root","/etc/quorate/tuf_root.json","--evidence-from","ghcr.io/acme/votes""#;
     assert_eq!(objects.to_string().matches(passed).count(), 3, "{objects:#}");
-    let files = &of_kind(objects.as_array().unwrap(), "ConfigMap")["data"];
+    let files = &object_of_kind(objects.as_array().unwrap(), "ConfigMap")["data"];
     assert_eq!(files["tuf_5f_root.json"], fs::read_to_string(env.path("root.json")).unwrap());
-    print("http://tuf.example/", &[]).exits(2).says("is not https");
-    print("https://tuf.example/", &["--trusted-root", "root.json"]).exits(2).says("both name a trusted root");
+    print("http://tuf.example/", &[]).exits(2).fails_with("is not https");
+    print("https://tuf.example/", &["--trusted-root", "root.json"])
+        .exits(2)
+        .fails_with("both name a trusted root");
 }
 
 #[test]
 fn manifests_warn_if_nodes_would_refuse_the_image_of_the_webhook() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let print = |cluster: &str| {
         env.write("cluster.toml", format!("version = 1\n{cluster}"));
@@ -661,50 +671,49 @@ fn manifests_warn_if_nodes_would_refuse_the_image_of_the_webhook() {
 
 #[test]
 fn an_update_is_refused_unless_its_new_image_is_approved() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
-    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
+    let (good, short) = (env.approved_release("git-1", "1"), env.assemble_candidate("git-2", "2"));
     let hook = WebhookClient::start(&env);
-    let workload = |image: &str| json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": { "template": pod(image) } });
-    run(async {
+    let workload = |image: &str| json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": { "template": pod_with_image(image) } });
+    block_on(async {
         for (namespace, image, refusal) in [
             ("shop", &good.reference, None),
             ("shop", &short.reference, Some("2 votes are missing")),
-            ("shop", &env.at("misspelled"), Some("check the name and the tag")),
+            ("shop", &env.reference("misspelled"), Some("check the name and the tag")),
             ("other", &short.reference, None),
         ] {
-            let said =
-                hook.ask_about_change("/validate", namespace, &workload("nginx"), &workload(image)).await;
+            let said = hook.review_update("/validate", namespace, &workload("nginx"), &workload(image)).await;
             assert_eq!(said["allowed"], refusal.is_none(), "{image}: {said}");
             assert!(refusal.is_none_or(|why| said["status"]["message"].to_string().contains(why)), "{said}");
         }
-        assert!(hook.status("/metrics").await.1.contains("\nquorate_admission_denials_total 2\n"));
+        assert!(hook.get_status_page("/metrics").await.1.contains("\nquorate_admission_denials_total 2\n"));
     });
 }
 
 #[test]
 fn the_mutating_webhook_reads_only_images_that_it_can_pin() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", format!("{CLUSTER}[[namespace]]\nname = \"quiet\"\nmode = \"audit\"\n"));
-    let good = env.agreed("git-1", "1");
+    let good = env.approved_release("git-1", "1");
     let hook = WebhookClient::start(&env);
-    env.bed.registry.clear_log();
-    run(async {
-        hook.ask("/mutate", "shop", &pod(&format!("{}@{}", good.reference, good.digest))).await;
-        hook.ask("/mutate", "quiet", &pod(&good.reference)).await;
-        assert!(env.bed.registry.log().is_empty());
-        assert!(hook.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_string());
+    env.bed.registry.clear_requests();
+    block_on(async {
+        hook.review("/mutate", "shop", &pod_with_image(&format!("{}@{}", good.reference, good.digest))).await;
+        hook.review("/mutate", "quiet", &pod_with_image(&good.reference)).await;
+        assert!(env.bed.registry.requests().is_empty());
+        assert!(hook.review("/mutate", "shop", &pod_with_image(&good.reference)).await["patch"].is_string());
     });
 }
 
 #[test]
 fn the_manual_lists_all_metrics() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
     let hook = WebhookClient::start(&env);
-    run(async {
-        hook.ask("/validate", "shop", &pod("nginx")).await;
-        let (_, metrics) = hook.status("/metrics").await;
+    block_on(async {
+        hook.review("/validate", "shop", &pod_with_image("nginx")).await;
+        let (_, metrics) = hook.get_status_page("/metrics").await;
         let types: Vec<_> =
             metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')).collect();
         assert!(types.len() > 4, "{metrics}");
@@ -717,16 +726,16 @@ fn the_manual_lists_all_metrics() {
 
 #[test]
 fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let exempt =
         |repository: &str| format!("[[exempt]]\nrepository = \"{repository}\"\nreason = \"known\"\n");
     let exempt = ["docker.io/istio/proxyv2", "docker.io/library/busybox"].map(exempt).concat();
     env.write("cluster.toml", format!("version = 1\nmode = \"enforce\"\n{exempt}"));
-    let good = env.agreed("git-1", "1");
+    let good = env.approved_release("git-1", "1");
     let hook = WebhookClient::start(&env);
-    run(async {
+    block_on(async {
         // GitOps tools would see a difference for ever, and a Job cannot be changed.
-        let template = |image: &str| json!({ "spec": pod(image)["spec"] });
+        let template = |image: &str| json!({ "spec": pod_with_image(image)["spec"] });
         for kind in ["Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob"] {
             let (version, spec) = match kind {
                 "CronJob" => (
@@ -738,24 +747,28 @@ fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
             };
             let maker =
                 json!({ "apiVersion": version, "kind": kind, "metadata": { "name": "web" }, "spec": spec });
-            let said = hook.ask("/mutate", "shop", &maker).await;
+            let said = hook.review("/mutate", "shop", &maker).await;
             assert!(said["allowed"] == true && said.get("patch").is_none(), "{kind}: {said}");
         }
-        assert!(hook.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_string());
+        assert!(hook.review("/mutate", "shop", &pod_with_image(&good.reference)).await["patch"].is_string());
 
         // Istio replaces `auto` when the Pod is created. The Deployment has to pass until then.
         let gateway = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "gateway" }, "spec": { "template": template("auto") } });
-        assert_eq!(hook.ask("/validate", "shop", &gateway).await["allowed"], true);
+        assert_eq!(hook.review("/validate", "shop", &gateway).await["allowed"], true);
         for (image, allowed) in [("istio/proxyv2:1.29.1", true), ("auto", false)] {
-            assert_eq!(hook.ask("/validate", "shop", &pod(image)).await["allowed"], allowed, "{image}");
+            assert_eq!(
+                hook.review("/validate", "shop", &pod_with_image(image)).await["allowed"],
+                allowed,
+                "{image}"
+            );
         }
 
         // `kubectl debug` adds a container to a running Pod. Exemptions apply to it as to others.
-        let old = pod("quay.io/acme/db");
+        let old = pod_with_image("quay.io/acme/db");
         for (image, allowed) in [("busybox", true), ("quay.io/acme/tools", false)] {
             let mut new = old.clone();
             new["spec"]["ephemeralContainers"] = json!([{ "name": "debug", "image": image }]);
-            let said = hook.ask_about_change("/validate", "shop", &old, &new).await;
+            let said = hook.review_update("/validate", "shop", &old, &new).await;
             assert_eq!(said["allowed"], allowed, "{image}: {said}");
         }
     });
@@ -764,7 +777,7 @@ fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
 #[test]
 #[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
 fn slow_what_is_wrong_with_the_files_is_logged_once() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
     for folder in ["hook", "other"] {
         env.quorate(&["webhook", "certificate", folder]).exits(0);

@@ -9,12 +9,12 @@ use jiff::{SignedDuration, Timestamp};
 use quorate_bed::{Fault, Tuf};
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_replica::WebhookReplica;
-use quorate_support::{AMD64, NAR_HASH, Run, TestEnv};
+use quorate_support::{AMD64, NAR_HASH, ProgramOutput, TestEnv};
 
 const CLUSTER: &str = "version = 1\nmode = \"enforce\"\n";
 
-fn open_env() -> TestEnv {
-    let env = TestEnv::open();
+fn start_env() -> TestEnv {
+    let env = TestEnv::start();
     env.write("cluster.toml", CLUSTER);
     env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     env
@@ -22,15 +22,15 @@ fn open_env() -> TestEnv {
 
 #[test]
 fn running_replicas_copy_new_votes_and_dissents() {
-    let env = open_env();
-    let releases = [env.release("git-1", "1"), env.release("git-2", "2")];
+    let env = start_env();
+    let releases = [env.assemble_candidate("git-1", "1"), env.assemble_candidate("git-2", "2")];
     for release in &releases {
         env.attest_all(release, &["github", "garnix"]);
     }
     let [good, disputed] = releases.each_ref().map(|one| format!("{}@{}", one.reference, one.digest));
     let first = WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "first", "hook"));
     let mut command = WebhookReplica::command(&env, "second", "hook");
-    command.arg(format!("--twins={}", first.client.serving.reviews));
+    command.arg(format!("--twins={}", first.client.process.reviews_address));
     let second = WebhookReplica::start(&env, "hook", &mut command);
     assert_eq!(second.answer(&disputed), "met");
 
@@ -38,7 +38,7 @@ fn running_replicas_copy_new_votes_and_dissents() {
     let other_result = NAR_HASH.replace("pQpa", "aaaa");
     env.attest(&releases[1], "basement", AMD64.1, &["--nar-hash", &other_result]).exits(0);
     assert_eq!([first.answer(&disputed), first.answer(&releases[0].reference)], ["refused", "met"]);
-    env.bed.registry.fault(Fault::status(503));
+    env.bed.registry.add_fault(Fault::status(503));
     poll_until("the copy", || second.metric("quorate_kept_images") == 2);
     drop(first);
     assert_eq!(second.answer(&disputed), "refused", "although its approval was cached");
@@ -57,31 +57,32 @@ fn command_with_tuf(env: &TestEnv, name: &str, tuf: &Tuf) -> Command {
 /// Asserts that a replica logs the address of `tuf` first, and then exits because it has no trusted root.
 #[track_caller]
 fn assert_start_fails(env: &TestEnv, name: &str, tuf: &Tuf) {
-    let Run { code, stderr, .. } = Run::of(&mut command_with_tuf(env, name, tuf));
+    let ProgramOutput { code, stderr, .. } =
+        ProgramOutput::from_command(&mut command_with_tuf(env, name, tuf));
     assert!(stderr.starts_with(&format!("fetching the trusted root from {}", tuf.url())), "{stderr}");
     assert!(code == 3 && stderr.contains("error: cannot get the trusted root"), "{code}: {stderr}");
 }
 
 #[test]
 fn the_webhook_starts_and_reloads_while_sigstore_is_down() {
-    let env = open_env();
-    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
+    let env = start_env();
+    let (good, short) = (env.approved_release("git-1", "1"), env.assemble_candidate("git-2", "2"));
     env.attest_all(&short, &["github"]);
     let tuf = Tuf::start(&env.bed.trusted_root());
     let start = || WebhookReplica::start(&env, "hook", &mut command_with_tuf(&env, "known", &tuf));
     drop(start());
-    tuf.fault(Fault::status(503));
+    tuf.add_fault(Fault::status(503));
     let replica = start();
     assert_eq!([replica.answer(&good.reference), replica.answer(&short.reference)], ["met", "refused"]);
     // Without a cache, the webhook would retry status 503 for a minute.
     tuf.clear_faults();
-    tuf.fault(Fault::status(403));
+    tuf.add_fault(Fault::status(403));
     assert_start_fails(&env, "new", &tuf);
 
     // A reload needs neither the repository nor its cache.
     fs::remove_dir_all(env.path("known-cache")).unwrap();
     tuf.clear_requests();
-    env.write("quorate.toml", env.policy(1));
+    env.write("quorate.toml", env.policy_text(1));
     env.write(
         "cluster.toml",
         format!("{CLUSTER}[[exempt]]\nrepository = \"other.test/*\"\nreason = \"emergency\"\n"),
@@ -92,23 +93,30 @@ fn the_webhook_starts_and_reloads_while_sigstore_is_down() {
 
 #[test]
 fn the_webhook_does_not_start_from_an_expired_root() {
-    let env = open_env();
+    let env = start_env();
     let tuf = Tuf::start(&env.bed.trusted_root());
     // On a busy machine, the metadata can expire before it is cached. Then it gets a longer life.
     let cache_root = |seconds| {
         let expiry =
             Timestamp::from_second((Timestamp::now() + SignedDuration::from_secs(seconds)).as_second())
                 .unwrap();
-        tuf.expire("timestamp", &expiry.to_string());
-        let mut command =
-            env.command(&["verify", &env.at("none"), "--tuf-url", &tuf.url(), "--tuf-root=tuf-root.json"]);
+        tuf.set_expiry("timestamp", &expiry.to_string());
+        let mut command = env.command(&[
+            "verify",
+            &env.reference("none"),
+            "--tuf-url",
+            &tuf.url(),
+            "--tuf-root=tuf-root.json",
+        ]);
         env.write("tuf-root.json", tuf.first_root());
-        Run::of(command.env_remove("QUORATE_TRUSTED_ROOT").env("XDG_CACHE_HOME", env.path("old-cache")));
+        ProgramOutput::from_command(
+            command.env_remove("QUORATE_TRUSTED_ROOT").env("XDG_CACHE_HOME", env.path("old-cache")),
+        );
         (Timestamp::now() < expiry).then_some(expiry)
     };
     let expiry = [3, 10, 30, 100].into_iter().find_map(cache_root).unwrap();
     assert_eq!(fs::read_dir(env.path("old-cache/quorate/tuf")).unwrap().count(), 1);
-    tuf.fault(Fault::status(503));
+    tuf.add_fault(Fault::status(503));
     poll_until("the expiry", || Timestamp::now() > expiry);
     assert_start_fails(&env, "old", &tuf);
 }

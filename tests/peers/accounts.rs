@@ -7,8 +7,8 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::upstream::Upstream;
-use quorate_support::{Run, quorate_program};
+use quorate_support::upstream::UpstreamProject;
+use quorate_support::{ProgramOutput, quorate_program};
 
 /// Prepares the namespace in the project's folder, which the user then owns. The programs of the test may be in a folder
 /// that only root can enter, so they are mounted in `tools`.
@@ -24,7 +24,7 @@ eval "$change"
 exec setpriv --reuid "$owner" --regid "$owner" --clear-groups "$@""#;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Account {
+pub(crate) enum TestAccount {
     /// The user that runs the tests, on this machine as it is.
     Current,
     Root,
@@ -32,7 +32,7 @@ pub(crate) enum Account {
     UserWithoutIds,
 }
 
-impl Account {
+impl TestAccount {
     pub(crate) const WITH_IDS: [Self; 2] = [Self::Root, Self::UserWithIds];
     /// The current user stands for root, because only root can run the others.
     pub(crate) const ALL: [Self; 3] = [Self::Current, Self::UserWithIds, Self::UserWithoutIds];
@@ -58,18 +58,22 @@ impl Account {
         trial.with_kind("not root").with_ignored_flag(true)
     }
 
-    pub(crate) fn run(self, project: &Upstream, command: &mut Command) -> Run {
-        if self == Self::Current { Run::of(command) } else { self.run_with(project, command, &[], "") }
+    pub(crate) fn run(self, project: &UpstreamProject, command: &mut Command) -> ProgramOutput {
+        if self == Self::Current {
+            ProgramOutput::from_command(command)
+        } else {
+            self.run_with(project, command, &[], "")
+        }
     }
 
     /// `programs` are put on `PATH`. `change` is a script with which root changes the namespace first.
     pub(crate) fn run_with(
         self,
-        project: &Upstream,
+        project: &UpstreamProject,
         command: &Command,
         programs: &[&Path],
         change: &str,
-    ) -> Run {
+    ) -> ProgramOutput {
         let (owner, ranges) = match self {
             Self::Current | Self::Root => ("0", ""),
             Self::UserWithIds => ("4242", "other:100000:65536\nhome:165536:65536"),
@@ -87,6 +91,6 @@ impl Account {
                 None => entered.env_remove(name),
             };
         }
-        Run::of(&mut entered)
+        ProgramOutput::from_command(&mut entered)
     }
 }

@@ -14,19 +14,19 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Fulcio, Issuer, RegistryOptions, keyless_root};
-use quorate_support::peers::project::{said, succeed};
+use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::{AMD64, ARM64, TestEnv};
 use serde_json::{Value, json};
 
-use crate::nix::settings;
+use crate::nix::nix_variables;
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// Which services certify and witness.
-const SERVICES: &str = "repository/signing_config.json";
+const SIGNING_CONFIG: &str = "repository/signing_config.json";
 /// A step that has the SHA-256 of what the build of its system kept.
-const SUMS: &str = r#"      - id: sums
+const CHECKSUM_STEP: &str = r#"      - id: sums
         env:
           SYSTEM: ${{ matrix.system }}
         run: |
@@ -34,7 +34,7 @@ const SUMS: &str = r#"      - id: sums
             bash .github/actions/build/sums.sh >>"$GITHUB_OUTPUT"
 "#;
 /// A first step that notes the outputs of earlier jobs. GitHub drops an output that contains a secret, and act does not.
-const NOTED: &str = r#"    steps:
+const PRINT_OUTPUTS_STEP: &str = r#"    steps:
       - env:
           NEEDS: ${{ toJSON(needs) }}
         run: cat >>"$OUTPUTS" <<<"$NEEDS"
@@ -53,39 +53,45 @@ type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let runs: [(&str, Test); 14] = [
-        ("a_project_keeps_its_build", own_build),
-        ("a_release_is_not_judged_by_its_own_policy", own_policy),
-        ("what_is_built_on_forgejo_sees_no_secret", separate),
-        ("a_release_goes_through_the_workflows", a_release),
-        ("a_release_gets_a_page_and_a_record", page_and_record),
-        ("no_tag_moves_without_the_quorum", no_quorum),
-        ("a_key_that_is_missing_is_an_error", no_key),
-        ("a_vote_without_a_key_is_that_of_the_caller", keyless),
-        ("hostile_inputs_are_text", hostile),
-        ("a_login_goes_to_the_registry", login),
-        ("setup_takes_what_is_there_before_it_builds", setup),
-        ("what_one_job_built_serves_the_run", built_once),
-        ("a_job_that_watches_who_signs", watched),
-        ("a_build_in_an_image_that_was_promoted", seeded),
+        ("a_project_keeps_its_build", keep_own_build),
+        ("a_release_is_not_judged_by_its_own_policy", use_default_branch_policy),
+        ("what_is_built_on_forgejo_sees_no_secret", separate_build_and_signing),
+        ("a_release_goes_through_the_workflows", run_release),
+        ("a_release_gets_a_page_and_a_record", publish_page_and_record),
+        ("no_tag_moves_without_the_quorum", refuse_without_quorum),
+        ("a_key_that_is_missing_is_an_error", refuse_without_key),
+        ("a_vote_without_a_key_is_that_of_the_caller", sign_keyless),
+        ("hostile_inputs_are_text", treat_inputs_as_text),
+        ("a_login_goes_to_the_registry", log_in_to_registry),
+        ("setup_takes_what_is_there_before_it_builds", set_up_program),
+        ("what_one_job_built_serves_the_run", build_program_once),
+        ("a_job_that_watches_who_signs", resume_monitoring),
+        ("a_build_in_an_image_that_was_promoted", build_in_seed),
     ];
     let mut trials: Vec<Trial> = runs
         .into_iter()
         .map(|(name, test)| peers.trial(&format!("actions::{name}"), [Peer::Act], move |[act]| test(act)))
         .collect();
-    trials.push(peers.trial("actions::a_build_is_handed_over_as_it_is", [Peer::Bash], |[bash]| handed(bash)));
+    trials.push(peers.trial("actions::a_build_is_handed_over_as_it_is", [Peer::Bash], |[bash]| {
+        hand_over_store_paths(bash)
+    }));
     let needs = [Peer::Act, Peer::Nix];
-    trials.push(peers.trial("actions::images_are_found", needs, |[act, nix]| found(act, nix)));
-    trials.push(peers.trial("actions::a_job_of_forgejo", needs, |[act, nix]| forgejo(act, nix)));
+    trials.push(peers.trial("actions::images_are_found", needs, |[act, nix]| find_images_in_flake(act, nix)));
+    trials.push(peers.trial("actions::a_job_of_forgejo", needs, |[act, nix]| release_on_forgejo(act, nix)));
+    trials.push(peers.trial("actions::what_one_run_built_is_there_for_the_next", needs, |[act, nix]| {
+        cache_build_once(act, nix)
+    }));
     trials.push(
-        peers.trial("actions::what_one_run_built_is_there_for_the_next", needs, |[act, nix]| kept(act, nix)),
+        peers.trial("actions::zizmor_finds_nothing", [Peer::Zizmor], |[zizmor]| check_with_zizmor(zizmor)),
     );
-    trials.push(peers.trial("actions::zizmor_finds_nothing", [Peer::Zizmor], |[zizmor]| audited(zizmor)));
     let needs = [Peer::Node, Peer::WorkflowParser];
-    trials.push(
-        peers.trial("actions::github_takes_all_workflows", needs, |[node, modules]| parsed(node, modules)),
-    );
+    trials.push(peers.trial("actions::github_takes_all_workflows", needs, |[node, modules]| {
+        check_with_workflow_parser(node, modules)
+    }));
     let needs = [Peer::CheckJsonschema];
-    trials.push(peers.trial("actions::files_are_as_their_schemas_say", needs, |[check]| schemas(check)));
+    trials.push(
+        peers.trial("actions::files_are_as_their_schemas_say", needs, |[check]| check_with_schemas(check)),
+    );
     trials.push(peers.trial("actions::gitlab_has_the_same_build_script", [], |[]| compare_build_scripts()));
     trials
 }
@@ -109,19 +115,19 @@ pub(crate) struct Checkout<'a> {
 }
 
 /// The one service of its kind, as a `SigningConfig` has it.
-fn service(url: &str, version: u32) -> Value {
+fn service_json(url: &str, version: u32) -> Value {
     let since = json!({"start": "2020-01-01T00:00:00Z"});
     json!([{"url": url, "majorApiVersion": version, "validFor": since, "operator": "bed"}])
 }
 
 /// What a run of a workflow came to.
-pub(crate) struct Ran {
+pub(crate) struct WorkflowResult {
     code: i32,
     /// What act says, and after it once more what each step said.
     pub(crate) log: String,
 }
 
-impl Ran {
+impl WorkflowResult {
     #[track_caller]
     pub(crate) fn exits(self, code: i32) -> Self {
         assert_eq!(self.code, code, "{}", self.log);
@@ -129,7 +135,7 @@ impl Ran {
     }
 
     #[track_caller]
-    fn says(self, text: &str) -> Self {
+    fn logs(self, text: &str) -> Self {
         assert!(self.log.contains(text), "{text:?} is not in\n{}", self.log);
         self
     }
@@ -150,7 +156,7 @@ impl<'a> Checkout<'a> {
             fs::create_dir_all(checkout.path(folder)).unwrap();
         }
         for (architecture, system) in [AMD64, ARM64] {
-            let image = quorate_support::build(architecture, "hello").docker_archive();
+            let image = quorate_support::build_image(architecture, "hello").docker_archive();
             checkout.env.write(&format!("repository/builds/{system}"), image);
         }
         for file in ["quorate.toml", "github.key.pub", "garnix.key.pub", "basement.key.pub"] {
@@ -159,16 +165,16 @@ impl<'a> Checkout<'a> {
         fs::copy(checkout.path("root.json"), checkout.path("repository/trusted_root.json")).unwrap();
         let services = json!({
             "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
-            "rekorTlogUrls": service(&checkout.env.bed.log.url(), 2),
+            "rekorTlogUrls": service_json(&checkout.env.bed.log.url(), 2),
             "rekorTlogConfig": {"selector": "ANY"},
-            "tsaUrls": service(&checkout.env.bed.tsa.url(), 1),
+            "tsaUrls": service_json(&checkout.env.bed.tsa.url(), 1),
             "tsaConfig": {"selector": "ANY"},
         });
-        checkout.env.write(SERVICES, services.to_string());
+        checkout.env.write(SIGNING_CONFIG, services.to_string());
         for folder in [".github/actions", ".github/workflows", ".forgejo"] {
-            copy(&Path::new(ROOT).join(folder), &checkout.path("repository").join(folder));
+            copy_folder(&Path::new(ROOT).join(folder), &checkout.path("repository").join(folder));
         }
-        checkout.for_act(&["build-in-seed.yml", "images.yml", "monitor.yml", "release.yml"]);
+        checkout.adapt_for_act(&["build-in-seed.yml", "images.yml", "monitor.yml", "release.yml"]);
         checkout.git(&["init", "-q", "-b", "main"]);
         checkout.git(&["remote", "add", "origin", "https://github.com/acme/app"]);
         checkout.git(&["add", "-A"]);
@@ -176,7 +182,7 @@ impl<'a> Checkout<'a> {
         checkout
     }
 
-    fn open(act: &'a Path) -> Self {
+    fn start(act: &'a Path) -> Self {
         Self::new(act, RegistryOptions::default())
     }
 
@@ -186,8 +192,8 @@ impl<'a> Checkout<'a> {
 
     /// Changes workflows of quorate where act differs from GitHub. A real runner finds our actions beside the workflow that
     /// names them; act only in the checkout. Nor does act 0.2.89 know of longer queues.
-    pub(crate) fn for_act(&self, workflows: &[&str]) {
-        let pinned = pins().into_iter().find(|pin| pin.starts_with("actions/checkout@")).unwrap();
+    pub(crate) fn adapt_for_act(&self, workflows: &[&str]) {
+        let pinned = pinned_actions().into_iter().find(|pin| pin.starts_with("actions/checkout@")).unwrap();
         for workflow in workflows {
             let file = self.path("repository/.github/workflows").join(workflow);
             let text = fs::read_to_string(&file).unwrap().replace("      queue: max\n", "");
@@ -198,8 +204,9 @@ impl<'a> Checkout<'a> {
             let text = text.replace("join(needs.build.outputs.*, ' ')", "steps.sums.outputs.built");
             let folder = if workflow.starts_with("quorate-") { "quorate" } else { "actions" };
             let takes = format!("      - id: build\n        uses: $/.github/{folder}/take-build\n");
-            let sums = SUMS.replace("/actions/", &format!("/{folder}/"));
-            let text = text.replace(&takes, &format!("{sums}{takes}")).replace("    steps:\n", NOTED);
+            let sums = CHECKSUM_STEP.replace("/actions/", &format!("/{folder}/"));
+            let text =
+                text.replace(&takes, &format!("{sums}{takes}")).replace("    steps:\n", PRINT_OUTPUTS_STEP);
             fs::write(&file, text.replace("$/.github", "./.github")).unwrap();
         }
     }
@@ -213,13 +220,14 @@ impl<'a> Checkout<'a> {
     }
 
     /// Has jobs ask this issuer for their tokens, and certificates for those believed.
-    pub(crate) fn believes(&mut self, issuer: &Issuer) -> Fulcio {
+    pub(crate) fn trust_issuer(&mut self, issuer: &Issuer) -> Fulcio {
         let (fulcio, bed) = (Fulcio::start(&[issuer]), &self.env.bed);
         let root = keyless_root(&[&bed.log], &[], &[&bed.tsa], &[&fulcio]);
         self.env.write("repository/trusted_root.json", root.to_string());
-        let mut services: Value = serde_json::from_slice(&fs::read(self.path(SERVICES)).unwrap()).unwrap();
-        services["caUrls"] = service(&fulcio.url(), 1);
-        self.env.write(SERVICES, services.to_string());
+        let mut services: Value =
+            serde_json::from_slice(&fs::read(self.path(SIGNING_CONFIG)).unwrap()).unwrap();
+        services["caUrls"] = service_json(&fulcio.url(), 1);
+        self.env.write(SIGNING_CONFIG, services.to_string());
         self.environment.extend([
             ("ACTIONS_ID_TOKEN_REQUEST_URL", issuer.request_url()),
             ("ACTIONS_ID_TOKEN_REQUEST_TOKEN", Issuer::REQUEST_TOKEN.to_owned()),
@@ -228,15 +236,15 @@ impl<'a> Checkout<'a> {
     }
 
     /// Has the stand-in for Nix leave to the real one what is evaluated.
-    pub(crate) fn evaluates_with(&mut self, nix: &Path) {
-        let store = settings(&self.path("nix"));
+    pub(crate) fn evaluate_with_real_nix(&mut self, nix: &Path) {
+        let store = nix_variables(&self.path("nix"));
         self.environment.extend(store);
         self.environment.push(("REAL_NIX", nix.display().to_string()));
     }
 
     /// Has the real one do everything. The build of the flake is one of those that the checkout has.
-    pub(crate) fn builds_with(&mut self, nix: &Path) {
-        self.evaluates_with(nix);
+    pub(crate) fn build_with_real_nix(&mut self, nix: &Path) {
+        self.evaluate_with_real_nix(nix);
         // Nix kills what closes its outputs before it ends, as cp does, and a shell does not.
         let flake = r#"{ outputs = _: { packages.x86_64-linux.app-image = derivation {
             name = "app"; system = "x86_64-linux"; builder = "/bin/sh";
@@ -253,11 +261,11 @@ impl<'a> Checkout<'a> {
         let mut git = Command::new("git");
         git.args(["-c", "user.name=a", "-c", "user.email=a@example.org"]).args(arguments);
         git.current_dir(self.path("repository")).env("HOME", self.env.folder());
-        String::from_utf8(succeed(&mut git)).unwrap().trim().to_owned()
+        String::from_utf8(run_successfully(&mut git)).unwrap().trim().to_owned()
     }
 
     /// `PATH`, with our program and the stand-ins first.
-    pub(crate) fn programs(&self) -> OsString {
+    pub(crate) fn search_path(&self) -> OsString {
         let binary = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
         let stubs = Path::new(ROOT).join("tests/peers/actions/stubs/bin");
         let path = std::env::var_os("PATH").unwrap();
@@ -268,26 +276,27 @@ impl<'a> Checkout<'a> {
     }
 
     /// The digest that a tag names, in a registry that asks who is there.
-    pub(crate) fn tag(&self, tag: &str) -> Option<String> {
+    pub(crate) fn tag_digest(&self, tag: &str) -> Option<String> {
         let login = [("LOGIN", "ci:secret")];
-        let run = self.env.quorate_with(&["resolve", &self.env.at(tag), "--creds-env", "LOGIN"], &login);
+        let run =
+            self.env.quorate_with(&["resolve", &self.env.reference(tag), "--creds-env", "LOGIN"], &login);
         (run.code == 0).then(|| run.stdout.trim().to_owned())
     }
 
     /// Runs a workflow of `actions/`.
-    pub(crate) fn run(&self, workflow: &str) -> Ran {
+    pub(crate) fn run(&self, workflow: &str) -> WorkflowResult {
         self.run_for(&["push"], workflow)
     }
 
     /// Like [`Self::run`], for another event. `event` has the name of the event, and the options of act for it.
-    pub(crate) fn run_for(&self, event: &[&str], workflow: &str) -> Ran {
+    pub(crate) fn run_for(&self, event: &[&str], workflow: &str) -> WorkflowResult {
         let files = Path::new(ROOT).join("tests/peers/actions");
         let binary = Path::new(env!("CARGO_BIN_EXE_quorate"));
         let steps = tempfile::tempdir().unwrap();
         let mut act = Command::new(self.act);
         act.current_dir(self.path("repository"))
             .env_clear()
-            .env("PATH", self.programs())
+            .env("PATH", self.search_path())
             .env("HOME", self.env.folder())
             // Jobs of a matrix write to one map of act without a lock. With several threads, that can crash it.
             .env("GOMAXPROCS", "1")
@@ -309,7 +318,7 @@ impl<'a> Checkout<'a> {
             ])
             .arg("--workflows")
             .arg(files.join(workflow));
-        let pins: BTreeSet<String> = pins().into_iter().collect();
+        let pins: BTreeSet<String> = pinned_actions().into_iter().collect();
         for pin in &pins {
             let (_, stub) = STUBS.iter().find(|(name, _)| pin.starts_with(name)).unwrap();
             act.arg("--local-repository").arg(format!("{pin}={}", files.join("stubs").join(stub).display()));
@@ -339,18 +348,18 @@ impl<'a> Checkout<'a> {
                 "GitHub drops an output with the secret {name}: {outputs}"
             );
         }
-        let steps = self::files(steps.path()).into_iter().map(|step| fs::read(step).unwrap());
-        let log = steps.fold(said(&output), |log, step| log + &String::from_utf8_lossy(&step));
-        Ran { code: output.status.code().unwrap(), log }
+        let steps = self::files_below(steps.path()).into_iter().map(|step| fs::read(step).unwrap());
+        let log = steps.fold(combined_output(&output), |log, step| log + &String::from_utf8_lossy(&step));
+        WorkflowResult { code: output.status.code().unwrap(), log }
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+fn copy_folder(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         if entry.path().is_dir() {
-            copy(&entry.path(), &to.join(entry.file_name()));
+            copy_folder(&entry.path(), &to.join(entry.file_name()));
         } else {
             fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
         }
@@ -358,19 +367,19 @@ fn copy(from: &Path, to: &Path) {
 }
 
 /// The files below a folder, but those of git.
-pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let seen = entries.filter(|path| !path.ends_with(".git"));
-    seen.flat_map(|path| if path.is_dir() && !path.is_symlink() { files(&path) } else { vec![path] })
+    seen.flat_map(|path| if path.is_dir() && !path.is_symlink() { files_below(&path) } else { vec![path] })
         .collect()
 }
 
 /// Every action of others that ours use, as it is pinned. Where each pin was read is written down.
-fn pins() -> Vec<String> {
+fn pinned_actions() -> Vec<String> {
     let root = Path::new(ROOT);
     let read = |file: &Path| fs::read_to_string(file).unwrap();
     let written = read(&root.join(".github/actions/PINS.md"));
-    let ours = [".github", ".forgejo", "examples/forgejo"].map(|folder| files(&root.join(folder)));
+    let ours = [".github", ".forgejo", "examples/forgejo"].map(|folder| files_below(&root.join(folder)));
     let mut pins = Vec::new();
     for file in ours.iter().flatten() {
         let text = read(file);
@@ -388,44 +397,44 @@ fn pins() -> Vec<String> {
     pins
 }
 
-fn a_release(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn run_release(act: &Path) {
+    let mut checkout = Checkout::start(act);
     checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "yes".into())]);
     // A branch may have such a name. It is said of the build as it is.
     let branch = "it's-$(touch${IFS}planted)-`touch${IFS}planted`-\"&";
     checkout.git(&["branch", "-m", branch]);
     checkout.default_branch = branch;
     let ran = checkout.run("pipeline.yml").exits(0);
-    assert!(!files(checkout.env.folder()).iter().any(|file| file.ends_with("planted")), "{}", ran.log);
+    assert!(!files_below(checkout.env.folder()).iter().any(|file| file.ends_with("planted")), "{}", ran.log);
     let commit = checkout.git(&["rev-parse", "HEAD"]);
     let env = &checkout.env;
-    let released = env.named("latest").expect("latest names the release");
+    let released = env.tag_digest("latest").expect("latest names the release");
     for tag in ["1.4.2", &format!("git-{commit}")] {
-        assert_eq!(env.named(tag), Some(released.clone()), "{tag}");
+        assert_eq!(env.tag_digest(tag), Some(released.clone()), "{tag}");
     }
-    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "latest").unwrap().body;
+    let index = quorate_bed::client::get_manifest(&env.host(), "acme/app", "latest").unwrap().body;
     let created =
         serde_json::from_slice::<Value>(&index).unwrap()["annotations"]["org.opencontainers.image.created"]
             .take();
     let created: jiff::Timestamp = created.as_str().unwrap().parse().unwrap();
     assert_eq!(created.as_second().to_string(), checkout.git(&["show", "--no-patch", "--format=%ct"]));
     for (architecture, _) in [AMD64, ARM64] {
-        let pushed = env.named(&format!("git-{commit}-{architecture}")).unwrap();
-        assert_eq!(env.named(&format!("candidate-{architecture}")), Some(pushed), "{architecture}");
+        let pushed = env.tag_digest(&format!("git-{commit}-{architecture}")).unwrap();
+        assert_eq!(env.tag_digest(&format!("candidate-{architecture}")), Some(pushed), "{architecture}");
     }
     let name = format!("{}@{released}", env.repository());
-    ran.says(&format!("may run {name}, and the release is {name}"))
-        .says(&format!("note: ref refs/heads/{branch}, from "));
-    let verdict = env.quorate(&["verify", &env.at("1.4.2"), "--expect-commit", &commit, "-o", "json"]);
+    ran.logs(&format!("may run {name}, and the release is {name}"))
+        .logs(&format!("note: ref refs/heads/{branch}, from "));
+    let verdict = env.quorate(&["verify", &env.reference("1.4.2"), "--expect-commit", &commit, "-o", "json"]);
     let verdict = verdict.exits(0).json();
     for platform in ["linux/amd64", "linux/arm64"] {
-        assert_eq!(quorate_support::cell(&verdict, platform, "github"), "counted");
-        assert_eq!(quorate_support::cell(&verdict, platform, "garnix"), "counted");
+        assert_eq!(quorate_support::describe_cell(&verdict, platform, "github"), "counted");
+        assert_eq!(quorate_support::describe_cell(&verdict, platform, "garnix"), "counted");
     }
 }
 
-fn page_and_record(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn publish_page_and_record(act: &Path) {
+    let mut checkout = Checkout::start(act);
     checkout.with_page_and_record_key();
     checkout.git(&["tag", "v1.4.2"]);
     checkout.left = Some(Path::new(ROOT).join("tests/peers/actions/stubs/forge"));
@@ -442,50 +451,50 @@ fn page_and_record(act: &Path) {
     checkout
         .run("pipeline.yml")
         .exits(0)
-        .says("record  signed and attached")
-        .says("release page: https://acme.example/");
+        .logs("record  signed and attached")
+        .logs("release page: https://acme.example/");
     checkout.run("page.yml").exits(0);
     for page in ["artifacts/page-app/app.html", "seen/release/app.html", "seen/release/release.html"] {
         assert!(fs::read_to_string(checkout.path(page)).unwrap().contains("\"bundle\":"), "{page}");
     }
-    checkout.run("page.yml").exits(0).says("keeps its earlier page");
+    checkout.run("page.yml").exits(0).logs("keeps its earlier page");
     checkout.secrets = vec![("RELEASE_TOKEN", "read-only".into())];
-    checkout.run("page.yml").exits(1).says("cannot find or create the release");
+    checkout.run("page.yml").exits(1).logs("cannot find or create the release");
 }
 
 /// A job that builds and pushes with other tools gets two steps, and the run a job that releases.
-fn own_build(act: &Path) {
-    let mut checkout = Checkout::open(act);
-    let config = |architecture| quorate_support::build(architecture, "hello").config_digest;
+fn keep_own_build(act: &Path) {
+    let mut checkout = Checkout::start(act);
+    let config = |architecture| quorate_support::build_image(architecture, "hello").config_digest;
     let configs = json!({"amd64": config("amd64"), "arm64": config("arm64")});
     checkout.variables.push(("CONFIGS", configs.to_string()));
-    fs::write(checkout.path("repository/quorate.toml"), checkout.env.policy(1)).unwrap();
+    fs::write(checkout.path("repository/quorate.toml"), checkout.env.policy_text(1)).unwrap();
     checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
     checkout.env.push("latest", "amd64", "from before");
-    let before = checkout.env.named("latest").unwrap();
+    let before = checkout.env.tag_digest("latest").unwrap();
     // `latest` does not move without permission, and not in a dry run.
-    checkout.run("own-build.yml").exits(1).says("tag-unverified");
+    checkout.run("own-build.yml").exits(1).logs("tag-unverified");
     checkout.variables.push(("ADOPT", before.clone()));
     checkout.variables.push(("DRY_RUN", "yes".into()));
-    checkout.run("own-build.yml").exits(0).says("can be promoted (dry run)");
-    assert_eq!(checkout.env.named("latest"), Some(before.clone()));
+    checkout.run("own-build.yml").exits(0).logs("can be promoted (dry run)");
+    assert_eq!(checkout.env.tag_digest("latest"), Some(before.clone()));
     checkout.variables.pop();
     checkout.run("own-build.yml").exits(0);
     let commit = checkout.git(&["rev-parse", "HEAD"]);
-    assert_ne!(checkout.env.named("latest"), Some(before));
-    assert_eq!(checkout.env.named("latest"), checkout.env.named(&format!("git-{commit}")));
+    assert_ne!(checkout.env.tag_digest("latest"), Some(before));
+    assert_eq!(checkout.env.tag_digest("latest"), checkout.env.tag_digest(&format!("git-{commit}")));
 }
 
 /// Nobody names the images: the flake has them.
-fn found(act: &Path, nix: &Path) {
-    let mut checkout = Checkout::open(act);
-    checkout.evaluates_with(nix);
+fn find_images_in_flake(act: &Path, nix: &Path) {
+    let mut checkout = Checkout::start(act);
+    checkout.evaluate_with_real_nix(nix);
     let run = |packages: &str| {
         let flake = format!("{{ outputs = _: {{ packages = {{ {packages} }}; }}; }}\n");
         checkout.env.write("repository/flake.nix", flake);
         checkout.git(&["add", "flake.nix"]);
         checkout.git(&["commit", "-q", "-m", packages]);
-        checkout.env.bed.registry.clear_log();
+        checkout.env.bed.registry.clear_requests();
         (checkout.run("found.yml"), checkout.git(&["rev-parse", "HEAD"]))
     };
     let pushed = |image: &str, commit: &str, architecture: &str| {
@@ -495,7 +504,7 @@ fn found(act: &Path, nix: &Path) {
     let both = "x86_64-linux = { app-image = throw \"built\"; tool-image = 1; tool = 2; }; \
                 aarch64-linux.app-image = 1;";
     let (ran, commit) = run(both);
-    ran.exits(0).says("releases app").says("releases tool");
+    ran.exits(0).logs("releases app").logs("releases tool");
     let there = [("app", "amd64"), ("app", "arm64"), ("tool", "amd64"), ("tool", "arm64")]
         .map(|(image, architecture)| pushed(image, &commit, architecture));
     assert_eq!(there, [true, true, true, false]);
@@ -512,54 +521,54 @@ fn found(act: &Path, nix: &Path) {
 }
 
 /// The cache of GitHub has what a run built, and no more than once.
-fn kept(act: &Path, nix: &Path) {
-    let mut checkout = Checkout::open(act);
-    checkout.builds_with(nix);
+fn cache_build_once(act: &Path, nix: &Path) {
+    let mut checkout = Checkout::start(act);
+    checkout.build_with_real_nix(nix);
     checkout.variables.push(("KEPT", "yes".into()));
-    checkout.run("found.yml").exits(0).says("building '").says("copying 1 paths");
-    succeed(Command::new("chmod").args(["-R", "u+w"]).arg(checkout.path("nix")));
+    checkout.run("found.yml").exits(0).logs("building '").logs("copying 1 paths");
+    run_successfully(Command::new("chmod").args(["-R", "u+w"]).arg(checkout.path("nix")));
     fs::remove_dir_all(checkout.path("nix")).unwrap();
-    let ran = checkout.run("found.yml").exits(0).says("-app' from 'file://");
+    let ran = checkout.run("found.yml").exits(0).logs("-app' from 'file://");
     assert!(!ran.log.contains("building '"), "{}", ran.log);
     let caches = fs::read_dir(checkout.path("artifacts")).unwrap().map(|entry| entry.unwrap().file_name());
     assert_eq!(caches.filter(|name| name.to_string_lossy().starts_with("cache-")).count(), 1);
 }
 
 /// The commit that is released has a policy of its own, by which one vote is enough. That of the default branch counts.
-fn own_policy(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn use_default_branch_policy(act: &Path) {
+    let mut checkout = Checkout::start(act);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
     checkout.git(&["checkout", "-q", "-b", "release"]);
-    checkout.env.write("repository/quorate.toml", checkout.env.policy(1));
+    checkout.env.write("repository/quorate.toml", checkout.env.policy_text(1));
     checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
-    checkout.run("pipeline.yml").exits(1).says("::set-output:: verdict=short");
-    assert_eq!(checkout.env.named("latest"), None);
+    checkout.run("pipeline.yml").exits(1).logs("::set-output:: verdict=short");
+    assert_eq!(checkout.env.tag_digest("latest"), None);
     checkout.default_branch = "release";
     checkout.run("pipeline.yml").exits(0);
-    assert!(checkout.env.named("latest").is_some());
+    assert!(checkout.env.tag_digest("latest").is_some());
 }
 
 /// The same, and the second builder does not vote.
-fn no_quorum(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn refuse_without_quorum(act: &Path) {
+    let mut checkout = Checkout::start(act);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
     // A project without a flake says how it builds.
     let build = "test \"$SOURCE_DATE_EPOCH\" -gt 0; cp \"builds/$SYSTEM\" result; echo built by hand";
     checkout.variables.push(("BUILD", build.into()));
     let ran = checkout.run("pipeline.yml").exits(1);
-    let ran = ran.says("::set-output:: verdict=short").says("votes are missing");
-    ran.says("built by hand");
+    let ran = ran.logs("::set-output:: verdict=short").logs("votes are missing");
+    ran.logs("built by hand");
     let commit = checkout.git(&["rev-parse", "HEAD"]);
-    assert!(checkout.env.named(&format!("git-{commit}")).is_some(), "the candidate is there");
+    assert!(checkout.env.tag_digest(&format!("git-{commit}")).is_some(), "the candidate is there");
     for tag in ["latest", "1.4.2"] {
-        assert_eq!(checkout.env.named(tag), None, "{tag}");
+        assert_eq!(checkout.env.tag_digest(tag), None, "{tag}");
     }
 }
 
 /// An image of nix2container names store paths, which the job that signs does not have.
-fn handed(bash: &Path) {
+fn hand_over_store_paths(bash: &Path) {
     const STORE_PATH: &str = "nix/store/adsqalsl9zr9d29a0pzzbshib0hv9nbl-root";
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let bin = env.path("root").join(STORE_PATH).join("bin");
     fs::create_dir_all(&bin).unwrap();
     fs::write(bin.join("app"), "app").unwrap();
@@ -576,13 +585,13 @@ fn handed(bash: &Path) {
         &["init", "-q"][..],
         &["-c", "user.name=a", "-c", "user.email=a@r.example", "commit", "-q", "--allow-empty", "-m", "a"],
     ] {
-        succeed(Command::new("git").args(words).current_dir(env.folder()).env("HOME", env.folder()));
+        run_successfully(Command::new("git").args(words).current_dir(env.folder()).env("HOME", env.folder()));
     }
     let run = |script: &str, variables: &[(&str, &str)]| {
         let mut command = Command::new(bash);
         command.arg(Path::new(ROOT).join(".github/actions").join(script)).current_dir(env.folder());
         let output = command.envs(variables.iter().copied()).output().unwrap();
-        (output.status.success(), said(&output))
+        (output.status.success(), combined_output(&output))
     };
     let build = [
         ("BUILD", "cp image.json \"$RESULT\""),
@@ -622,22 +631,22 @@ fn handed(bash: &Path) {
 }
 
 /// The job was to sign with a key, and its secret is not there: it does not sign as somebody else.
-fn no_key(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn refuse_without_key(act: &Path) {
+    let mut checkout = Checkout::start(act);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
     checkout.secrets.clear();
-    checkout.run("pipeline.yml").exits(1).says("BUILDER_KEY");
+    checkout.run("pipeline.yml").exits(1).logs("BUILDER_KEY");
     assert_eq!(checkout.env.bed.log.size(), 0, "nothing is signed");
-    assert_eq!(checkout.env.named("latest"), None);
+    assert_eq!(checkout.env.tag_digest("latest"), None);
 }
 
 /// The certificate names the workflow that was called, which is the same for all who call it.
-fn keyless(act: &Path) {
+fn sign_keyless(act: &Path) {
     let called = "acme-tools/quorate/.github/workflows/images.yml@refs/tags/v1";
     for (caller, code) in [("acme/app", 0), ("stranger/app", 1)] {
-        let mut checkout = Checkout::open(act);
+        let mut checkout = Checkout::start(act);
         let issuer = Issuer::start("https://token.actions.githubusercontent.com");
-        let _fulcio = checkout.believes(&issuer);
+        let _fulcio = checkout.trust_issuer(&issuer);
         let policy = format!(
             "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\", \"linux/arm64\"]\n\
              quorum = 1\nsources = [\"git+https://github.com/acme/app\"]\n\n\
@@ -652,19 +661,19 @@ fn keyless(act: &Path) {
         let mut job =
             github_job(caller, "release.yml", "refs/heads/main", &checkout.git(&["rev-parse", "HEAD"]));
         job["job_workflow_ref"] = called.into();
-        issuer.set_job(job);
+        issuer.set_job_claims(job);
         checkout.variables.extend([("CANDIDATE", "candidate".into()), ("KEY", String::new())]);
         let ran = checkout.run("pipeline.yml").exits(code);
         assert_eq!(checkout.env.bed.log.size(), 2, "both platforms are signed\n{}", ran.log);
-        assert_eq!(checkout.env.named("latest").is_some(), code == 0, "{caller}\n{}", ran.log);
+        assert_eq!(checkout.env.tag_digest("latest").is_some(), code == 0, "{caller}\n{}", ran.log);
         if code != 0 {
-            ran.says("github: source-not-allowed");
+            ran.logs("github: source-not-allowed");
         }
     }
 }
 
-fn hostile(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn treat_inputs_as_text(act: &Path) {
+    let mut checkout = Checkout::start(act);
     let planted = checkout.path("planted").display().to_string();
     let commands = "::set-output name=digest::evil\n::add-path::/evil\n##[set-output name=digest]evil";
     let texts = [
@@ -687,7 +696,7 @@ fn hostile(act: &Path) {
     let writes = checkout.env.bed.registry.writes();
     assert!(writes.is_empty(), "{writes:#?}\n{}", ran.log);
     let mut jobs = 0;
-    for file in files(&checkout.path("seen")) {
+    for file in files_below(&checkout.path("seen")) {
         let steps: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
         let named = |step: &str| step.parse::<u8>().is_err();
         for (step, came) in steps.as_object().unwrap().iter().filter(|(step, _)| named(step)) {
@@ -702,33 +711,33 @@ fn hostile(act: &Path) {
     assert!(!ran.log.contains("::set-output:: digest=evil"), "{}", ran.log);
 }
 
-fn forgejo(act: &Path, nix: &Path) {
-    let mut checkout = Checkout::open(act);
-    checkout.builds_with(nix);
+fn release_on_forgejo(act: &Path, nix: &Path) {
+    let mut checkout = Checkout::start(act);
+    checkout.build_with_real_nix(nix);
     checkout.variables.push(("ATTIC", checkout.path("attic").display().to_string()));
     checkout.secrets.extend([("ATTIC_TOKEN", "to.ken".into()), ("PASSWORD", "secret".into())]);
     checkout.variables.extend([("USERNAME", "ci".into()), ("BUILDER", "github".into())]);
     let ran = checkout.run("forgejo.yml").exits(0);
-    let pushed = checkout.env.named("main-amd64").expect("it is pushed");
-    ran.says(&format!("pushed {}@{pushed}", checkout.env.repository()));
-    let cached = files(&checkout.path("attic/ci")).into_iter();
+    let pushed = checkout.env.tag_digest("main-amd64").expect("it is pushed");
+    ran.logs(&format!("pushed {}@{pushed}", checkout.env.repository()));
+    let cached = files_below(&checkout.path("attic/ci")).into_iter();
     assert_eq!(cached.filter(|file| file.extension().is_some_and(|end| end == "narinfo")).count(), 1);
-    assert!(!files(checkout.env.folder()).iter().any(|file| file.ends_with("attic/config.toml")));
+    assert!(!files_below(checkout.env.folder()).iter().any(|file| file.ends_with("attic/config.toml")));
     let image = format!("{}@{pushed}", checkout.env.repository());
     let inspected = checkout.env.quorate(&["inspect", &image, "-o", "json"]).exits(0);
     assert!(inspected.stdout.contains("\"github\""), "{}", inspected.stdout);
 
     // Neither a cache nor a builder: no more is done.
-    let mut checkout = Checkout::open(act);
+    let mut checkout = Checkout::start(act);
     checkout.secrets.push(("PASSWORD", "secret".into()));
     checkout.variables.push(("USERNAME", "ci".into()));
     let ran = checkout.run("forgejo.yml").exits(0);
-    assert!(checkout.env.named("main-amd64").is_some());
+    assert!(checkout.env.tag_digest("main-amd64").is_some());
     assert!(!ran.log.contains("attic use"), "{}", ran.log);
     assert!(checkout.env.bed.log.size() == 0, "nothing is signed");
 
     // Without a key, the forge says whose job it is.
-    let mut checkout = Checkout::open(act);
+    let mut checkout = Checkout::start(act);
     checkout.secrets.push(("PASSWORD", "secret".into()));
     checkout.variables.extend([
         ("USERNAME", "ci".into()),
@@ -736,9 +745,9 @@ fn forgejo(act: &Path, nix: &Path) {
         ("KEY", String::new()),
     ]);
     let issuer = Issuer::start("https://forge.example/api/actions");
-    let fulcio = checkout.believes(&issuer);
+    let fulcio = checkout.trust_issuer(&issuer);
     checkout.git(&["commit", "-q", "-a", "-m", "without keys"]);
-    issuer.set_job(github_job(
+    issuer.set_job_claims(github_job(
         "acme/app",
         "build.yml",
         "refs/heads/main",
@@ -749,14 +758,14 @@ fn forgejo(act: &Path, nix: &Path) {
 }
 
 /// One job builds, and the next one signs. An action that would do both is refused.
-fn separate(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn separate_build_and_signing(act: &Path) {
+    let mut checkout = Checkout::start(act);
     checkout.secrets.push(("PASSWORD", "secret".into()));
     let build =
         "{ env; tr '\\0' '\\n' </proc/$PPID/environ; } >\"$SEEN/env\"; cp builds/x86_64-linux \"$RESULT\"";
     checkout.variables.extend([("BUILD", build.into()), ("WHERE", "build".into())]);
     let ran = checkout.run("separate.yml").exits(0);
-    assert!(checkout.env.named("main-amd64").is_some(), "{}", ran.log);
+    assert!(checkout.env.tag_digest("main-amd64").is_some(), "{}", ran.log);
     assert_eq!(checkout.env.bed.log.size(), 1, "{}", ran.log);
     let seen = fs::read_to_string(checkout.path("seen/env")).unwrap();
     assert!(seen.contains("SOURCE_DATE_EPOCH="), "{seen}");
@@ -768,55 +777,55 @@ fn separate(act: &Path) {
     // In another run, the build ignores its system.
     fs::remove_dir_all(checkout.path("artifacts/build")).unwrap();
     checkout.variables.push(("SYSTEM", ARM64.1.into()));
-    checkout.run("separate.yml").exits(1).says("the image is for linux/amd64, and `--system aarch64-linux`");
+    checkout.run("separate.yml").exits(1).logs("the image is for linux/amd64, and `--system aarch64-linux`");
     assert_eq!(checkout.env.bed.log.size(), 1);
 
     fs::remove_file(checkout.path("seen/env")).unwrap();
     checkout.variables.push(("WHERE", "image".into()));
-    checkout.run("separate.yml").exits(1).says("Move the line `build:` to the action .forgejo/actions/build");
+    checkout.run("separate.yml").exits(1).logs("Move the line `build:` to the action .forgejo/actions/build");
     assert!(!checkout.path("seen/env").exists());
 }
 
 /// Each run goes on where the last one stood, also after one that failed.
-fn watched(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn resume_monitoring(act: &Path) {
+    let mut checkout = Checkout::start(act);
     let log = &checkout.env.bed.log;
     let log = format!("{}={}/api/v2", log.origin(), log.url());
     checkout.environment.extend([("QUORATE_LOG_URL", log), ("QUORATE_SETTLE", "1s".into())]);
     // The first run builds the program, and the later ones take it from the cache.
     checkout.installed = false;
-    checkout.run("monitor.yml").exits(1).says("cargo in ").says("no saved state");
-    let release = checkout.env.release("git-1", "1");
+    checkout.run("monitor.yml").exits(1).logs("cargo in ").logs("no saved state");
+    let release = checkout.env.assemble_candidate("git-1", "1");
     checkout.env.attest_all(&release, &["github", "garnix"]);
-    let ran = checkout.run("monitor.yml").exits(0).says("4 explained").says("::set-output:: outcome=clear");
+    let ran = checkout.run("monitor.yml").exits(0).logs("4 explained").logs("::set-output:: outcome=clear");
     assert!(!ran.log.contains("cargo in "), "{}", ran.log);
     let stolen = ["--sequence", "1763700001", "--no-attach", "--bundle-out", "stolen.json"];
     checkout.env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
-    checkout.run("monitor.yml").exits(1).says("unknown: garnix (Garnix)").says("1 new log entries");
-    checkout.run("monitor.yml").exits(1).says("unknown: garnix (Garnix)").says("0 new log entries");
+    checkout.run("monitor.yml").exits(1).logs("unknown: garnix (Garnix)").logs("1 new log entries");
+    checkout.run("monitor.yml").exits(1).logs("unknown: garnix (Garnix)").logs("0 new log entries");
 }
 
 /// The build runs in the very image that was judged, and in none that may not run.
-fn seeded(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn build_in_seed(act: &Path) {
+    let mut checkout = Checkout::start(act);
     let run = "mkdir out; echo \"built by '$CI'\" | tee out/app";
     checkout.variables.push(("RUN", run.into()));
     checkout.secrets.push(("PASSWORD", "secret".into()));
-    let release = checkout.env.agreed("git-1", "1");
+    let release = checkout.env.approved_release("git-1", "1");
     checkout.env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
-    let image = format!("{}@{}", checkout.env.repository(), checkout.env.named("latest").unwrap());
-    let ran = checkout.run("seeded.yml").exits(0).says(&format!("docker run {image}\n"));
-    ran.says(&format!("docker login: secret for {} in 700", checkout.env.host())).says("built by 'true'");
+    let image = format!("{}@{}", checkout.env.repository(), checkout.env.tag_digest("latest").unwrap());
+    let ran = checkout.run("seeded.yml").exits(0).logs(&format!("docker run {image}\n"));
+    ran.logs(&format!("docker login: secret for {} in 700", checkout.env.host())).logs("built by 'true'");
     assert_eq!(fs::read_to_string(checkout.path("artifacts/build/app")).unwrap(), "built by 'true'\n");
 
-    checkout.env.release("git-2", "2");
+    checkout.env.assemble_candidate("git-2", "2");
     checkout.variables.push(("SEED", "git-2".into()));
     let ran = checkout.run("seeded.yml").exits(1);
     assert!(!ran.log.contains("docker run"), "{}", ran.log);
 }
 
 /// The registry asks who is there; the password is right, then wrong.
-fn login(act: &Path) {
+fn log_in_to_registry(act: &Path) {
     for (password, code) in [("secret", 0), ("not-the-one", 1)] {
         let auth = Auth::Basic { user: "ci".into(), password: "secret".into() };
         let mut checkout = Checkout::new(act, RegistryOptions { auth, ..RegistryOptions::default() });
@@ -824,33 +833,33 @@ fn login(act: &Path) {
         checkout.variables.push(("USERNAME", "ci".into()));
         let ran = checkout.run("forgejo.yml").exits(code);
         if code != 0 {
-            ran.says("(registry-denied)");
-            assert_eq!(checkout.tag("main-amd64"), None);
+            ran.logs("(registry-denied)");
+            assert_eq!(checkout.tag_digest("main-amd64"), None);
         } else {
-            assert!(checkout.tag("main-amd64").is_some());
+            assert!(checkout.tag_digest("main-amd64").is_some());
         }
     }
 }
 
-fn setup(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn set_up_program(act: &Path) {
+    let mut checkout = Checkout::start(act);
     let folder = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap().display().to_string();
-    checkout.run("setup.yml").exits(0).says(&format!("found {folder}/quorate"));
+    checkout.run("setup.yml").exits(0).logs(&format!("found {folder}/quorate"));
     // A folder that is given goes before PATH.
     let given = checkout.path("given");
     fs::create_dir(&given).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_quorate"), given.join("quorate")).unwrap();
     checkout.variables.push(("FOLDER", given.display().to_string()));
-    checkout.run("setup.yml").exits(0).says(&format!("found {}/quorate", given.display()));
+    checkout.run("setup.yml").exits(0).logs(&format!("found {}/quorate", given.display()));
     checkout.variables.push(("FOLDER", checkout.path("absent").display().to_string()));
-    checkout.run("setup.yml").exits(1).says("there is no program in the folder");
+    checkout.run("setup.yml").exits(1).logs("there is no program in the folder");
 
-    let mut checkout = Checkout::open(act);
+    let mut checkout = Checkout::start(act);
     checkout.installed = false;
-    checkout.run("setup.yml").exits(1).says("build-with is neither nix nor cargo");
+    checkout.run("setup.yml").exits(1).logs("build-with is neither nix nor cargo");
     checkout.variables.push(("BUILD_WITH", "nix".into()));
     // The job that says nothing of it has it built by cargo.
-    checkout.run("setup.yml").exits(0).says("/quorate/bin/quorate").says("cargo in ");
+    checkout.run("setup.yml").exits(0).logs("/quorate/bin/quorate").logs("cargo in ");
 
     // What the caller's checkout says of Rust is not asked.
     let source = checkout.path("repository");
@@ -859,13 +868,13 @@ fn setup(act: &Path) {
         .arg(source.join(".github/actions/setup/setup.sh"))
         .current_dir(checkout.env.folder())
         .env_clear()
-        .env("PATH", checkout.programs())
+        .env("PATH", checkout.search_path())
         .env("QUORATE_BINARY", env!("CARGO_BIN_EXE_quorate"))
         .envs([("FOLDER", ""), ("BUILD_WITH", "cargo"), ("SOURCE", "repository")])
         .envs([("EARLIER", ""), ("KEEP", "")])
         .env("TEMP", checkout.path("runner"))
         .env("GITHUB_PATH", checkout.path("path"));
-    let said = String::from_utf8(succeed(&mut script)).unwrap();
+    let said = String::from_utf8(run_successfully(&mut script)).unwrap();
     let source = source.canonicalize().unwrap();
     assert!(said.contains(&format!("cargo in {}\n", source.display())), "{said}");
     assert_eq!(
@@ -875,18 +884,18 @@ fn setup(act: &Path) {
 }
 
 /// The jobs of images.yml and release.yml take the program that the first of them built.
-fn built_once(act: &Path) {
-    let mut checkout = Checkout::open(act);
+fn build_program_once(act: &Path) {
+    let mut checkout = Checkout::start(act);
     checkout.installed = false;
     checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "no".into())]);
-    let ran = checkout.run("pipeline.yml").exits(1).says("::set-output:: verdict=short");
-    let times = |ran: &Ran| ran.log.lines().filter(|line| line.starts_with("cargo in ")).count();
+    let ran = checkout.run("pipeline.yml").exits(1).logs("::set-output:: verdict=short");
+    let times = |ran: &WorkflowResult| ran.log.lines().filter(|line| line.starts_with("cargo in ")).count();
     assert_eq!(times(&ran), 2, "one for each system, and none for the release: {}", ran.log);
 
     // The workflow has a second job, which is given no program and takes the one on PATH, or builds one.
     let kept =
         |file: &PathBuf| file.parent().is_some_and(|folder| folder.to_string_lossy().contains("/quorate-"));
-    let kept: Vec<PathBuf> = files(&checkout.path("artifacts")).into_iter().filter(kept).collect();
+    let kept: Vec<PathBuf> = files_below(&checkout.path("artifacts")).into_iter().filter(kept).collect();
     let sum = kept[0].file_name().unwrap().to_str().unwrap().trim_start_matches("quorate-");
     checkout.variables.extend([("BUILT", sum.to_owned()), ("BUILD_WITH", "cargo".into())]);
     let ran = checkout.run("setup.yml").exits(0);
@@ -898,35 +907,35 @@ fn built_once(act: &Path) {
     fs::set_permissions(left.join("quorate"), fs::Permissions::from_mode(0o755)).unwrap();
     checkout.left = Some(left);
     let found = "/quorate/bin/quorate\n";
-    let ran = checkout.run("setup.yml").exits(0).says(found);
+    let ran = checkout.run("setup.yml").exits(0).logs(found);
     assert_eq!(times(&ran), 0, "{}", ran.log);
     // Nor is it where the artifact is gone: then it is built again.
     let programs: Vec<Vec<u8>> = kept.iter().map(|program| fs::read(program).unwrap()).collect();
     for program in &kept {
         fs::remove_file(program).unwrap();
     }
-    let ran = checkout.run("setup.yml").exits(0).says(found);
+    let ran = checkout.run("setup.yml").exits(0).logs(found);
     assert_eq!(times(&ran), 1, "{}", ran.log);
     for (program, mut bytes) in kept.iter().zip(programs) {
         bytes.push(0);
         fs::write(program, bytes).unwrap();
     }
-    checkout.run("setup.yml").exits(1).says("another job replaced the program");
+    checkout.run("setup.yml").exits(1).logs("another job replaced the program");
 }
 
 /// Whether GitHub's own parser accepts the files, and its messages.
-pub(crate) fn parse(node: &Path, modules: &Path, files: Vec<PathBuf>) -> (bool, String) {
+pub(crate) fn run_workflow_parser(node: &Path, modules: &Path, files: Vec<PathBuf>) -> (bool, String) {
     let mut command = Command::new(node);
     command.arg("tests/peers/workflow-parser/check.mjs").arg(modules).args(files).current_dir(ROOT);
     let output = command.output().unwrap();
-    (output.status.success(), said(&output))
+    (output.status.success(), combined_output(&output))
 }
 
 /// GitHub's own parser finds nothing wrong, and finds a context that a job does not have.
-fn parsed(node: &Path, modules: &Path) {
-    let check = |files| parse(node, modules, files);
+fn check_with_workflow_parser(node: &Path, modules: &Path) {
+    let check = |files| run_workflow_parser(node, modules, files);
     let folders = [".github", ".forgejo", "examples", "tests/peers/actions"];
-    let mut all = folders.map(|folder| files(&Path::new(ROOT).join(folder))).concat();
+    let mut all = folders.map(|folder| files_below(&Path::new(ROOT).join(folder))).concat();
     all.retain(|file| file.extension().is_some_and(|extension| extension == "yml"));
     all.retain(|file| !file.ends_with("gitlab-ci.yml"));
     assert!(all.len() > 20, "{all:?}");
@@ -943,7 +952,7 @@ fn parsed(node: &Path, modules: &Path) {
     assert!(!ok && text.contains("Unrecognized named-value: 'secrets'"), "{text}");
 }
 
-fn audited(zizmor: &Path) {
+fn check_with_zizmor(zizmor: &Path) {
     // What others may call is held to more than what is the default.
     let workflows = ["build-in-seed", "images", "monitor", "release"];
     let workflows = workflows.map(|name| format!(".github/workflows/{name}.yml"));
@@ -951,7 +960,7 @@ fn audited(zizmor: &Path) {
     for (persona, places) in [("regular", &["."][..]), ("pedantic", &ours)] {
         let mut command = Command::new(zizmor);
         command.args(["--offline", "--no-progress", "--color=never", "--persona", persona]).args(places);
-        succeed(command.current_dir(ROOT));
+        run_successfully(command.current_dir(ROOT));
     }
     // One that pastes an input into a script is found.
     let folder = tempfile::tempdir().unwrap();
@@ -961,51 +970,61 @@ fn audited(zizmor: &Path) {
     fs::write(folder.path().join("action.yml"), pasted).unwrap();
     let output =
         Command::new(zizmor).args(["--offline", "--no-progress"]).arg(folder.path()).output().unwrap();
-    assert!(!output.status.success() && said(&output).contains("template-injection"), "{}", said(&output));
+    assert!(
+        !output.status.success() && combined_output(&output).contains("template-injection"),
+        "{}",
+        combined_output(&output)
+    );
 }
 
 /// `check-jsonschema` of a schema that it has.
-fn schema(check: &Path, name: &str) -> Command {
+fn schema_command(check: &Path, name: &str) -> Command {
     let mut command = Command::new(check);
     command.args(["--builtin-schema", &format!("vendor.{name}")]).current_dir(ROOT);
     command
 }
 
-fn schemas(check: &Path) {
+fn check_with_schemas(check: &Path) {
     let below = |folder: &str, end: &str| {
-        let found = files(&Path::new(ROOT).join(folder)).into_iter();
+        let found = files_below(&Path::new(ROOT).join(folder)).into_iter();
         let found: Vec<_> = found.filter(|file| file.to_str().unwrap().ends_with(end)).collect();
         assert!(!found.is_empty(), "{folder}");
         found
     };
     let actions = [".github/actions", ".forgejo", "tests/peers/actions/stubs"];
-    succeed(schema(check, "github-actions").args(actions.iter().flat_map(|it| below(it, "/action.yml"))));
+    run_successfully(
+        schema_command(check, "github-actions").args(actions.iter().flat_map(|it| below(it, "/action.yml"))),
+    );
     let workflows = fs::read_dir(Path::new(ROOT).join("tests/peers/actions")).unwrap();
     let workflows = workflows.map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
-    succeed(schema(check, "github-workflows").args(workflows).args(below(".github/workflows", ".yml")));
+    run_successfully(
+        schema_command(check, "github-workflows").args(workflows).args(below(".github/workflows", ".yml")),
+    );
 
     let folder = tempfile::tempdir().unwrap();
-    let text = fs::read_to_string(Path::new(ROOT).join(GITLAB)).unwrap();
+    let text = fs::read_to_string(Path::new(ROOT).join(GITLAB_TEMPLATE)).unwrap();
     for (part, text) in text.split("\n---\n").enumerate() {
         let file = folder.path().join(format!("{part}.yml"));
         fs::write(&file, text).unwrap();
-        succeed(schema(check, "gitlab-ci").args(["--data-transform", "gitlab-ci"]).arg(&file));
+        run_successfully(
+            schema_command(check, "gitlab-ci").args(["--data-transform", "gitlab-ci"]).arg(&file),
+        );
     }
-    succeed(schema(check, "gitlab-ci").args(below("examples", "/gitlab-ci.yml")));
+    run_successfully(schema_command(check, "gitlab-ci").args(below("examples", "/gitlab-ci.yml")));
     // One that says nothing of what is run is found.
     let file = folder.path().join("action.yml");
     fs::write(&file, "name: a\ndescription: b\n").unwrap();
-    let output = schema(check, "github-actions").arg(&file).output().unwrap();
-    assert!(!output.status.success() && said(&output).contains("'runs' is a required property"));
+    let output = schema_command(check, "github-actions").arg(&file).output().unwrap();
+    assert!(!output.status.success() && combined_output(&output).contains("'runs' is a required property"));
 }
 
 /// The component of GitLab.
-pub(crate) const GITLAB: &str = "templates/quorate/template.yml";
+pub(crate) const GITLAB_TEMPLATE: &str = "templates/quorate/template.yml";
 
 /// The component has no files of its own, so it contains a copy of the build script.
 fn compare_build_scripts() {
     let read = |file: &str| fs::read_to_string(Path::new(ROOT).join(file)).unwrap();
     let indent = |line: &str| if line == "\n" { line.to_owned() } else { format!("        {line}") };
     let script: String = read(".github/actions/build/build.sh").split_inclusive('\n').map(indent).collect();
-    assert!(read(GITLAB).contains(&format!("      value: |\n{script}      expand: false\n")));
+    assert!(read(GITLAB_TEMPLATE).contains(&format!("      value: |\n{script}      expand: false\n")));
 }

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate_support::peers::process::path_with;
-use quorate_support::peers::project::succeed;
+use quorate_support::peers::process::path_with_programs;
+use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{Run, git};
+use quorate_support::{ProgramOutput, run_git};
 use tempfile::TempDir;
 
 const JOB_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.github/actions/build/build.sh");
@@ -37,7 +37,7 @@ struct Checkout(TempDir);
 impl Checkout {
     fn with_files(files: &[(&str, &str)]) -> Self {
         let checkout = Self(tempfile::tempdir().unwrap());
-        git(checkout.0.path(), &["init", "--quiet", "app"]);
+        run_git(checkout.0.path(), &["init", "--quiet", "app"]);
         for (file, text) in files {
             fs::create_dir_all(checkout.path(file).parent().unwrap()).unwrap();
             fs::write(checkout.path(file), text).unwrap();
@@ -58,8 +58,8 @@ impl Checkout {
     }
 
     fn commit(&self) {
-        git(&self.path(""), &["add", "--all"]);
-        git(&self.path(""), &["commit", "--quiet", "--allow-empty", "--message", "a"]);
+        run_git(&self.path(""), &["add", "--all"]);
+        run_git(&self.path(""), &["commit", "--quiet", "--allow-empty", "--message", "a"]);
     }
 
     fn command(&self, program: &str) -> Command {
@@ -69,12 +69,12 @@ impl Checkout {
         command
     }
 
-    fn run_quorate(&self, arguments: &[&str]) -> Run {
-        Run::of(self.command(env!("CARGO_BIN_EXE_quorate")).args(arguments))
+    fn run_quorate(&self, arguments: &[&str]) -> ProgramOutput {
+        ProgramOutput::from_command(self.command(env!("CARGO_BIN_EXE_quorate")).args(arguments))
     }
 
     /// Runs the build step of a CI job.
-    fn run_job(&self, build: &str, variables: &[(&str, &str)]) -> Run {
+    fn run_job(&self, build: &str, variables: &[(&str, &str)]) -> ProgramOutput {
         let mut job = self.command("bash");
         job.arg(JOB_SCRIPT).envs([
             ("BUILD", build),
@@ -82,16 +82,17 @@ impl Checkout {
             ("KEEP", "../kept"),
             ("OUTPUT", "app"),
         ]);
-        Run::of(job.envs(variables.iter().copied()))
+        ProgramOutput::from_command(job.envs(variables.iter().copied()))
     }
 
     /// Runs `build-image`, which writes the image to `../NAME`.
-    fn run_script(&self, buildkit: &Path, name: &str, variables: &[(&str, &str)]) -> Run {
+    fn run_script(&self, buildkit: &Path, name: &str, variables: &[(&str, &str)]) -> ProgramOutput {
         let programs = tempfile::tempdir().unwrap();
-        let path = path_with(programs.path(), &[&buildkit.join("buildkitd"), &buildkit.join("buildctl")]);
+        let path =
+            path_with_programs(programs.path(), &[&buildkit.join("buildkitd"), &buildkit.join("buildctl")]);
         let mut script = self.command("sh");
         script.arg("build-image").env("PATH", path).env("RESULT", self.0.path().join(name));
-        Run::of(script.envs(variables.iter().copied()))
+        ProgramOutput::from_command(script.envs(variables.iter().copied()))
     }
 }
 
@@ -116,7 +117,7 @@ fn place_result() {
     for (build, image) in [(outside, "api"), ("printf old >result", "old")] {
         checkout.run_job(build, &[]).exits(0);
         assert_eq!(
-            succeed(checkout.command("tar").args(["-xOf", "../kept/app.tar", "result"])),
+            run_successfully(checkout.command("tar").args(["-xOf", "../kept/app.tar", "result"])),
             image.as_bytes()
         );
         fs::remove_file(checkout.path("result")).unwrap();
@@ -126,7 +127,7 @@ fn place_result() {
 
 fn pass_logins() {
     let checkout = Checkout::with_files(&[]);
-    git(&checkout.path(""), &["remote", "add", "origin", "https://ci:job-token@git.example/acme/app"]);
+    run_git(&checkout.path(""), &["remote", "add", "origin", "https://ci:job-token@git.example/acme/app"]);
     let build = "env; cat /proc/$PPID/environ .git/config \"$DOCKER_CONFIG/config.json\"; touch \"$RESULT\"";
     let variables = [
         ("SOURCE_SERVER", "https://git.example"),
@@ -146,12 +147,15 @@ fn pass_logins() {
 
 fn require_lfs_files() {
     let origin = Checkout::with_files(&[(".gitattributes", "*.bin filter=lfs\n")]);
-    git(&origin.path(""), &["lfs", "install", "--local"]);
+    run_git(&origin.path(""), &["lfs", "install", "--local"]);
     fs::write(origin.path("model.bin"), "weights").unwrap();
     origin.commit();
     let build_clone = || {
         let clone = Checkout(tempfile::tempdir().unwrap());
-        git(clone.0.path(), &["clone", "--quiet", &format!("file://{}", origin.path("").display()), "app"]);
+        run_git(
+            clone.0.path(),
+            &["clone", "--quiet", &format!("file://{}", origin.path("").display()), "app"],
+        );
         clone.run_job("tail --bytes=7 model.bin >&2; touch \"$RESULT\"", &[])
     };
     build_clone().exits(0).notes("weights");
@@ -186,7 +190,7 @@ fn compare_snapshotters([buildkit]: [&Path; 1]) {
          RUN rm -r a && mkdir a && mv c moved && ln d/f link && chmod 644 same\n",
     );
     let copy = "for file in $0 $(ldd $0 | grep -o '\\s/[^ ]*'); do install -D $file root$file; done";
-    succeed(checkout.command("sh").args([
+    run_successfully(checkout.command("sh").args([
         "-c",
         copy,
         "/bin/sh /bin/mkdir /bin/rm /bin/mv /bin/ln /bin/chmod",

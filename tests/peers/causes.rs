@@ -10,8 +10,8 @@ use std::process::Command;
 use std::{env, fs};
 
 use libtest_mimic::Trial;
-use quorate_support::Run;
-use quorate_support::peers::project::{quorate, succeed};
+use quorate_support::ProgramOutput;
+use quorate_support::peers::project::{quorate_command, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
@@ -57,13 +57,15 @@ const SCENARIOS: &[Scenario] = &[
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let programs = [("GO", Peer::Go), ("OTHER_GO", Peer::OtherGo), ("BUILDKIT", Peer::Buildkit)];
-    let programs: Vec<_> =
-        programs.into_iter().filter_map(|(name, peer)| Some((name, peers.get(peer)?.to_owned()))).collect();
+    let programs: Vec<_> = programs
+        .into_iter()
+        .filter_map(|(name, peer)| Some((name, peers.path_of(peer)?.to_owned())))
+        .collect();
     let trial = |scenario: &'static Scenario| {
-        let builds = Builds { scenario: scenario.0, folder: PathBuf::new(), programs: programs.clone() };
+        let builds = BuildPair { scenario: scenario.0, folder: PathBuf::new(), programs: programs.clone() };
         peers.trial(&format!("causes::{}", scenario.0), [scenario.1], move |_| {
             let folder = tempfile::tempdir().unwrap();
-            check_scenario(&Builds { folder: folder.path().to_owned(), ..builds }, scenario);
+            check_scenario(&BuildPair { folder: folder.path().to_owned(), ..builds }, scenario);
         })
     };
     let mut trials: Vec<Trial> = SCENARIOS.iter().map(trial).collect();
@@ -72,14 +74,14 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 }
 
 /// The builds of one scenario.
-struct Builds {
+struct BuildPair {
     scenario: &'static str,
     folder: PathBuf,
     /// Variables with the places of peers.
     programs: Vec<(&'static str, PathBuf)>,
 }
 
-impl Builds {
+impl BuildPair {
     fn build(&self, name: &str, builder: &str, fixes: &str, hidden: &str) -> PathBuf {
         let folder = self.folder.join(name);
         fs::create_dir(&folder).unwrap();
@@ -95,14 +97,16 @@ impl Builds {
             .env("SHARED", &self.folder)
             .env("FIXES", folder.join("fixes"))
             .env("RESULT", folder.join("result"));
-        succeed(&mut script);
+        run_successfully(&mut script);
         folder.join("result")
     }
 }
 
 fn find_causes(one: &Path, other: &Path, exit_code: i32) -> Vec<Value> {
     let document =
-        Run::of(quorate().args(["compare", "-o", "json"]).args([one, other])).exits(exit_code).json();
+        ProgramOutput::from_command(quorate_command().args(["compare", "-o", "json"]).args([one, other]))
+            .exits(exit_code)
+            .json();
     document["platforms"][0]["causes"].as_array().unwrap().clone()
 }
 
@@ -110,7 +114,7 @@ fn list_items<'a>(groups: &'a [Value], key: &'a str) -> impl Iterator<Item = &'a
     groups.iter().flat_map(move |group| group[key].as_array().unwrap())
 }
 
-fn check_scenario(builds: &Builds, (_, _, causes, hidden_path): &Scenario) {
+fn check_scenario(builds: &BuildPair, (_, _, causes, hidden_path): &Scenario) {
     let first = builds.build("first", "1", "", "");
     let groups = find_causes(&first, &builds.build("second", "2", "", ""), 1);
     let found: BTreeSet<&str> = groups.iter().map(|group| group["cause"].as_str().unwrap()).collect();
@@ -135,7 +139,7 @@ fn check_scenario(builds: &Builds, (_, _, causes, hidden_path): &Scenario) {
 }
 
 fn check_all_causes_are_tested() {
-    let all = Run::of(quorate().args(["explain", "-o", "json"])).exits(0).json();
+    let all = ProgramOutput::from_command(quorate_command().args(["explain", "-o", "json"])).exits(0).json();
     let causes =
         all["codes"].as_array().unwrap().iter().filter(|code| code["topic"] == "Causes of differences");
     let causes: BTreeSet<&str> = causes.map(|code| code["code"].as_str().unwrap()).collect();

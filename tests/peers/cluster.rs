@@ -4,14 +4,14 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use libtest_mimic::Trial;
-use quorate_support::Run;
+use quorate_support::ProgramOutput;
 use quorate_support::peers::Peers;
 use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
 
 use crate::complete_cluster::{Cluster, MISSING_VOTE, ROOT, Release, cluster_trial, pod_spec, read_blocks};
 
-const BOTH: [&str; 2] = ["github", "garnix"];
+const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 const DISSENT: &str = "a builder disagrees: basement";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -23,7 +23,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 }
 
 fn run_only_approved_images(cluster: &Cluster) {
-    let approved = cluster.release("1", &BOTH);
+    let approved = cluster.release("1", &TWO_BUILDERS);
     let unapproved = cluster.release("2", &["github"]);
     cluster.run_script("cluster-node up 1");
     cluster.install_webhook();
@@ -50,13 +50,13 @@ fn run_only_approved_images(cluster: &Cluster) {
         let events = cluster.kubectl("get events --namespace=kube-system --field-selector=reason=Failed");
         events.contains("image verifier") && events.contains(MISSING_VOTE)
     });
-    cluster.deploy("kube-system", "approved", &cluster.release("4", &BOTH));
+    cluster.deploy("kube-system", "approved", &cluster.release("4", &TWO_BUILDERS));
     cluster.wait_for_rollout("kube-system", "approved");
 
     // Without its own copy of the authority, only containerd can reach the registry.
     let check = "cluster-node run 1 env -i PATH=\"/usr/local/bin:$PATH\" \
                  sh -c 'rm /etc/quorate/ca.crt; containerd config dump | quorate node check'";
-    let report = Run::of(&mut cluster.script(check)).exits(1).stdout;
+    let report = ProgramOutput::from_command(&mut cluster.script(check)).exits(1).stdout;
     assert!(report.contains("host-unreachable") && report.contains("certs.d/registry.test"), "{report}");
 }
 
@@ -71,7 +71,7 @@ fn assert_refused_update_stops_no_pod(cluster: &Cluster, approved: &Release, una
     let first = wait_for_pod();
     apply(unapproved).exits(1).mentions(MISSING_VOTE);
     assert_eq!(wait_for_pod(), first);
-    apply(&cluster.release("5", &BOTH)).exits(0);
+    apply(&cluster.release("5", &TWO_BUILDERS)).exits(0);
     assert_ne!(wait_for_pod(), first);
 }
 
@@ -82,7 +82,8 @@ fn assert_static_pod_is_visible(cluster: &Cluster, unapproved: &Release) {
     cluster.env.write("static.json", pod.to_string());
     cluster.run_script("cluster-node run 1 cp static.json /etc/static-pods");
     cluster.kubectl("wait --for=create pod/static-node1 --namespace=shop --timeout=5m");
-    let report = Run::of(&mut cluster.script("quorate audit --namespace shop")).exits(1).stdout;
+    let report =
+        ProgramOutput::from_command(&mut cluster.script("quorate audit --namespace shop")).exits(1).stdout;
     assert!(report.contains("Node node1") && report.contains(MISSING_VOTE), "{report}");
 }
 
@@ -123,7 +124,7 @@ fn assert_audit_logs_in_like_kubectl(cluster: &Cluster) {
             "clusters": [{ "name": "test", "cluster": entry }], "users": [{ "name": "test", "user": user }],
         });
         cluster.env.write("login/config", config.to_string());
-        Run::of(&mut cluster.script(&format!("{command} --kubeconfig login/config")))
+        ProgramOutput::from_command(&mut cluster.script(&format!("{command} --kubeconfig login/config")))
     };
     let audit = "quorate audit --namespace default";
     let (verified, token) = (json!({ "certificate-authority": "ca.crt" }), json!({ "tokenFile": "token" }));
@@ -150,7 +151,7 @@ fn assert_audit_logs_in_like_kubectl(cluster: &Cluster) {
 }
 
 fn manage_with_helm(cluster: &Cluster) {
-    let release = cluster.release("1", &BOTH);
+    let release = cluster.release("1", &TWO_BUILDERS);
     cluster.run_script("cluster-node up 1");
     cluster.prepare_installation();
     let [install, uninstall]: [String; 2] = read_blocks("Install with Helm", "sh").try_into().unwrap();
@@ -173,7 +174,7 @@ fn manage_with_helm(cluster: &Cluster) {
     cluster.assert_runs("web", &release);
     let probe = "run probe --image=example.com/none:1 --dry-run=server";
     poll_until("a namespace without checks", || !cluster.kubectl(probe).contains("Warning"));
-    Run::of(&mut cluster.script(&format!("kubectl {probe} --namespace=shop")))
+    ProgramOutput::from_command(&mut cluster.script(&format!("kubectl {probe} --namespace=shop")))
         .exits(1)
         .mentions("denied the request");
 
@@ -184,7 +185,8 @@ fn manage_with_helm(cluster: &Cluster) {
     let kinds = "validatingwebhookconfigurations,mutatingwebhookconfigurations,clusterroles,customresourcedefinitions";
     poll_until("the removal", || !cluster.kubectl(&format!("get {kinds} --output=name")).contains("quorate"));
     poll_until("a Pod without checks", || {
-        Run::of(&mut cluster.script(&format!("kubectl {probe} --namespace=shop"))).code == 0
+        ProgramOutput::from_command(&mut cluster.script(&format!("kubectl {probe} --namespace=shop"))).code
+            == 0
     });
 }
 
@@ -210,7 +212,7 @@ fn assert_audit_job_reports_dissent(cluster: &Cluster, release: &Release) {
         quorate audit --policy withdrawn.toml --namespace shop",
         release.reference
     );
-    let report = Run::of(&mut cluster.script(&withdraw)).exits(1).stdout;
+    let report = ProgramOutput::from_command(&mut cluster.script(&withdraw)).exits(1).stdout;
     assert!(report.contains("Deployment web") && report.contains("CVE-2026-1234"), "{report}");
 
     cluster.dissent(release);
@@ -225,7 +227,7 @@ fn assert_audit_job_reports_dissent(cluster: &Cluster, release: &Release) {
 
 /// While the webhook is down, only new images wait for it. The Deployment `web` runs in the namespace `shop`.
 fn assert_updates_work_without_webhook(cluster: &Cluster) {
-    let mut pod = pod_spec(&cluster.release("2", &BOTH));
+    let mut pod = pod_spec(&cluster.release("2", &TWO_BUILDERS));
     pod["containers"][0]["command"] = json!(["/bin/sleep", "0"]);
     pod["restartPolicy"] = "Never".into();
     pod["nodeSelector"] = json!({ "jobs": "run" });
@@ -240,10 +242,12 @@ fn assert_updates_work_without_webhook(cluster: &Cluster) {
     poll_until("the outage", || {
         let replicas = cluster.list("pods --namespace=quorate --selector=app.kubernetes.io/name=quorate");
         replicas.is_empty()
-            && Run::of(&mut cluster.script(change_image)).stderr.contains("failed calling webhook")
+            && ProgramOutput::from_command(&mut cluster.script(change_image))
+                .stderr
+                .contains("failed calling webhook")
     });
     let debug = "kubectl debug \"$(kubectl get pods -n shop -l app=web -o name)\" --namespace=shop --image=other --profile=general";
-    Run::of(&mut cluster.script(debug)).exits(1).mentions("failed calling webhook");
+    ProgramOutput::from_command(&mut cluster.script(debug)).exits(1).mentions("failed calling webhook");
 
     cluster.kubectl("label node node1 jobs=run");
     cluster.kubectl("wait --for=condition=Complete job/task --namespace=shop --timeout=5m");
@@ -253,7 +257,7 @@ fn assert_updates_work_without_webhook(cluster: &Cluster) {
 }
 
 fn survive_outages(cluster: &Cluster) {
-    let approved = cluster.release("1", &BOTH);
+    let approved = cluster.release("1", &TWO_BUILDERS);
     let unapproved = cluster.release("2", &["github"]);
     cluster.run_script("cluster-node up 1; cluster-node up 2");
     cluster.install_webhook();
@@ -305,7 +309,7 @@ fn measure_outage(
     std::thread::scope(|scope| {
         let recovery = scope.spawn(wait_for_recovery);
         poll_until("the recovery", || {
-            let is_admitted = Run::of(&mut cluster.script(&probe)).code == 0;
+            let is_admitted = ProgramOutput::from_command(&mut cluster.script(&probe)).code == 0;
             if is_admitted {
                 longest = longest.max(std::mem::replace(&mut admitted_at, Instant::now()).elapsed());
             }

@@ -11,11 +11,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::image::Image;
-use quorate_support::peers::process::path_with;
-use quorate_support::peers::project::{said, succeed};
+use quorate_support::peers::process::path_with_programs;
+use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::poll_until;
-use quorate_support::{NAR_HASH, Run, TestEnv, quorate_program};
+use quorate_support::{NAR_HASH, ProgramOutput, TestEnv, quorate_program};
 use serde_json::{Value, json};
 
 use crate::reproducible::architecture;
@@ -56,8 +56,10 @@ fn run_in_new_cluster(name: &str, programs: &[&Path]) {
     let mut command = Command::new(format!("{ROOT}/tests/peers/cluster/cluster"));
     command.arg("run").arg(folder.path()).arg(env::current_exe().unwrap()).args(["--exact", name]);
     // Without the proxies and logins of this machine.
-    command.env_clear().env("PATH", path_with(&folder.path().join("bin"), programs));
-    let run = Run::of(command.envs(env::var_os("QUORATE_BED").map(|file| ("QUORATE_BED", file))));
+    command.env_clear().env("PATH", path_with_programs(&folder.path().join("bin"), programs));
+    let run = ProgramOutput::from_command(
+        command.envs(env::var_os("QUORATE_BED").map(|file| ("QUORATE_BED", file))),
+    );
     let has_passed = run.code == 0 && run.stdout.contains("test result: ok. 1 passed");
     assert!(has_passed, "{}\n{}", read_ends_of_logs(&folder.path().join("log")), run.stderr);
     run.stderr.lines().filter(|line| line.starts_with("measured: ")).for_each(|line| eprintln!("{line}"));
@@ -90,9 +92,9 @@ pub(crate) struct Release {
 impl Cluster {
     /// Writes the policy and the login, and pushes the image that each Pod needs for its sandbox.
     fn prepare(folder: &Path) -> Self {
-        let cluster = Self { env: TestEnv::open(), authority: folder.join("ca.crt").display().to_string() };
+        let cluster = Self { env: TestEnv::start(), authority: folder.join("ca.crt").display().to_string() };
         let Self { env, .. } = &cluster;
-        let policy = env.policy(2).replace(&env.repository(), REPOSITORY);
+        let policy = env.policy_text(2).replace(&env.repository(), REPOSITORY);
         env.write("quorate.toml", policy.replace("amd64\", \"linux/arm64", architecture().0));
         let logins = json!({ "auths": { REGISTRY: { "auth": STANDARD.encode("bot:secret") } } });
         env.write("config.json", logins.to_string());
@@ -102,7 +104,7 @@ impl Cluster {
     }
 
     pub(crate) fn script(&self, text: &str) -> Command {
-        let mut command = self.env.script("bash".as_ref(), &["-euo", "pipefail", "-c", text]);
+        let mut command = self.env.script_command("bash".as_ref(), &["-euo", "pipefail", "-c", text]);
         command.env("KUBECONFIG", env::var_os("KUBECONFIG").unwrap());
         // Compression would only take time.
         command.envs([
@@ -116,7 +118,7 @@ impl Cluster {
     /// Runs lines of bash that must succeed, and returns their stdout and stderr.
     #[track_caller]
     pub(crate) fn run_script(&self, text: &str) -> String {
-        let run = Run::of(&mut self.script(text));
+        let run = ProgramOutput::from_command(&mut self.script(text));
         assert!(run.code == 0, "{text}\n{}{}\n{}", run.stdout, run.stderr, self.describe());
         run.stdout + &run.stderr
     }
@@ -128,14 +130,14 @@ impl Cluster {
 
     #[track_caller]
     pub(crate) fn list(&self, arguments: &str) -> Vec<Value> {
-        let listed = succeed(&mut self.script(&format!("kubectl get {arguments} --output=json")));
+        let listed = run_successfully(&mut self.script(&format!("kubectl get {arguments} --output=json")));
         serde_json::from_slice::<Value>(&listed).unwrap()["items"].as_array().unwrap().clone()
     }
 
     fn describe(&self) -> String {
         let script =
             "kubectl get pods,events --all-namespaces; kubectl logs --namespace=quorate deployment/quorate";
-        said(&self.script(script).output().unwrap())
+        combined_output(&self.script(script).output().unwrap())
     }
 
     /// Pushes the candidate `git-COMMIT`, with the votes of these builders.
@@ -239,7 +241,13 @@ impl Cluster {
     }
 
     /// Runs `kubectl apply` for a Deployment, `StatefulSet` or `DaemonSet` with one container.
-    pub(crate) fn apply_workload(&self, kind: &str, namespace: &str, name: &str, release: &Release) -> Run {
+    pub(crate) fn apply_workload(
+        &self,
+        kind: &str,
+        namespace: &str,
+        name: &str,
+        release: &Release,
+    ) -> ProgramOutput {
         let labels = json!({ "app": name });
         let template = json!({ "metadata": { "labels": labels }, "spec": pod_spec(release) });
         let spec = json!({ "selector": { "matchLabels": labels }, "template": template });
@@ -250,7 +258,7 @@ impl Cluster {
     }
 
     /// Runs `kubectl apply` for an object, and for the login of [`pod_spec`].
-    pub(crate) fn apply(&self, namespace: &str, object: &Value) -> Run {
+    pub(crate) fn apply(&self, namespace: &str, object: &Value) -> ProgramOutput {
         let login = json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "login" }, "type": "kubernetes.io/dockerconfigjson",
             "data": { ".dockerconfigjson": STANDARD.encode(fs::read(self.env.path("config.json")).unwrap()) },
@@ -260,7 +268,7 @@ impl Cluster {
         // The API server keeps its connections to a replica on a dead node, until a request on them fails.
         let mut answered = None;
         poll_until("an answer of the webhook", || {
-            answered = Some(Run::of(&mut self.script(&apply)))
+            answered = Some(ProgramOutput::from_command(&mut self.script(&apply)))
                 .filter(|run| !run.stderr.contains("failed calling webhook"));
             answered.is_some()
         });
@@ -327,7 +335,7 @@ pub(crate) fn pod_spec(release: &Release) -> Value {
 
 /// An image of a program and its libraries, with the user and the entrypoint of `.ci/dist image`.
 fn build_image(program: &Path, arguments: &[&str], version: &str) -> Image {
-    let libraries = String::from_utf8(succeed(Command::new("ldd").arg(program))).unwrap();
+    let libraries = String::from_utf8(run_successfully(Command::new("ldd").arg(program))).unwrap();
     let libraries = libraries.split_whitespace().filter_map(|word| word.strip_prefix('/'));
     let place = format!("bin/{}", program.file_name().unwrap().display());
     let mut contents = vec![(&*place, fs::read(program).unwrap())];

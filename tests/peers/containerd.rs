@@ -11,8 +11,8 @@ use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
 use quorate_support::TestEnv;
-use quorate_support::peers::process::Process;
-use quorate_support::peers::project::said;
+use quorate_support::peers::process::ServerProcess;
+use quorate_support::peers::project::combined_output;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::json;
 
@@ -22,9 +22,17 @@ const ENFORCE: &str = "version = 1\nnode = \"enforce\"\n[[exempt]]\nrepository =
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("kubernetes::a_node_pulls_what_was_agreed_on_and_nothing_else", PEERS, refused),
-        peers.trial("kubernetes::the_login_of_root_needs_no_variable", [], |[]| logged_in()),
-        peers.trial("kubernetes::options_with_which_nobody_is_asked_are_found", PEERS, bypassed),
+        peers.trial(
+            "kubernetes::a_node_pulls_what_was_agreed_on_and_nothing_else",
+            PEERS,
+            pull_only_approved_images,
+        ),
+        peers.trial("kubernetes::the_login_of_root_needs_no_variable", [], |[]| use_login_without_home()),
+        peers.trial(
+            "kubernetes::options_with_which_nobody_is_asked_are_found",
+            PEERS,
+            detect_bypassed_verifier,
+        ),
     ]
 }
 
@@ -33,7 +41,7 @@ struct Node<'a> {
     env: &'a TestEnv,
     program: &'a Path,
     crictl: &'a Path,
-    _process: Process,
+    _process: ServerProcess,
 }
 
 impl<'a> Node<'a> {
@@ -60,14 +68,14 @@ impl<'a> Node<'a> {
         );
         env.write("node/config.toml", config);
         // With mounts of its own, and without any right outside of them.
-        let mut command = env.script("unshare".as_ref(), &["--user", "--map-root-user", "--mount"]);
+        let mut command = env.script_command("unshare".as_ref(), &["--user", "--map-root-user", "--mount"]);
         command.arg(program).args(["--config", "node/config.toml"]);
         command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT");
         command.envs([("QUORATE_SETTINGS", "etc"), ("QUORATE_KEEP", "var"), ("QUORATE_LOG", "log")].map(
             // Programs that containerd starts may be anywhere.
             |(name, folder)| (name, env.path(folder)),
         ));
-        let (process, ()) = Process::start(&mut command, &env.path("node/log"), |said| {
+        let (process, ()) = ServerProcess::start(&mut command, &env.path("node/log"), |said| {
             said.contains("containerd successfully booted").then_some(())
         });
         Self { env, program, crictl, _process: process }
@@ -82,16 +90,20 @@ impl<'a> Node<'a> {
     }
 
     #[track_caller]
-    fn pulls(&self, image: &str) {
+    fn assert_pulls(&self, image: &str) {
         let output = self.pull(image);
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", combined_output(&output));
     }
 
     /// What the events of a Pod would say.
     #[track_caller]
-    fn refuses(&self, image: &str, why: &str) {
+    fn assert_refuses(&self, image: &str, why: &str) {
         let output = self.pull(image);
-        assert!(!output.status.success() && said(&output).contains(why), "{image}: {}", said(&output));
+        assert!(
+            !output.status.success() && combined_output(&output).contains(why),
+            "{image}: {}",
+            combined_output(&output)
+        );
     }
 
     /// What `quorate node check` finds in the configuration, as containerd prints it.
@@ -109,34 +121,34 @@ impl<'a> Node<'a> {
     }
 }
 
-fn refused(peers: [&Path; 2]) {
-    let env = TestEnv::open();
-    env.settings();
-    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
+fn pull_only_approved_images(peers: [&Path; 2]) {
+    let env = TestEnv::start();
+    env.install_node_settings();
+    let (good, short) = (env.approved_release("git-1", "1"), env.assemble_candidate("git-2", "2"));
     let node = Node::start(&env, peers, "");
     assert!(node.check().is_empty());
-    node.pulls(&short.reference);
+    node.assert_pulls(&short.reference);
     env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
     assert_eq!(node.check(), ["sandbox-refused"]);
     env.write("etc/cluster.toml", ENFORCE);
     assert!(node.check().is_empty());
-    node.pulls(&good.reference);
-    node.pulls(&format!("{}@{}", env.repository(), good.digest));
+    node.assert_pulls(&good.reference);
+    node.assert_pulls(&format!("{}@{}", env.repository(), good.digest));
     let why = "rejected image (exit code 1): 2 votes are missing on each platform";
-    node.refuses(&short.reference, why);
+    node.assert_refuses(&short.reference, why);
     // A policy that is missing is no yes, and says so.
     fs::rename(env.path("etc/quorate.toml"), env.path("etc/old.toml")).unwrap();
-    node.refuses(&good.reference, "cannot read the policy");
+    node.assert_refuses(&good.reference, "cannot read the policy");
     fs::rename(env.path("etc/old.toml"), env.path("etc/quorate.toml")).unwrap();
     // Slower than containerd's patience, if it could be.
-    env.bed.registry.fault(
+    env.bed.registry.add_fault(
         quorate_bed::Fault::new(quorate_bed::FaultAction::Delay(Duration::from_secs(20))).path("referrers"),
     );
-    node.refuses(&short.reference, "has not answered in time");
+    node.assert_refuses(&short.reference, "has not answered in time");
 }
 
 /// systemd starts containerd without `HOME`. In its own mounts, root has another home folder here.
-fn logged_in() {
+fn use_login_without_home() {
     let auth = Auth::Basic { user: "node".to_owned(), password: "secret".to_owned() };
     let env = TestEnv::new(RegistryOptions { auth, ..RegistryOptions::default() });
     env.push("1", "amd64", "hello");
@@ -147,29 +159,29 @@ fn logged_in() {
         let script = "exec 3<\"$1\"; mount --bind \"$2\" /root; exec env -i /proc/self/fd/3 resolve \"$3\"";
         let mut command = Command::new("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-euc", script, "sh"]);
-        command.arg(env!("CARGO_BIN_EXE_quorate")).arg(home).arg(env.at("1"));
+        command.arg(env!("CARGO_BIN_EXE_quorate")).arg(home).arg(env.reference("1"));
         command.stdin(Stdio::null()).output().unwrap()
     };
     fs::create_dir_all(env.path("home/.docker")).unwrap();
     assert!(!resolve().status.success());
     env.write("home/.docker/config.json", login.to_string());
     let output = resolve();
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", combined_output(&output));
 }
 
-fn bypassed(peers: [&Path; 2]) {
-    let env = TestEnv::open();
-    env.settings();
+fn detect_bypassed_verifier(peers: [&Path; 2]) {
+    let env = TestEnv::start();
+    env.install_node_settings();
     env.write("etc/cluster.toml", ENFORCE);
-    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
+    let (good, short) = (env.approved_release("git-1", "1"), env.assemble_candidate("git-2", "2"));
     for option in ["max_concurrent_downloads = 5", "discard_unpacked_layers = true"] {
         let node = Node::start(&env, peers, option);
         assert_eq!(node.check(), ["local-pull"], "{option}");
         // Nobody agreed on it, and nobody was asked.
-        node.pulls(&short.reference);
+        node.assert_pulls(&short.reference);
     }
     fs::write(env.path("node/verifiers/README"), "").unwrap();
     let node = Node::start(&env, peers, "");
     assert_eq!(node.check(), ["no-program"]);
-    node.refuses(&good.reference, "permission denied");
+    node.assert_refuses(&good.reference, "permission denied");
 }

@@ -9,10 +9,10 @@ use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate_support::peers::project::succeed;
+use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, USER};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{Run, cell};
+use quorate_support::{ProgramOutput, describe_cell};
 use serde_json::{Value, json};
 
 use crate::forge_project::VotesIn::{OwnRepository, ProjectRepository};
@@ -24,7 +24,7 @@ use crate::reproducible::architecture;
 const MAX_CHECKS: usize = 3;
 
 /// A project whose author did not think about reproducible builds.
-struct Example {
+struct ExampleProject {
     /// The name of the base image.
     base: &'static str,
     /// The Dockerfile, with `BASE` for the base image.
@@ -36,7 +36,7 @@ struct Example {
     message: &'static str,
 }
 
-const DEBIAN: Example = Example {
+const DEBIAN: ExampleProject = ExampleProject {
     base: "debian",
     dockerfile: r#"FROM BASE
 RUN apt-get update && apt-get install -y --no-install-recommends jq && rm -rf /var/lib/apt/lists/*
@@ -50,7 +50,7 @@ CMD ["jq", "--raw-input", ".", "/srv/message"]
     message: "srv/message",
 };
 
-const PYTHON: Example = Example {
+const PYTHON: ExampleProject = ExampleProject {
     base: "python",
     dockerfile: r#"# syntax=docker/dockerfile:1
 FROM BASE
@@ -65,7 +65,7 @@ CMD ["python", "app.py"]
     message: "app/message",
 };
 
-const NODE: Example = Example {
+const NODE: ExampleProject = ExampleProject {
     base: "node",
     dockerfile: r#"FROM BASE
 WORKDIR /app
@@ -88,7 +88,7 @@ CMD ["node", "index.js"]
     message: "app/message",
 };
 
-const GO: Example = Example {
+const GO: ExampleProject = ExampleProject {
     base: "golang",
     dockerfile: r#"FROM BASE AS build
 WORKDIR /src
@@ -147,13 +147,13 @@ fn push_base_image(gitea: &Gitea, tools: &Tools, name: &str, visibility: &str) -
         "--dest-tls-verify=false",
         &format!("--dest-creds={USER}:{PASSWORD}"),
     ]);
-    succeed(
+    run_successfully(
         copy.arg(format!("oci:{}", tools.base_images.join(name).display())).arg(format!("docker://{image}")),
     );
     image
 }
 
-fn release_example(mut project: ForgeProject, tools: &Tools, example: &Example) {
+fn release_example(mut project: ForgeProject, tools: &Tools, example: &ExampleProject) {
     let base = push_base_image(project.gitea, tools, example.base, "public");
     project.write("Dockerfile", &example.dockerfile.replace("BASE", &base));
     for (file, text) in example.files.iter().chain(&[("message", "")]) {
@@ -171,7 +171,10 @@ fn release_example(mut project: ForgeProject, tools: &Tools, example: &Example) 
     project.finish_release(&run, "1.0.0", OwnRepository);
     let verdict = project.verify("latest", OwnRepository).exits(0).json();
     let platform = format!("linux/{}", architecture().0);
-    assert_eq!(["gitea", SECOND_BUILDER].map(|builder| cell(&verdict, &platform, builder)), ["counted"; 2]);
+    assert_eq!(
+        ["gitea", SECOND_BUILDER].map(|builder| describe_cell(&verdict, &platform, builder)),
+        ["counted"; 2]
+    );
     assert_eq!(project.read_released_file(tools.skopeo, "latest", example.message), "1.0.0");
 }
 
@@ -179,7 +182,9 @@ fn release_example(mut project: ForgeProject, tools: &Tools, example: &Example) 
 fn apply_printed_fixes(project: &ForgeProject) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for _ in 0..MAX_CHECKS {
-        let run = Run::of(project.find_printed_command("rebuild --check").env("QUORATE_OUTPUT", "json"));
+        let run = ProgramOutput::from_command(
+            project.find_printed_command("rebuild --check").env("QUORATE_OUTPUT", "json"),
+        );
         let report = run.json();
         let list = |field: &str| report[field].as_array().expect(&run.stdout).clone();
         for cause in list("causes") {

@@ -14,10 +14,10 @@ use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Issuer, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ARM64, GITHUB, Run, TestEnv};
+use quorate_support::{AMD64, ARM64, GITHUB_ISSUER, ProgramOutput, TestEnv};
 use serde_json::json;
 
-use crate::actions::{Checkout, files, parse};
+use crate::actions::{Checkout, files_below, run_workflow_parser};
 use crate::gitlab::GitLab;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
@@ -55,20 +55,28 @@ const STEPS: [(Change, &str, [&str; 3]); 4] = [
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("first_releases::{name}");
     vec![
-        peers.trial(&name("a_dockerfile_on_github_with_a_latest"), [Peer::Act, Peer::Buildkit], dockerfile),
-        peers.trial(&name("a_flake_on_github"), [Peer::Act, Peer::Nix], |[act, nix]| flake(act, nix)),
+        peers.trial(
+            &name("a_dockerfile_on_github_with_a_latest"),
+            [Peer::Act, Peer::Buildkit],
+            release_dockerfile,
+        ),
+        peers.trial(&name("a_flake_on_github"), [Peer::Act, Peer::Nix], |[act, nix]| release_flake(act, nix)),
         peers.trial(
             &name("a_gitlab_without_a_registry"),
             [Peer::Node, Peer::ForgeModules, Peer::Buildkit],
-            gitlab,
+            release_on_gitlab,
         ),
-        peers.trial(&name("forgejo_with_an_external_registry"), [Peer::Act, Peer::Buildkit], forgejo),
-        peers.trial(&name("docker_hub"), [Peer::Act, Peer::Buildkit], docker_hub),
+        peers.trial(
+            &name("forgejo_with_an_external_registry"),
+            [Peer::Act, Peer::Buildkit],
+            release_on_forgejo,
+        ),
+        peers.trial(&name("docker_hub"), [Peer::Act, Peer::Buildkit], release_on_docker_hub),
         peers.trial(
             &name("github_parses_the_generated_files"),
             [Peer::Node, Peer::WorkflowParser],
             |[node, modules]| {
-                parsed(node, modules);
+                parse_generated_workflows(node, modules);
             },
         ),
     ]
@@ -104,18 +112,18 @@ impl<'a> Project<'a> {
         init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", env.folder());
         init.env("QUORATE_TRUSTED_ROOT", "trusted_root.json")
             .env("QUORATE_SIGNING_CONFIG", "signing_config.json");
-        Run::of(init.current_dir(env.path("repository"))).exits(0).stderr
+        ProgramOutput::from_command(init.current_dir(env.path("repository"))).exits(0).stderr
     }
 
     /// Runs a command as the maintainer, for the image with this tag.
-    fn quorate(&self, words: &[&str], tag: &str) -> Run {
+    fn quorate(&self, words: &[&str], tag: &str) -> ProgramOutput {
         let Checkout { env, .. } = &self.checkout;
         let environment = [
             ("LOGIN", &*format!("{}:secret", self.user)),
             ("QUORATE_POLICY", "repository/quorate.toml"),
             ("QUORATE_TRUSTED_ROOT", "repository/trusted_root.json"),
         ];
-        env.quorate_with(&[words, &[&env.at(tag), "--creds-env", "LOGIN"]].concat(), &environment)
+        env.quorate_with(&[words, &[&env.reference(tag), "--creds-env", "LOGIN"]].concat(), &environment)
     }
 
     fn digest(&self, tag: &str) -> String {
@@ -130,7 +138,7 @@ impl<'a> Project<'a> {
     /// Commits and tags a version with content of its own.
     fn tag(&self, version: &str) {
         for (architecture, system) in [AMD64, ARM64] {
-            let image = quorate_support::build(architecture, version).docker_archive();
+            let image = quorate_support::build_image(architecture, version).docker_archive();
             self.checkout.env.write(&format!("repository/builds/{system}"), image);
         }
         self.commit(version);
@@ -138,7 +146,7 @@ impl<'a> Project<'a> {
     }
 
     /// Goes through [`STEPS`]. `run` runs the jobs of the commit that is checked out, and returns their log.
-    fn releases(mut self, run: impl Fn(&mut Checkout, Trigger<'_>) -> String) {
+    fn run_releases(mut self, run: impl Fn(&mut Checkout, Trigger<'_>) -> String) {
         self.commit("use quorate");
         for (change, version, named) in STEPS {
             match change {
@@ -180,9 +188,9 @@ impl<'a> Project<'a> {
     }
 
     /// Runs `init` and the releases on GitHub, where the jobs sign without a key. Returns the next steps of `init`.
-    fn on_github(mut self, options: &[&str]) -> String {
-        let issuer = Issuer::start(GITHUB);
-        let _fulcio = self.checkout.believes(&issuer);
+    fn release_on_github(mut self, options: &[&str]) -> String {
+        let issuer = Issuer::start(GITHUB_ISSUER);
+        let _fulcio = self.checkout.trust_issuer(&issuer);
         let next = self.init(PROGRAM.as_ref(), options);
         assert!(next.contains("secrets to the CI jobs: REGISTRY_USERNAME, REGISTRY_PASSWORD\n"), "{next}");
         self.checkout.secrets =
@@ -190,8 +198,8 @@ impl<'a> Project<'a> {
         // The jobs pass the program on and hash it, which is much faster with a script.
         self.checkout.left =
             Some(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs/script").into());
-        self.checkout.for_act(&["quorate-images.yml", "quorate-release.yml"]);
-        self.releases(|checkout, trigger| {
+        self.checkout.adapt_for_act(&["quorate-images.yml", "quorate-release.yml"]);
+        self.run_releases(|checkout, trigger| {
             let git_tag = match trigger {
                 Trigger::GitTag(git_tag) => git_tag,
                 Trigger::Manual(version) => {
@@ -204,57 +212,57 @@ impl<'a> Project<'a> {
             let mut job = github_job("acme/app", "release-images.yml", &git_ref, &commit);
             job["job_workflow_ref"] =
                 format!("acme/app/.github/workflows/quorate-images.yml@{git_ref}").into();
-            issuer.set_job(job);
-            workflow(checkout, ".github")
+            issuer.set_job_claims(job);
+            run_workflow(checkout, ".github")
         });
         next
     }
 }
 
 /// Runs the generated workflow below `folder`, and returns its log.
-fn workflow(checkout: &Checkout, folder: &str) -> String {
+fn run_workflow(checkout: &Checkout, folder: &str) -> String {
     let file = checkout.path(&format!("repository/{folder}/workflows/release-images.yml"));
     checkout.run(file.to_str().unwrap()).exits(0).log
 }
 
-fn basic(user: &str) -> Auth {
+fn basic_login(user: &str) -> Auth {
     Auth::Basic { user: user.into(), password: "secret".into() }
 }
 
 /// `init` needs no option but the registry: the two platforms come from the old workflow.
-fn dockerfile([act, buildkit]: [&Path; 2]) {
+fn release_dockerfile([act, buildkit]: [&Path; 2]) {
     let project =
         Project::new(act, "https://github.com/acme/app", "robot", Auth::None).with_dockerfile(buildkit);
     let env = &project.checkout.env;
     fs::create_dir_all(env.path("repository/.github/workflows")).unwrap();
     env.write("repository/.github/workflows/docker.yml", OLD_WORKFLOW);
     env.push("latest", "amd64", "from before");
-    let moves = format!("`latest` then moves from {} to the release", env.named("latest").unwrap());
-    let next = project.on_github(&[]);
+    let moves = format!("`latest` then moves from {} to the release", env.tag_digest("latest").unwrap());
+    let next = project.release_on_github(&[]);
     for text in [".github/workflows/docker.yml:9: tags: registry.example/acme/app:latest", &moves] {
         assert!(next.contains(text), "{text}: {next}");
     }
 }
 
-fn flake(act: &Path, nix: &Path) {
-    let mut project = Project::new(act, "https://github.com/acme/app", "robot", basic("robot"));
-    project.checkout.builds_with(nix);
-    project.on_github(&["--platform", "amd64"]);
+fn release_flake(act: &Path, nix: &Path) {
+    let mut project = Project::new(act, "https://github.com/acme/app", "robot", basic_login("robot"));
+    project.checkout.build_with_real_nix(nix);
+    project.release_on_github(&["--platform", "amd64"]);
 }
 
 /// The registry issues tokens, and the secret user name is a part of the image name.
-fn docker_hub([act, buildkit]: [&Path; 2]) {
+fn release_on_docker_hub([act, buildkit]: [&Path; 2]) {
     let (user, password, lifetime) = ("acme".into(), "secret".into(), Duration::from_secs(300));
     let auth = Auth::Bearer { user, password, lifetime, anonymous_pull: true };
     Project::new(act, "https://github.com/acme/app", "acme", auth)
         .with_dockerfile(buildkit)
-        .on_github(&["--platform", "amd64"]);
+        .release_on_github(&["--platform", "amd64"]);
 }
 
 /// The registry is not the registry of the forge, and does not know the user who pushed the git tag.
-fn forgejo([act, buildkit]: [&Path; 2]) {
-    let mut project =
-        Project::new(act, "https://codeberg.org/acme/app", "robot", basic("robot")).with_dockerfile(buildkit);
+fn release_on_forgejo([act, buildkit]: [&Path; 2]) {
+    let mut project = Project::new(act, "https://codeberg.org/acme/app", "robot", basic_login("robot"))
+        .with_dockerfile(buildkit);
     let next = project.init(PROGRAM.as_ref(), &["--platform", "amd64", "--public-key", "../github.key.pub"]);
     let key = fs::read_to_string(project.checkout.path("github.key")).unwrap();
     project.checkout.secrets = vec![
@@ -270,14 +278,14 @@ fn forgejo([act, buildkit]: [&Path; 2]) {
     ];
     project.checkout.environment.extend(runner.map(|(name, value)| (name, value.to_owned())));
     project.tag("1.0.0");
-    workflow(&project.checkout, ".forgejo");
+    run_workflow(&project.checkout, ".forgejo");
     project.quorate(&["verify"], "latest").exits(0);
 }
 
 /// The job image has no `quorate`, so each pipeline compiles it from the repository that `init` was installed from.
-fn gitlab([node, modules, buildkit]: [&Path; 3]) {
-    let mut project =
-        Project::new(node, "https://gitlab.example/acme/app", "ci", basic("ci")).with_dockerfile(buildkit);
+fn release_on_gitlab([node, modules, buildkit]: [&Path; 3]) {
+    let mut project = Project::new(node, "https://gitlab.example/acme/app", "ci", basic_login("ci"))
+        .with_dockerfile(buildkit);
     let installed = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let program = installed.path().join("bin/quorate");
     fs::create_dir(installed.path().join("bin")).unwrap();
@@ -294,7 +302,7 @@ fn gitlab([node, modules, buildkit]: [&Path; 3]) {
     project.checkout.environment.push(("QUORATE_BINARY", PROGRAM.to_owned()));
 
     let logins = json!({"auths": {project.checkout.env.host(): {"auth": STANDARD.encode("ci:secret")}}});
-    project.releases(|checkout, trigger| {
+    project.run_releases(|checkout, trigger| {
         let mut gitlab = GitLab::new(checkout, [node, modules]);
         gitlab.set_for("quorate", "DOCKER_AUTH_CONFIG", &logins.to_string());
         let (variable, value, jobs) = match trigger {
@@ -302,7 +310,7 @@ fn gitlab([node, modules, buildkit]: [&Path; 3]) {
             Trigger::Manual(version) => ("RELEASE", version, &["quorate:move-latest"][..]),
         };
         gitlab.set(variable, value);
-        let log = gitlab.create_pipeline(checkout).run(jobs).passes();
+        let log = gitlab.create_pipeline(checkout).run(jobs).assert_passed();
         assert_eq!(log.matches("cargo in ").count(), 1, "{log}");
         assert!(!log.contains("note: using the policy"), "each command gets the input `policy`: {log}");
         log
@@ -310,8 +318,8 @@ fn gitlab([node, modules, buildkit]: [&Path; 3]) {
 }
 
 /// Each variant of the workflow, and the copies of the workflows and actions that it calls.
-fn parsed(node: &Path, modules: &Path) {
-    let env = TestEnv::open();
+fn parse_generated_workflows(node: &Path, modules: &Path) {
+    let env = TestEnv::start();
     let pieces = format!("github.com/OWNER/quorate@{}", quorate_support::COMMIT);
     let key = ["--public-key", "../github.key.pub"];
     let variants = [
@@ -328,16 +336,16 @@ fn parsed(node: &Path, modules: &Path) {
     for (number, (host, options)) in variants.iter().enumerate() {
         let folder = env.path(&format!("project-{number}"));
         fs::create_dir(&folder).unwrap();
-        quorate_support::git(&folder, &["init", "-q"]);
+        quorate_support::run_git(&folder, &["init", "-q"]);
         let mut init = Command::new(PROGRAM);
         init.args(["init", "--offline", "--source-uri", &format!("https://{host}/acme/app")]).args(options);
         init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", env.folder());
-        Run::of(init.current_dir(&folder)).exits(0);
+        ProgramOutput::from_command(init.current_dir(&folder)).exits(0);
         generated.extend(
-            files(&folder).into_iter().filter(|file| file.extension().is_some_and(|end| end == "yml")),
+            files_below(&folder).into_iter().filter(|file| file.extension().is_some_and(|end| end == "yml")),
         );
     }
     assert_eq!(generated.iter().filter(|file| file.ends_with("release-images.yml")).count(), variants.len());
-    let (ok, text) = parse(node, modules, generated);
+    let (ok, text) = run_workflow_parser(node, modules, generated);
     assert!(ok, "{text}");
 }

@@ -9,11 +9,11 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
-use quorate_support::peers::project::succeed;
+use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, USER};
-use quorate_support::peers::services::cosign_in;
+use quorate_support::peers::services::cosign_command;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{Run, cell};
+use quorate_support::{ProgramOutput, describe_cell};
 use serde_json::{Value, json};
 
 use crate::forge_project::VotesIn::{OwnRepository, ProjectRepository};
@@ -52,7 +52,7 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
     project.edit("build-image", ADD_TIME, "");
     let reproducible = project.push_version("1.0.0");
     project.finish_release(&reproducible, "1.0.0", ProjectRepository);
-    succeed(&mut project.find_printed_command("rebuild --check"));
+    run_successfully(&mut project.find_printed_command("rebuild --check"));
     for (file, text) in [("site.css", "style"), ("model.bin", "weights")] {
         assert_eq!(project.read_released_file(skopeo, "1.0.0", file), text);
     }
@@ -63,7 +63,7 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
     let agreed = project.push_version("1.1.0");
     project.cast_second_vote(&agreed, "1.1.0", OwnRepository);
     project.finish_release(&agreed, "1.1.0", OwnRepository);
-    succeed(&mut project.find_printed_command("--evidence-from"));
+    run_successfully(&mut project.find_printed_command("--evidence-from"));
     project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.0", "1.0.0")]);
     project.verify_record(cosign);
 
@@ -90,7 +90,7 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
     let verdict = project.verify("latest", ProjectRepository).exits(0).json();
     for platform in ["linux/amd64", "linux/arm64"] {
         assert_eq!(
-            ["gitea", SECOND_BUILDER].map(|builder| cell(&verdict, platform, builder)),
+            ["gitea", SECOND_BUILDER].map(|builder| describe_cell(&verdict, platform, builder)),
             ["counted"; 2]
         );
     }
@@ -99,7 +99,7 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
 impl ForgeProject<'_> {
     /// `init` creates the key and the token, stores both, and protects the git tags.
     fn follow_steps_of_init(&mut self) {
-        self.run_init(&format!("{USER}:wrong"), &[]).exits(2).says("refused the login");
+        self.run_init(&format!("{USER}:wrong"), &[]).exits(2).fails_with("refused the login");
         assert!(!self.checkout().join("quorate.toml").exists());
         let advice = self.run_init(&format!("{USER}:{PASSWORD}"), &[]).exits(0).stderr;
         let steps = [
@@ -144,10 +144,10 @@ impl ForgeProject<'_> {
     }
 
     fn verify_record(&self, cosign: &Path) {
-        let mut command = cosign_in(cosign, self.home.path());
+        let mut command = cosign_command(cosign, self.home.path());
         command.args(["verify-attestation", "--type=https://slsa.dev/verification_summary/v1"]);
         command.args(["--key=record.key.pub", "--trusted-root=trusted_root.json", &self.image("latest")]);
-        succeed(command.current_dir(self.checkout()));
+        run_successfully(command.current_dir(self.checkout()));
     }
 
     fn withdraw(&self, version: &str) {
@@ -168,7 +168,9 @@ impl ForgeProject<'_> {
         }
         let mut promote = self.quorate(&["promote", &self.image(version), "--output=json"]);
         promote.args(["--policy=quorate.toml", "--trusted-root=trusted_root.json"]);
-        let report = Run::of(promote.env("HOME", self.home.path().join(SECOND_ACCOUNT))).exits(0).json();
+        let report = ProgramOutput::from_command(promote.env("HOME", self.home.path().join(SECOND_ACCOUNT)))
+            .exits(0)
+            .json();
         assert_eq!(report["outcome"], "unchanged");
     }
 
@@ -197,7 +199,7 @@ impl ForgeProject<'_> {
             let mut copy = Command::new(skopeo);
             copy.args(["copy", "--all", "--insecure-policy", "--src-tls-verify=false", "--src-no-creds"]);
             copy.arg(format!("docker://{}", self.image(version)));
-            succeed(copy.arg(format!("dir:{}", folder.path().display())));
+            run_successfully(copy.arg(format!("dir:{}", folder.path().display())));
             let index = fs::read(folder.path().join("manifest.json")).unwrap();
             assert_eq!(&image::digest(&index), digest);
             assert_contains(&String::from_utf8(index).unwrap(), "org.opencontainers.image.created");

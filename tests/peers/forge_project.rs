@@ -8,16 +8,16 @@ use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_bed::{Log, Tsa, trusted_root};
-use quorate_support::peers::process::{Process, path_with};
-use quorate_support::peers::project::succeed;
+use quorate_bed::{RekorV2, Tsa, trusted_root};
+use quorate_support::peers::process::{ServerProcess, path_with_programs};
+use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, USER};
 use quorate_support::waiting::poll_until;
-use quorate_support::{Run, cell, git};
+use quorate_support::{ProgramOutput, describe_cell, run_git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::actions::files;
+use crate::actions::files_below;
 use crate::gitea::{Gitea, WorkflowRun, use_stand_ins};
 
 pub(crate) const ORGANISATION: &str = "shop";
@@ -51,7 +51,7 @@ pub(crate) struct ForgeProject<'a> {
     pub(crate) home: TempDir,
     /// `PATH`, with `quorate` and BuildKit.
     programs: OsString,
-    log: Log,
+    log: RekorV2,
     tsa: Tsa,
     /// The next steps that `init` printed.
     pub(crate) advice: String,
@@ -62,14 +62,16 @@ pub(crate) struct ForgeProject<'a> {
 impl<'a> ForgeProject<'a> {
     /// Creates an empty project. `buildkit` is the folder with the programs of BuildKit.
     pub(crate) fn create(gitea: &'a Gitea, buildkit: &Path) -> Self {
-        let (home, log, tsa) = (tempfile::tempdir().unwrap(), Log::start(), Tsa::start());
+        let (home, log, tsa) = (tempfile::tempdir().unwrap(), RekorV2::start(), Tsa::start());
         fs::write(home.path().join("root.json"), trusted_root(&[&log], &[&tsa]).to_string()).unwrap();
         gitea.call("POST", "orgs", &json!({ "username": ORGANISATION }));
         let origin = gitea.create_repository(ORGANISATION, "app");
-        git(home.path(), &["init", "--quiet", "--initial-branch=main", "app"]);
+        run_git(home.path(), &["init", "--quiet", "--initial-branch=main", "app"]);
         let (daemon, client) = (buildkit.join("buildkitd"), buildkit.join("buildctl"));
-        let programs =
-            path_with(&home.path().join("bin"), &[env!("CARGO_BIN_EXE_quorate").as_ref(), &daemon, &client]);
+        let programs = path_with_programs(
+            &home.path().join("bin"),
+            &[env!("CARGO_BIN_EXE_quorate").as_ref(), &daemon, &client],
+        );
         let project =
             Self { gitea, home, programs, log, tsa, advice: String::new(), releases: BTreeMap::new() };
         project.git(&["remote", "add", "origin", &origin]);
@@ -95,14 +97,19 @@ impl<'a> ForgeProject<'a> {
     }
 
     pub(crate) fn git(&self, arguments: &[&str]) -> String {
-        git(&self.checkout(), arguments)
+        run_git(&self.checkout(), arguments)
     }
 
     /// Commits all changes at the current time, and pushes the branch.
     pub(crate) fn push_changes(&self, message: &str) {
         self.git(&["add", "--all"]);
         let identity = ["-c", "user.name=a", "-c", "user.email=a@r.example"];
-        succeed(self.command("git").args(identity).args(["commit", "--quiet", "--message", message]));
+        run_successfully(self.command("git").args(identity).args([
+            "commit",
+            "--quiet",
+            "--message",
+            message,
+        ]));
         self.gitea.push(&self.checkout(), "HEAD");
     }
 
@@ -112,9 +119,9 @@ impl<'a> ForgeProject<'a> {
             (self.checkout().join("theme"), self.gitea.create_repository(ORGANISATION, "theme"));
         self.git(&["init", "--quiet", "--initial-branch=main", "theme"]);
         self.write("theme/site.css", "style");
-        git(&theme, &["add", "."]);
-        git(&theme, &["commit", "--quiet", "--message", "Add a style"]);
-        git(&theme, &["remote", "add", "origin", &origin]);
+        run_git(&theme, &["add", "."]);
+        run_git(&theme, &["commit", "--quiet", "--message", "Add a style"]);
+        run_git(&theme, &["remote", "add", "origin", &origin]);
         self.gitea.push(&theme, "main");
         self.git(&["submodule", "--quiet", "add", "../theme.git", "theme"]);
         self.git(&["lfs", "install", "--local"]);
@@ -145,8 +152,8 @@ impl<'a> ForgeProject<'a> {
         command
     }
 
-    pub(crate) fn run(&self, arguments: &[&str]) -> Run {
-        Run::of(&mut self.quorate(arguments))
+    pub(crate) fn run(&self, arguments: &[&str]) -> ProgramOutput {
+        ProgramOutput::from_command(&mut self.quorate(arguments))
     }
 
     /// The first command in the steps of `init` that contains this text, with the placeholder filled in.
@@ -163,13 +170,13 @@ impl<'a> ForgeProject<'a> {
         format!("{}/{SECOND_ACCOUNT}/votes", self.gitea.host())
     }
 
-    pub(crate) fn verify(&self, tag: &str, votes: VotesIn) -> Run {
+    pub(crate) fn verify(&self, tag: &str, votes: VotesIn) -> ProgramOutput {
         let mut verify = self.quorate(&["verify", &self.image(tag), "--output=json"]);
         verify.args(["--policy=quorate.toml", "--trusted-root=trusted_root.json"]);
         verify.args(
             (votes == VotesIn::OwnRepository).then(|| format!("--evidence-from={}", self.votes_repository())),
         );
-        Run::of(&mut verify)
+        ProgramOutput::from_command(&mut verify)
     }
 
     pub(crate) fn resolve(&self, tag: &str) -> String {
@@ -177,16 +184,18 @@ impl<'a> ForgeProject<'a> {
     }
 
     /// Runs `init` with this login of the forge, and with the test's own Sigstore.
-    pub(crate) fn run_init(&self, login: &str, options: &[&str]) -> Run {
+    pub(crate) fn run_init(&self, login: &str, options: &[&str]) -> ProgramOutput {
         let mut init = self.quorate(&["init", "--forge=gitea", "--forge-login-env=LOGIN"]);
         init.args(options).env("LOGIN", login).env("QUORATE_TRUSTED_ROOT", "../root.json");
-        Run::of(init.env("QUORATE_REKOR_URL", self.log.url()).env("QUORATE_TSA_URL", self.tsa.url()))
+        ProgramOutput::from_command(
+            init.env("QUORATE_REKOR_URL", self.log.url()).env("QUORATE_TSA_URL", self.tsa.url()),
+        )
     }
 
     /// Runs `init`, points the third-party actions at their stand-ins, and commits the files.
     pub(crate) fn adopt_quorate(&mut self, options: &[&str]) {
         self.advice = self.run_init(&format!("{USER}:{PASSWORD}"), options).exits(0).stderr;
-        let generated = files(&self.checkout());
+        let generated = files_below(&self.checkout());
         for file in generated.iter().filter(|file| file.extension().is_some_and(|end| end == "yml")) {
             use_stand_ins(file);
         }
@@ -227,11 +236,11 @@ impl<'a> ForgeProject<'a> {
         let home = self.home.path().join(SECOND_ACCOUNT);
         fs::create_dir_all(home.join(".docker")).unwrap();
         fs::write(home.join(".docker/config.json"), logins.to_string()).unwrap();
-        git(&home, &["clone", "--quiet", &self.git(&["remote", "get-url", "origin"])]);
+        run_git(&home, &["clone", "--quiet", &self.git(&["remote", "get-url", "origin"])]);
 
-        succeed(&mut self.as_second_builder(self.find_printed_command("key generate")));
+        run_successfully(&mut self.as_second_builder(self.find_printed_command("key generate")));
         fs::copy(home.join("app/home.key.pub"), self.checkout().join("home.key.pub")).unwrap();
-        succeed(&mut self.find_printed_command("policy add-builder"));
+        run_successfully(&mut self.find_printed_command("policy add-builder"));
         fs::remove_file(self.checkout().join("home.key.pub")).unwrap();
         let setting = format!("QUORATE_EVIDENCE_FROM: {VOTES_PLACEHOLDER}");
         assert_contains(&self.advice, &format!("`{setting}` below `release:`, `env:`"));
@@ -242,15 +251,15 @@ impl<'a> ForgeProject<'a> {
 
     /// Runs the printed command of the second builder, until its votes for an image tag count on all platforms.
     pub(crate) fn run_second_builder(&self, tag: &str, votes: VotesIn) {
-        git(&self.home.path().join(SECOND_ACCOUNT).join("app"), &["pull", "--quiet"]);
+        run_git(&self.home.path().join(SECOND_ACCOUNT).join("app"), &["pull", "--quiet"]);
         let text = if votes == VotesIn::OwnRepository { "--attach-to" } else { "rebuild --policy" };
         let log = self.home.path().join("rebuild.log");
         let mut rebuild = self.as_second_builder(self.find_printed_command(text));
-        let _running = Process::start(&mut rebuild, &log, |_| Some(()));
+        let _running = ServerProcess::start(&mut rebuild, &log, |_| Some(()));
         poll_until("the votes of the second builder", || {
             let (report, verdict) = (fs::read_to_string(&log).unwrap(), self.verify(tag, votes).json());
             let is_counted = |platform: &Value| {
-                cell(&verdict, platform["platform"].as_str().unwrap(), SECOND_BUILDER) == "counted"
+                describe_cell(&verdict, platform["platform"].as_str().unwrap(), SECOND_BUILDER) == "counted"
             };
             let has_voted = verdict["platforms"].as_array().unwrap().iter().all(is_counted);
             // The report of a round begins with the name of the image.
@@ -290,13 +299,13 @@ impl<'a> ForgeProject<'a> {
         let folder = tempfile::tempdir().unwrap();
         let mut copy = Command::new(skopeo);
         copy.args(["copy", "--insecure-policy", "--src-tls-verify=false", "--src-no-creds"]);
-        succeed(
+        run_successfully(
             copy.arg(format!("docker://{}", self.image(tag))).arg(format!("dir:{}", folder.path().display())),
         );
         let manifest: Value =
             serde_json::from_slice(&fs::read(folder.path().join("manifest.json")).unwrap()).unwrap();
         let digest = manifest["layers"].as_array().unwrap().last().unwrap()["digest"].as_str().unwrap();
         let layer = folder.path().join(digest.trim_start_matches("sha256:"));
-        String::from_utf8(succeed(Command::new("tar").arg("-xOf").arg(layer).arg(file))).unwrap()
+        String::from_utf8(run_successfully(Command::new("tar").arg("-xOf").arg(layer).arg(file))).unwrap()
     }
 }

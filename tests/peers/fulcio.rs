@@ -10,14 +10,14 @@ use std::process::Command;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Issuer, client, fulcio_authority};
 use quorate_support::peers::Peer;
-use quorate_support::peers::process::{Process, free_address};
-use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, SEQUENCE};
-use quorate_support::peers::registries::Registry;
-use quorate_support::peers::services::{START, Services};
+use quorate_support::peers::process::{ServerProcess, free_address};
+use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, COMMIT, PeerProject, SEQUENCE};
+use quorate_support::peers::registries::RealRegistry;
+use quorate_support::peers::services::{START_TIME_OPTION, SigstoreServices};
 use serde_json::Value;
 
-/// What [`Keyless::start`] needs, in its order.
-pub(crate) const SERVICES: [Peer; 5] =
+/// What [`KeylessServices::start`] needs, in its order.
+pub(crate) const KEYLESS_PEERS: [Peer; 5] =
     [Peer::Fulcio, Peer::CtLog, Peer::RekorServer, Peer::TimestampServer, Peer::Cosign];
 /// The source and the ref that the builders build.
 const SOURCE: &str = "git+https://github.com/acme/app";
@@ -33,18 +33,18 @@ const JOBS: [(&str, &str, &str, &str); 3] = [
 const CLAIMS: &str = include_str!("fulcio.yaml");
 
 /// All of them, until this is dropped.
-pub(crate) struct Keyless {
+pub(crate) struct KeylessServices {
     /// Rekor and the timestamp authority.
-    pub(crate) services: Services,
+    pub(crate) services: SigstoreServices,
     /// Who gives the jobs their tokens.
     pub(crate) issuer: Issuer,
     fulcio: SocketAddr,
-    _authority: Process,
+    _authority: ServerProcess,
     /// The log of certificates, while it runs.
-    log: Option<Process>,
+    log: Option<ServerProcess>,
 }
 
-impl Keyless {
+impl KeylessServices {
     /// Starts all, and has cosign write down whom to trust and where to sign.
     pub(crate) fn start(peers: [&Path; 5]) -> Self {
         Self::start_with(peers, true)
@@ -52,8 +52,8 @@ impl Keyless {
 
     /// Starts all, with or without a certificate transparency log.
     pub(crate) fn start_with([fulcio, ct_log, rekor, tsa, cosign]: [&Path; 5], is_logged: bool) -> Self {
-        let services = Services::start(rekor, tsa, cosign);
-        let issuer = Issuer::local();
+        let services = SigstoreServices::start(rekor, tsa, cosign);
+        let issuer = Issuer::start_discoverable();
         let file = |name: &str| services.path(name);
         fs::write(file("fulcio.yaml"), CLAIMS.replace("ISSUER", issuer.name())).unwrap();
         let [certificate, root, key] = fulcio_authority("fulcio.test");
@@ -65,7 +65,7 @@ impl Keyless {
         let certificates = is_logged.then(|| {
             let mut command = Command::new(ct_log);
             command.arg(log.to_string()).arg(file("root.pem")).arg(file("ct.pub"));
-            let (certificates, ()) = Process::start(&mut command, &file("ct.txt"), |_| {
+            let (certificates, ()) = ServerProcess::start(&mut command, &file("ct.txt"), |_| {
                 let answer = client::get(&log.to_string(), "/test/ct/v1/get-sth", None).ok()?;
                 (answer.status == 200).then_some(())
             });
@@ -86,7 +86,7 @@ impl Keyless {
             "--ct-log-url=".into()
         });
         command.arg("--config-path").arg(file("fulcio.yaml"));
-        let (authority, ()) = Process::start(&mut command, &file("fulcio.txt"), |_| {
+        let (authority, ()) = ServerProcess::start(&mut command, &file("fulcio.txt"), |_| {
             let answer = client::get(&http.to_string(), "/healthz", None).ok()?;
             (answer.status == 200).then_some(())
         });
@@ -94,7 +94,7 @@ impl Keyless {
         keyless.configure(cosign, is_logged.then_some(log));
         eprintln!(
             "fulcio, ct-log, rekor, timestamp-authority: up in {:.1?}",
-            keyless.services.began.elapsed()
+            keyless.services.started_at.elapsed()
         );
         keyless
     }
@@ -105,14 +105,14 @@ impl Keyless {
         let mut trusted =
             vec!["--fulcio".to_owned(), format!("url={fulcio},certificate-chain={}", file("fulcio.pem"))];
         if let Some(log) = log {
-            let log = format!("url=http://{log}/test,public-key={},{START}", file("ct.pub"));
+            let log = format!("url=http://{log}/test,public-key={},{START_TIME_OPTION}", file("ct.pub"));
             trusted.extend(["--ctfe".to_owned(), log]);
         }
         let named = [
             "--fulcio".to_owned(),
-            format!("url={fulcio},api-version=1,{START},operator=test"),
+            format!("url={fulcio},api-version=1,{START_TIME_OPTION},operator=test"),
             "--oidc-provider".to_owned(),
-            format!("url={},api-version=1,{START},operator=test", self.issuer.url()),
+            format!("url={},api-version=1,{START_TIME_OPTION},operator=test", self.issuer.url()),
         ];
         self.services.configure(cosign, &trusted, &named);
     }
@@ -123,7 +123,7 @@ impl Keyless {
     }
 
     /// Where Fulcio listens.
-    pub(crate) fn fulcio(&self) -> SocketAddr {
+    pub(crate) fn fulcio_address(&self) -> SocketAddr {
         self.fulcio
     }
 
@@ -133,44 +133,44 @@ impl Keyless {
     }
 
     /// A project whose builders are workflows.
-    pub(crate) fn project(&self, registry: &Registry) -> Project {
-        self.settle(Project::at(registry))
+    pub(crate) fn project(&self, registry: &RealRegistry) -> PeerProject {
+        self.make_keyless(PeerProject::logged_in_to(registry))
     }
 
     /// Makes the builders of a project workflows, which sign with these services.
-    pub(crate) fn settle(&self, mut project: Project) -> Project {
+    pub(crate) fn make_keyless(&self, mut project: PeerProject) -> PeerProject {
         project.environment.extend(self.services.environment());
         project.environment.push(("QUORATE_FULCIO_URL", self.fulcio_url().into()));
-        let policy = policy(&project, san, self.issuer.name());
+        let policy = keyless_policy(&project, san, self.issuer.name());
         fs::write(project.path("quorate.toml"), policy).unwrap();
         project
     }
 
     /// A new token of a builder's job, in a file.
-    pub(crate) fn token(&self, project: &Project, builder: &str) -> PathBuf {
+    pub(crate) fn write_token(&self, project: &PeerProject, builder: &str) -> PathBuf {
         let file = project.path(&format!("{builder}.token"));
-        fs::write(&file, self.issuer.token(&job(builder))).unwrap();
+        fs::write(&file, self.issuer.token(&job_claims(builder))).unwrap();
         file
     }
 
     /// The command by which a builder attests what it built for one system.
-    pub(crate) fn attesting(
+    pub(crate) fn attest_command(
         &self,
-        project: &Project,
+        project: &PeerProject,
         image: &str,
         builder: &str,
         system: &str,
-        built: &Build,
+        built: &BuiltImage,
     ) -> Command {
         let mut command = project.command(&["attest", image, "--builder", builder, "-o", "json"]);
-        command.args(said_of(built, system)).arg("--result").arg(&built.result);
-        command.arg("--identity-token").arg(self.token(project, builder));
+        command.args(build_arguments(built, system)).arg("--result").arg(&built.result);
+        command.arg("--identity-token").arg(self.write_token(project, builder));
         command
     }
 }
 
 /// The policy of a project, with builders that these names and this issuer make.
-pub(crate) fn policy(project: &Project, san: impl Fn(&str) -> String, issuer: &str) -> String {
+pub(crate) fn keyless_policy(project: &PeerProject, san: impl Fn(&str) -> String, issuer: &str) -> String {
     let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();
     let mut policy = policy.split("\n[[builder]]").next().unwrap().to_owned();
     for (builder, operator, _, claims) in JOBS {
@@ -185,7 +185,7 @@ pub(crate) fn policy(project: &Project, san: impl Fn(&str) -> String, issuer: &s
 }
 
 /// What a builder says of a build, but for the result.
-pub(crate) fn said_of<'a>(built: &'a Build, system: &'a str) -> [&'a str; 13] {
+pub(crate) fn build_arguments<'a>(built: &'a BuiltImage, system: &'a str) -> [&'a str; 13] {
     let config = &built.image.config_digest;
     #[rustfmt::skip]
     let said = [
@@ -201,7 +201,7 @@ pub(crate) fn san(builder: &str) -> String {
 }
 
 /// The claims of a builder's job.
-pub(crate) fn job(builder: &str) -> Value {
+pub(crate) fn job_claims(builder: &str) -> Value {
     github_job(repository(builder), "build.yml", MAIN, COMMIT)
 }
 
@@ -215,7 +215,7 @@ pub(crate) fn builders() -> [&'static str; 3] {
 }
 
 /// Every system with each builder.
-pub(crate) fn everyone() -> impl Iterator<Item = (usize, &'static str, &'static str)> {
+pub(crate) fn all_builder_systems() -> impl Iterator<Item = (usize, &'static str, &'static str)> {
     let systems = ARCHITECTURES.iter().enumerate();
     systems.flat_map(|(at, (_, system))| builders().map(|builder| (at, *system, builder)))
 }

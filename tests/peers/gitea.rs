@@ -8,10 +8,10 @@ use std::process::Command;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_bed::client;
-use quorate_support::git;
-use quorate_support::peers::process::{Process, path_with};
-use quorate_support::peers::project::succeed;
-use quorate_support::peers::registries::{PASSWORD, Registry, USER};
+use quorate_support::peers::process::{ServerProcess, path_with_programs};
+use quorate_support::peers::project::run_successfully;
+use quorate_support::peers::registries::{PASSWORD, RealRegistry, USER};
+use quorate_support::run_git;
 use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -23,7 +23,7 @@ const STAND_IN_BRANCH: &str = "stand-in";
 
 /// A running Gitea, as its administrator [`USER`] uses it.
 pub(crate) struct Gitea {
-    server: Registry,
+    server: RealRegistry,
     token: String,
     folder: TempDir,
 }
@@ -31,7 +31,7 @@ pub(crate) struct Gitea {
 impl Gitea {
     /// Starts Gitea, and pushes the stand-ins for third-party actions. `modules` has the npm packages of `forge`.
     pub(crate) fn start(program: &Path, modules: &Path) -> Self {
-        let server = Registry::gitea(program);
+        let server = RealRegistry::start_gitea(program);
         let mut gitea = Self { server, token: String::new(), folder: tempfile::tempdir().unwrap() };
         gitea.token = gitea.create_token(USER, "all");
         gitea.call("POST", "orgs", &json!({ "username": "actions" }));
@@ -41,11 +41,11 @@ impl Gitea {
             fs::create_dir(&folder).unwrap();
             fs::copy(source.join("action.yml"), folder.join("action.yml")).unwrap();
             fs::write(folder.join("library"), modules.join("@actions/artifact").to_str().unwrap()).unwrap();
-            git(&folder, &["init", "--quiet", "--initial-branch", STAND_IN_BRANCH]);
-            git(&folder, &["add", "."]);
-            git(&folder, &["commit", "--quiet", "--message", action]);
+            run_git(&folder, &["init", "--quiet", "--initial-branch", STAND_IN_BRANCH]);
+            run_git(&folder, &["add", "."]);
+            run_git(&folder, &["commit", "--quiet", "--message", action]);
             let origin = gitea.create_repository("actions", action);
-            git(&folder, &["remote", "add", "origin", &origin]);
+            run_git(&folder, &["remote", "add", "origin", &origin]);
             gitea.push(&folder, STAND_IN_BRANCH);
         }
         gitea
@@ -94,7 +94,7 @@ impl Gitea {
             "http.extraHeader=Authorization: Basic {}",
             STANDARD.encode(format!("{USER}:{}", self.token))
         );
-        git(checkout, &["-c", &login, "push", "--quiet", "origin", name]);
+        run_git(checkout, &["-c", &login, "push", "--quiet", "origin", name]);
     }
 
     /// Logs in, and submits a web form. Gitea 1.25 has no API to run jobs again, or for clean-up rules.
@@ -132,12 +132,14 @@ impl Gitea {
         &self,
         [program, node, bwrap, buildkit]: [&Path; 4],
         labels: &[&str],
-    ) -> Process {
+    ) -> ServerProcess {
         let home = self.folder.path().join("runner");
         let (daemon, client) = (buildkit.join("buildkitd"), buildkit.join("buildctl"));
-        let path =
-            path_with(&home.join("bin"), &[env!("CARGO_BIN_EXE_quorate").as_ref(), node, &daemon, &client]);
-        let is_root = succeed(Command::new("id").arg("-u")) == b"0\n";
+        let path = path_with_programs(
+            &home.join("bin"),
+            &[env!("CARGO_BIN_EXE_quorate").as_ref(), node, &daemon, &client],
+        );
+        let is_root = run_successfully(Command::new("id").arg("-u")) == b"0\n";
         let labels: Vec<String> = labels.iter().map(|label| format!("{label}:host")).collect();
         let config = json!({
             "runner": {
@@ -161,8 +163,8 @@ impl Gitea {
         };
         let token = self.call("POST", "admin/actions/runners/registration-token", &Value::Null);
         let (url, token) = (format!("http://{}", self.host()), token["token"].as_str().unwrap());
-        succeed(runner("register").args(["--no-interactive", "--instance", &url, "--token", token]));
-        Process::start(&mut runner("daemon"), &home.join("log"), |_| Some(())).0
+        run_successfully(runner("register").args(["--no-interactive", "--instance", &url, "--token", token]));
+        ServerProcess::start(&mut runner("daemon"), &home.join("log"), |_| Some(())).0
     }
 
     /// Presses "Run workflow" on the default branch.

@@ -7,11 +7,11 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, Run, git};
+use quorate_support::{AMD64, ProgramOutput, run_git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::actions::{Checkout, GITLAB, files};
+use crate::actions::{Checkout, GITLAB_TEMPLATE, files_below};
 
 const BUILD: &str = "quorate:build";
 const IMAGE: &str = "quorate:image";
@@ -22,7 +22,7 @@ type Scenario = fn(&Checkout, &mut GitLab);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let scenarios: [(&str, Scenario); 4] = [
-        ("a_release_gets_its_tags_a_page_and_a_record", release),
+        ("a_release_gets_its_tags_a_page_and_a_record", run_release),
         ("bad_inputs_are_text_and_move_no_tag", refuse_bad_inputs),
         ("the_images_of_a_flake_are_found", find_images),
         ("a_project_without_a_registry_must_name_a_repository", ask_for_repository),
@@ -32,11 +32,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&format!("gitlab::{name}"), needs, move |[node, modules, nix]| {
             let auth = Auth::Basic { user: "ci".into(), password: "secret".into() };
             let mut checkout = Checkout::new(node, RegistryOptions { auth, ..RegistryOptions::default() });
-            checkout.evaluates_with(nix);
-            let component = Path::new(env!("CARGO_MANIFEST_DIR")).join(GITLAB);
+            checkout.evaluate_with_real_nix(nix);
+            let component = Path::new(env!("CARGO_MANIFEST_DIR")).join(GITLAB_TEMPLATE);
             fs::copy(component, checkout.path("repository/component.yml")).unwrap();
             checkout.git(&["add", "component.yml"]);
-            commit_policy(&checkout, &checkout.env.policy(1));
+            commit_policy(&checkout, &checkout.env.policy_text(1));
             scenario(&checkout, &mut GitLab::new(&checkout, [node, modules]).with_registry(&checkout));
         })
     };
@@ -90,7 +90,7 @@ impl GitLab {
         let folder = tempfile::tempdir().unwrap();
         let clone = folder.path().join("app");
         checkout.git(&["clone", "--quiet", ".", clone.to_str().unwrap()]);
-        git(&clone, &["remote", "set-url", "origin", "https://gitlab.example/acme/app.git"]);
+        run_git(&clone, &["remote", "set-url", "origin", "https://gitlab.example/acme/app.git"]);
         fs::write(folder.path().join("variables.yml"), self.variables.to_string()).unwrap();
         Pipeline { gitlab: self, checkout, folder }
     }
@@ -128,14 +128,14 @@ impl Pipeline<'_> {
                 command.arg(format!("--unset-variable={name}"));
             }
         }
-        command.env_clear().env("PATH", self.checkout.programs()).env("HOME", self.checkout.env.folder());
-        let run = Run::of(command.envs(self.checkout.environment.iter().cloned()));
+        command.env_clear().env("PATH", self.checkout.search_path()).env("HOME", self.checkout.env.folder());
+        let run = ProgramOutput::from_command(command.envs(self.checkout.environment.iter().cloned()));
         PipelineResult { has_passed: run.code == 0, log: run.stdout + &run.stderr }
     }
 
     /// The release page in the artifacts of the promote job.
     fn read_page(&self) -> Option<String> {
-        let artifacts = files(&self.folder.path().join("app/.gitlab-ci-local/artifacts"));
+        let artifacts = files_below(&self.folder.path().join("app/.gitlab-ci-local/artifacts"));
         let page = artifacts.iter().find(|file| file.ends_with("quorate-pages/app.html"))?;
         Some(fs::read_to_string(page).unwrap())
     }
@@ -149,14 +149,14 @@ pub(crate) struct PipelineResult {
 impl PipelineResult {
     /// Asserts that all jobs passed, and returns their log.
     #[track_caller]
-    pub(crate) fn passes(self) -> String {
+    pub(crate) fn assert_passed(self) -> String {
         assert!(self.has_passed, "{}", self.log);
         self.log
     }
 
     /// Asserts that a job ended with an exit code, and printed a text.
     #[track_caller]
-    fn fails(self, job: &str, code: i32, text: &str) {
+    fn assert_job_failed(self, job: &str, code: i32, text: &str) {
         let lines: Vec<&str> = self.log.lines().filter(|line| line.starts_with(job)).collect();
         let has_code = lines.iter().any(|line| line.trim_end().ends_with(&format!("FAIL {code}")));
         assert!(
@@ -182,33 +182,33 @@ fn inputs_with(changes: &Value) -> Value {
     inputs
 }
 
-fn release(checkout: &Checkout, gitlab: &mut GitLab) {
+fn run_release(checkout: &Checkout, gitlab: &mut GitLab) {
     checkout.with_page_and_record_key();
     checkout.env.push("latest", "amd64", "from before");
-    let before = checkout.tag("latest").unwrap();
+    let before = checkout.tag_digest("latest").unwrap();
     let pipeline = gitlab.create_pipeline(checkout);
     // An image from before is only replaced if the pipeline names it, and not in a dry run.
-    pipeline.include(&inputs_with(&json!({}))).run(&[]).fails(PROMOTE, 1, "tag-unverified");
+    pipeline.include(&inputs_with(&json!({}))).run(&[]).assert_job_failed(PROMOTE, 1, "tag-unverified");
     let mut inputs = inputs_with(&json!({
         "adopt": before, "page": "empty.html", "record-key": checkout.path("record.key"), "dry-run": true,
     }));
-    pipeline.include(&inputs).run(&[PROMOTE]).passes();
-    assert_eq!((checkout.tag("latest"), pipeline.read_page()), (Some(before), None));
+    pipeline.include(&inputs).run(&[PROMOTE]).assert_passed();
+    assert_eq!((checkout.tag_digest("latest"), pipeline.read_page()), (Some(before), None));
 
     inputs["dry-run"] = false.into();
-    let log = pipeline.include(&inputs).run(&[PROMOTE]).passes();
+    let log = pipeline.include(&inputs).run(&[PROMOTE]).assert_passed();
     assert!(pipeline.read_page().unwrap().contains("\"bundle\":"));
     for text in ["record  signed and attached", "/artifacts/file/quorate-pages/app.html"] {
         assert!(log.contains(text), "{text}: {log}");
     }
     let candidate = format!("git-{}", checkout.git(&["rev-parse", "HEAD"]));
-    let released = checkout.tag(&candidate).unwrap();
+    let released = checkout.tag_digest(&candidate).unwrap();
     for tag in ["latest", "1.4.2"] {
-        assert_eq!(checkout.tag(tag).as_ref(), Some(&released), "{tag}");
+        assert_eq!(checkout.tag_digest(tag).as_ref(), Some(&released), "{tag}");
     }
     // Only the time of the commit distinguishes the index.
-    pipeline.include(&inputs_with(&json!({ "commit-time": false }))).run(&[ASSEMBLE]).passes();
-    assert_ne!(checkout.tag(&candidate).unwrap(), released);
+    pipeline.include(&inputs_with(&json!({ "commit-time": false }))).run(&[ASSEMBLE]).assert_passed();
+    assert_ne!(checkout.tag_digest(&candidate).unwrap(), released);
 }
 
 fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
@@ -217,7 +217,7 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
     let planted = checkout.path("planted").display().to_string();
     let pipeline = gitlab.create_pipeline(checkout);
     let strict = inputs_with(&json!({ "policy-ref": "strict" }));
-    pipeline.include(&strict).run(&[]).fails(PROMOTE, 1, "1 of 2");
+    pipeline.include(&strict).run(&[]).assert_job_failed(PROMOTE, 1, "1 of 2");
     for (job, input, value, message) in [
         (PROMOTE, "policy-digest", format!("sha256:{}", "0".repeat(64)), "not the pinned"),
         (PROMOTE, "policy-digest", String::new(), "--policy-digest"),
@@ -228,21 +228,27 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
         (IMAGE, "policy", format!("\"; touch {planted}; \""), "cannot read"),
         (IMAGE, "builder", format!("'; touch {planted}; '"), "cannot be a slot"),
     ] {
-        pipeline.include(&inputs_with(&json!({ input: value }))).run(&[job]).fails(job, 2, message);
+        pipeline
+            .include(&inputs_with(&json!({ input: value })))
+            .run(&[job])
+            .assert_job_failed(job, 2, message);
         assert!(!Path::new(&planted).exists(), "{input}");
     }
     // The key is for all jobs, and so for the code that is built.
     gitlab.set("BUILDER_KEY", &checkout.secrets[0].1);
     let result = gitlab.create_pipeline(checkout).include(&inputs_with(&json!({}))).run(&[]);
-    result.fails(BUILD, 2, "set the environment scope of BUILDER_KEY to `quorate`");
-    assert_eq!(checkout.tag("latest"), None);
+    result.assert_job_failed(BUILD, 2, "set the environment scope of BUILDER_KEY to `quorate`");
+    assert_eq!(checkout.tag_digest("latest"), None);
 }
 
 /// Without `package-name`, each image of the flake gets a repository of its own.
 fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
     let Checkout { env, .. } = checkout;
     let repository = env.repository();
-    commit_policy(checkout, &env.policy(1).replace(&format!("{repository}\""), &format!("{repository}/*\"")));
+    commit_policy(
+        checkout,
+        &env.policy_text(1).replace(&format!("{repository}\""), &format!("{repository}/*\"")),
+    );
     let run = |packages: &str| {
         env.write(
             "repository/flake.nix",
@@ -253,14 +259,14 @@ fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
         gitlab.create_pipeline(checkout).include(&inputs_with(&json!({ "package-name": "" }))).run(&[])
     };
     let both = "app-image = 1; tool-image = throw \"built\"; tool = 2;";
-    run(&format!("x86_64-linux = {{ {both} }}; aarch64-linux = {{ {both} }};")).passes();
+    run(&format!("x86_64-linux = {{ {both} }}; aarch64-linux = {{ {both} }};")).assert_passed();
     for image in ["app", "tool"] {
         let resolve = ["resolve", &format!("{repository}/{image}:latest"), "--creds-env=LOGIN"];
         env.quorate_with(&resolve, &[("LOGIN", "ci:secret")]).exits(0);
     }
-    run("x86_64-linux = { a-image = 1; broken-image = 1; c-image = 1; };").fails(BUILD, 1, "");
-    env.bed.registry.clear_log();
-    run("x86_64-linux.tool = 1;").passes();
+    run("x86_64-linux = { a-image = 1; broken-image = 1; c-image = 1; };").assert_job_failed(BUILD, 1, "");
+    env.bed.registry.clear_requests();
+    run("x86_64-linux.tool = 1;").assert_passed();
     assert!(env.bed.registry.writes().is_empty());
 }
 
@@ -268,5 +274,9 @@ fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
 fn ask_for_repository(checkout: &Checkout, gitlab: &mut GitLab) {
     gitlab.variables.as_object_mut().unwrap().retain(|name, _| !name.starts_with("CI_REGISTRY"));
     let inputs = inputs_with(&json!({ "systems": [AMD64.1] }));
-    gitlab.create_pipeline(checkout).include(&inputs).run(&[]).fails(IMAGE, 2, "set the input `repository`");
+    gitlab.create_pipeline(checkout).include(&inputs).run(&[]).assert_job_failed(
+        IMAGE,
+        2,
+        "set the input `repository`",
+    );
 }

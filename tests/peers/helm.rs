@@ -7,11 +7,11 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Fault, client};
-use quorate_support::peers::process::{Process, free_address};
+use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_process::WebhookProcess;
-use quorate_support::{Run, TestEnv};
+use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/templates/helm");
@@ -49,11 +49,11 @@ struct Chart<'a> {
 
 impl<'a> Chart<'a> {
     fn new([helm, kubectl]: [&'a Path; 2]) -> Self {
-        let env = TestEnv::open();
+        let env = TestEnv::start();
         // This path needs escapes in the key of a ConfigMap.
         fs::create_dir(env.path("keys")).unwrap();
         fs::copy(env.path("basement.key.pub"), env.path("keys/at_home.pub")).unwrap();
-        env.write("quorate.toml", env.policy(2).replace("basement.key.pub", "keys/at_home.pub"));
+        env.write("quorate.toml", env.policy_text(2).replace("basement.key.pub", "keys/at_home.pub"));
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
         Self { helm, kubectl, env }
     }
@@ -63,7 +63,7 @@ impl<'a> Chart<'a> {
     }
 
     /// Runs Helm with the required values, and with `more`.
-    fn run(&self, command: &[&str], more: &Value) -> Run {
+    fn run(&self, command: &[&str], more: &Value) -> ProgramOutput {
         let keys =
             ["github.key.pub", "garnix.key.pub", "keys/at_home.pub"].map(|path| (path, self.read(path)));
         let required =
@@ -71,7 +71,7 @@ impl<'a> Chart<'a> {
         self.env.write("required.json", required.to_string());
         self.env.write("more.json", more.to_string());
         let arguments = [command, &[CHART, "--values=required.json", "--values=more.json"]].concat();
-        Run::of(&mut self.env.script(self.helm, &arguments))
+        ProgramOutput::from_command(&mut self.env.script_command(self.helm, &arguments))
     }
 
     /// The objects of the chart, which must pass `helm lint`.
@@ -85,7 +85,9 @@ impl<'a> Chart<'a> {
         self.env.write("objects.yaml", yaml);
         let arguments =
             ["patch", "--local", "--filename=objects.yaml", "--type=merge", "--patch={}", "--output=json"];
-        let printed = Run::of(&mut self.env.script(self.kubectl, &arguments)).exits(0).stdout;
+        let printed = ProgramOutput::from_command(&mut self.env.script_command(self.kubectl, &arguments))
+            .exits(0)
+            .stdout;
         let objects = serde_json::Deserializer::from_str(&printed).into_iter::<Value>().map(Result::unwrap);
         let name =
             |object: &Value| format!("{}/{}", object["kind"], object["metadata"]["name"]).replace('"', "");
@@ -98,7 +100,7 @@ fn compare_with_manifests(chart: &Chart<'_>) {
         let arguments = ["webhook", "manifests", "--image", IMAGE, "--namespace", namespace];
         let mut command = chart.env.command(&arguments);
         command.args(options.split_whitespace()).env_remove("QUORATE_TRUSTED_ROOT");
-        let mut printed = chart.parse(&Run::of(&mut command).exits(0).stdout);
+        let mut printed = chart.parse(&ProgramOutput::from_command(&mut command).exits(0).stdout);
         // Helm needs the namespace before it installs a release.
         printed.remove(&format!("Namespace/{namespace}"));
         let rendered = chart.render(namespace, &values);
@@ -207,7 +209,10 @@ fn refuse_values(chart: &Chart<'_>) {
     for (values, message) in [
         (json!({ "image": "ghcr.io/acme/quorate:1" }), "needs a digest"),
         (json!({ "policy": "" }), "the policy is missing"),
-        (json!({ "policy": chart.env.policy(2) }), r"--set-file 'files.basement\.key\.pub=basement.key.pub'"),
+        (
+            json!({ "policy": chart.env.policy_text(2) }),
+            r"--set-file 'files.basement\.key\.pub=basement.key.pub'",
+        ),
         (json!({ "authority": key }), "private key"),
         (json!({ "files": { "github.key.pub": key } }), "private key"),
         (json!({ "files": { "ca.crt": "other" }, "caFile": authority }), "Rename the file"),
@@ -224,7 +229,7 @@ fn refuse_values(chart: &Chart<'_>) {
 /// A real webhook gets each problem. An alert begins as `pending`, and fires when the problem lasts.
 fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
     let Chart { env, .. } = chart;
-    let release = env.agreed("git-1", "1");
+    let release = env.approved_release("git-1", "1");
     env.write("cluster.toml", "version = 1\n");
     let webhook = WebhookProcess::start(env);
     let rules = chart.render("quorate", &json!({ "alerts": { "enabled": true } }))["PrometheusRule/quorate"]
@@ -233,7 +238,7 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
     env.write("rules.json", rules.to_string());
     let config = json!({
         "global": { "scrape_interval": "1s", "evaluation_interval": "1s" }, "rule_files": ["rules.json"],
-        "scrape_configs": [{ "job_name": "quorate", "static_configs": [{ "targets": [webhook.status] }] }],
+        "scrape_configs": [{ "job_name": "quorate", "static_configs": [{ "targets": [webhook.status_address] }] }],
     });
     env.write("prometheus.json", config.to_string());
     let address = free_address().to_string();
@@ -243,7 +248,7 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
         "--web.listen-address",
         &address,
     ]);
-    let (_prometheus, ()) = Process::start(&mut command, &env.path("prometheus.log"), |log| {
+    let (_prometheus, ()) = ServerProcess::start(&mut command, &env.path("prometheus.log"), |log| {
         log.contains("Server is ready to receive web requests").then_some(())
     });
     let query = |metric: &str| -> Vec<Value> {
@@ -261,19 +266,19 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
     let request = json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "object": pod });
     let review =
         json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
-    let url = format!("https://{}/mutate", webhook.reviews);
+    let url = format!("https://{}/mutate", webhook.reviews_address);
     let admit = || {
         let arguments = ["--silent", "--insecure", "--noproxy", "*", "--data", &review.to_string(), &url];
-        Run::of(&mut env.script("curl".as_ref(), &arguments)).exits(0);
+        ProgramOutput::from_command(&mut env.script_command("curl".as_ref(), &arguments)).exits(0);
     };
     admit();
     poll_until("several scrapes", || !query("count_over_time(quorate_rules_current%5B1m%5D)%3E2").is_empty());
     assert_eq!(list_alerts(), BTreeSet::new());
 
-    env.bed.registry.fault(Fault::status(503));
+    env.bed.registry.add_fault(Fault::status(503));
     env.write("quorate.toml", "not a policy");
     let issue = "openssl req -x509 -key hook/tls.key -subj /CN=quorate -days 13 -out new.crt && mv new.crt hook/tls.crt";
-    Run::of(&mut env.script("sh".as_ref(), &["-c", issue])).exits(0);
+    ProgramOutput::from_command(&mut env.script_command("sh".as_ref(), &["-c", issue])).exits(0);
     poll_until("the alerts", || {
         admit();
         list_alerts().iter().eq(["QuorateCertificateExpires", "QuorateUsesKeptVotes", "QuorateUsesOldRules"])

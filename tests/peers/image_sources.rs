@@ -6,15 +6,16 @@ use std::path::Path;
 use libtest_mimic::Trial;
 use quorate_bed::client;
 use quorate_bed::image::{self, Image, minimal_elf};
-use quorate_support::peers::clients::{COPIERS, Client, Place, Skopeo};
+use quorate_support::peers::clients::{COPIERS, ImageLocation, RegistryTool, Skopeo};
 use quorate_support::peers::project::{
-    ARCHITECTURES, Build, Project, REPOSITORY, candidate_tag, layout, said, succeed,
+    ARCHITECTURES, BuiltImage, PeerProject, REPOSITORY, candidate_tag, combined_output, run_successfully,
+    write_oci_layout,
 };
-use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
-use crate::assemblers::{REGISTRIES, Start, assemble, pushed};
+use crate::assemblers::{REGISTRIES, StartRegistry, assemble, push_builds};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials = Vec::new();
@@ -33,47 +34,52 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         for (to, start_to) in REGISTRIES {
             let name = format!("a_release_comes_over_from::{}_to_{}", from.name(), to.name());
             trials.push(peers.trial(&name, [from, to], move |[from, to]| {
-                comes_over(&start_from(from), &start_to(to));
+                copy_between_registries(&start_from(from), &start_to(to));
             }));
         }
         let name = format!("blobs_are_mounted_between_repositories_of::{}", from.name());
-        trials.push(peers.trial(&name, [from], move |[program]| mounted(program, start_from)));
+        trials.push(
+            peers.trial(&name, [from], move |[program]| mount_between_repositories(program, start_from)),
+        );
     }
     let needs = [Peer::DockerRegistry, Peer::Skopeo];
     trials.push(peers.trial(
         "the_content_of_layers_compressed_by_skopeo_is_checked",
         needs,
-        |[registry, skopeo]| content_is_checked(&Registry::distribution(registry, &Access::Open), skopeo),
+        |[registry, skopeo]| {
+            content_is_checked(&RealRegistry::start_distribution(registry, &RegistryAccess::Open), skopeo)
+        },
     ));
     trials
 }
 
 /// A repository that no policy speaks of.
-fn elsewhere(registry: &Registry) -> String {
+fn mirror_repository(registry: &RealRegistry) -> String {
     format!("{}/mirror/app", registry.host())
 }
 
 /// `assemble` of sources that the policy says nothing of; the digest of the index.
-fn assemble_at(project: &Project, target: &str, source: &str) -> String {
+fn assemble_at(project: &PeerProject, target: &str, source: &str) -> String {
     let mut command = project.command(&["assemble", target, source, "-o", "json"]);
-    let report: Value = serde_json::from_slice(&succeed(command.env_remove("QUORATE_POLICY"))).unwrap();
+    let report: Value =
+        serde_json::from_slice(&run_successfully(command.env_remove("QUORATE_POLICY"))).unwrap();
     report["image"]["digest"].as_str().unwrap().to_owned()
 }
 
 /// A tag, its images and all of their blobs are in the repository `mirror/app`, to the byte.
-fn complete(registry: &Registry, tag: &str, index: &[u8], builds: &[Build]) {
+fn assert_complete(registry: &RealRegistry, tag: &str, index: &[u8], builds: &[BuiltImage]) {
     let get = |path: &str| {
         let answer = client::get(registry.host(), &format!("/v2/mirror/app/{path}"), None).unwrap();
         assert_eq!(answer.status, 200, "{path}");
         answer.body
     };
     let read = |reference: &str| {
-        let answer = client::manifest(registry.host(), "mirror/app", reference).unwrap();
+        let answer = client::get_manifest(registry.host(), "mirror/app", reference).unwrap();
         assert_eq!(answer.status, 200, "{reference}");
         answer.body
     };
     assert_eq!(read(tag), index);
-    for Build { image, .. } in builds {
+    for BuiltImage { image, .. } in builds {
         assert_eq!(read(&image.manifest_digest), image.manifest);
         assert_eq!(get(&format!("blobs/{}", image.config_digest)), image.config);
         assert_eq!(get(&format!("blobs/{}", image.layer_digest)), image.layer);
@@ -81,19 +87,19 @@ fn complete(registry: &Registry, tag: &str, index: &[u8], builds: &[Build]) {
 }
 
 /// The candidate of a project, assembled: its digest and bytes.
-fn candidate(project: &Project, registry: &Registry) -> (String, Vec<u8>) {
+fn assemble_candidate(project: &PeerProject, registry: &RealRegistry) -> (String, Vec<u8>) {
     let report = assemble(project, &project.candidate());
     let digest = report["image"]["digest"].as_str().unwrap().to_owned();
-    let index = client::manifest(registry.host(), REPOSITORY, &digest).unwrap().body;
+    let index = client::get_manifest(registry.host(), REPOSITORY, &digest).unwrap().body;
     assert_eq!(image::digest(&index), digest);
     (digest, index)
 }
 
 /// The image of each architecture under the candidate's name, its layers compressed: buildah
 /// leaves no others as they are.
-fn compressed(project: &Project, registry: &Registry) -> Vec<Build> {
-    let mut builds = pushed(project, registry);
-    for (Build { image, .. }, (architecture, _)) in builds.iter_mut().zip(ARCHITECTURES) {
+fn push_compressed_builds(project: &PeerProject, registry: &RealRegistry) -> Vec<BuiltImage> {
+    let mut builds = push_builds(project, registry);
+    for (BuiltImage { image, .. }, (architecture, _)) in builds.iter_mut().zip(ARCHITECTURES) {
         *image = image.gzip(6);
         image.push(registry.host(), REPOSITORY, &format!("{}-{architecture}", candidate_tag())).unwrap();
     }
@@ -102,14 +108,16 @@ fn compressed(project: &Project, registry: &Registry) -> Vec<Build> {
 
 /// What a client writes as a layout makes the index that it was made of, in another registry.
 fn their_layout_is_a_source(registry: &Path, peer: Peer, program: &Path) {
-    let [here, there] = [(); 2].map(|()| Registry::distribution(registry, &Access::Open));
-    let project = Project::at(&here);
-    let builds = compressed(&project, &here);
-    let (digest, index) = candidate(&project, &here);
+    let [here, there] = [(); 2].map(|()| RealRegistry::start_distribution(registry, &RegistryAccess::Open));
+    let project = PeerProject::logged_in_to(&here);
+    let builds = push_compressed_builds(&project, &here);
+    let (digest, index) = assemble_candidate(&project, &here);
     let folder = project.path("theirs");
-    let client = Client::new(peer, program, &project.path(""));
-    for mut command in client.copy(Place::Registry(&project.candidate()), Place::Layout(&folder)) {
-        succeed(&mut command);
+    let client = RegistryTool::new(peer, program, &project.path(""));
+    for mut command in
+        client.copy_commands(ImageLocation::Registry(&project.candidate()), ImageLocation::Layout(&folder))
+    {
+        run_successfully(&mut command);
     }
     let layout = format!("oci:{}", folder.display());
     // oras lists the images of the index beside it, crane gives no name, buildah makes another index.
@@ -119,106 +127,112 @@ fn their_layout_is_a_source(registry: &Path, peer: Peer, program: &Path) {
         ("digest", format!("{layout}@{digest}"), peer != Peer::Buildah),
     ];
     for (tag, source, _) in sources.into_iter().filter(|(.., there)| *there) {
-        let target = format!("{}:{tag}", elsewhere(&there));
+        let target = format!("{}:{tag}", mirror_repository(&there));
         assert_eq!(assemble_at(&project, &target, &source), digest, "{source}");
-        complete(&there, tag, &index, &builds);
+        assert_complete(&there, tag, &index, &builds);
     }
 }
 
 /// A client reads the layout that we write, and pushes what is in it.
 fn our_layout_is_pushed(registry: &Path, peer: Peer, program: &Path) {
-    let [here, there] = [(); 2].map(|()| Registry::distribution(registry, &Access::Open));
-    let project = Project::at(&here);
-    let builds = compressed(&project, &here);
-    let (digest, index) = candidate(&project, &here);
+    let [here, there] = [(); 2].map(|()| RealRegistry::start_distribution(registry, &RegistryAccess::Open));
+    let project = PeerProject::logged_in_to(&here);
+    let builds = push_compressed_builds(&project, &here);
+    let (digest, index) = assemble_candidate(&project, &here);
     let folder = project.path("ours");
     let ours = format!("oci:{}:app", folder.display());
     assert_eq!(assemble_at(&project, &ours, &project.candidate()), digest);
-    let client = Client::new(peer, program, &project.path(""));
-    if let Some(mut command) = client.read(Place::Layout(&folder)) {
-        let read = succeed(&mut command);
+    let client = RegistryTool::new(peer, program, &project.path(""));
+    if let Some(mut command) = client.read_manifest_command(ImageLocation::Layout(&folder)) {
+        let read = run_successfully(&mut command);
         assert_eq!(image::digest(read.trim_ascii_end()), digest, "{}", String::from_utf8_lossy(&read));
     }
-    let target = format!("{}:pushed", elsewhere(&there));
-    for mut command in client.copy(Place::Layout(&folder), Place::Registry(&target)) {
-        succeed(&mut command);
+    let target = format!("{}:pushed", mirror_repository(&there));
+    for mut command in client.copy_commands(ImageLocation::Layout(&folder), ImageLocation::Registry(&target))
+    {
+        run_successfully(&mut command);
     }
     if peer == Peer::Buildah {
         // Of the same images, with bytes of its own.
-        let digest = assemble_at(&project, &format!("{}:ours", elsewhere(&there)), &target);
+        let digest = assemble_at(&project, &format!("{}:ours", mirror_repository(&there)), &target);
         assert_eq!(digest, image::digest(&index));
-        complete(&there, "ours", &index, &builds);
+        assert_complete(&there, "ours", &index, &builds);
     } else {
-        complete(&there, "pushed", &index, &builds);
+        assert_complete(&there, "pushed", &index, &builds);
     }
 }
 
 /// From one registry to another, the images of a release make the same index.
-fn comes_over(from: &Registry, to: &Registry) {
-    let project = Project::at(from);
-    let builds = pushed(&project, from);
-    let (digest, index) = candidate(&project, from);
-    let target = format!("{}:c", elsewhere(to));
-    for source in [project.candidate(), format!("{}@{digest}", project.image())] {
+fn copy_between_registries(from: &RealRegistry, to: &RealRegistry) {
+    let project = PeerProject::logged_in_to(from);
+    let builds = push_builds(&project, from);
+    let (digest, index) = assemble_candidate(&project, from);
+    let target = format!("{}:c", mirror_repository(to));
+    for source in [project.candidate(), format!("{}@{digest}", project.repository())] {
         assert_eq!(assemble_at(&project, &target, &source), digest);
-        complete(to, "c", &index, &builds);
+        assert_complete(to, "c", &index, &builds);
     }
 }
 
 /// The registry gives one repository the blobs of another; none of them passes through here.
-fn mounted(program: &Path, start: Start) {
+fn mount_between_repositories(program: &Path, start: StartRegistry) {
     let registry = start(program);
-    let project = Project::at(&registry);
-    let builds = pushed(&project, &registry);
-    let (digest, index) = candidate(&project, &registry);
-    let target = format!("{}:c", elsewhere(&registry));
+    let project = PeerProject::logged_in_to(&registry);
+    let builds = push_builds(&project, &registry);
+    let (digest, index) = assemble_candidate(&project, &registry);
+    let target = format!("{}:c", mirror_repository(&registry));
     let mut command = project.command(&["--verbose", "assemble", &target, &project.candidate()]);
     let output = command.env_remove("QUORATE_POLICY").output().unwrap();
-    assert!(output.status.success(), "{}", said(&output));
-    let said = said(&output);
+    assert!(output.status.success(), "{}", combined_output(&output));
+    let said = combined_output(&output);
     assert!(said.contains(&digest), "{said}");
-    complete(&registry, "c", &index, &builds);
+    assert_complete(&registry, "c", &index, &builds);
     let lines = |all: &[&str]| said.lines().filter(|line| all.iter().all(|part| line.contains(part))).count();
     // Each image has a configuration and a layer. 201: it is there; 202 would ask for its bytes.
     assert_eq!(lines(&["POST http", "/v2/mirror/app/blobs/uploads/", " 201"]), 4, "{said}");
     assert_eq!(lines(&["POST http"]), 4, "{said}");
     assert_eq!(lines(&["PUT http", "/blobs/"]), 0, "{said}");
-    for Build { image, .. } in &builds {
+    for BuiltImage { image, .. } in &builds {
         assert_eq!(lines(&["method=GET", &image.layer_digest]), 0, "{said}");
     }
 }
 
 /// Layers that skopeo compresses are read: programs of another machine are found in them.
-fn content_is_checked(registry: &Registry, skopeo: &Path) {
-    let project = Project::at(registry);
+fn content_is_checked(registry: &RealRegistry, skopeo: &Path) {
+    let project = PeerProject::logged_in_to(registry);
     let skopeo = Skopeo::new(skopeo, registry, &project);
     let push = |image: &Image, tag: &str, format: &str| {
         let folder = project.path(tag);
-        layout(&folder, &[&image.layer, &image.config, &image.manifest], image::MANIFEST, &image.manifest);
-        let target = format!("{}:{tag}", project.image());
+        write_oci_layout(
+            &folder,
+            &[&image.layer, &image.config, &image.manifest],
+            image::MANIFEST,
+            &image.manifest,
+        );
+        let target = format!("{}:{tag}", project.repository());
         skopeo.push(&["--dest-compress-format", format], &folder, &target);
-        let manifest: Value = serde_json::from_slice(&skopeo.raw(&target)).unwrap();
+        let manifest: Value = serde_json::from_slice(&skopeo.fetch_manifest(&target)).unwrap();
         let media_type = manifest["layers"][0]["mediaType"].as_str().unwrap();
         assert!(media_type.ends_with(&format!("+{format}")), "{media_type}");
         target
     };
     let [amd64, arm64] = [("amd64", "gzip"), ("arm64", "zstd")].map(|(architecture, format)| {
-        let image = Build::new(&project.path(""), architecture, "hello").image;
+        let image = BuiltImage::new(&project.path(""), architecture, "hello").image;
         push(&image, &format!("git-1-{architecture}"), format)
     });
-    let target = format!("{}:checked", project.image());
+    let target = format!("{}:checked", project.repository());
     for format in ["gzip", "zstd"] {
         // Other content, for skopeo pushes no layer again that it compressed otherwise before.
         let files: [(&str, &[u8], u32); 2] =
             [("bin/app", &minimal_elf("amd64"), 0o755), ("format", format.as_bytes(), 0o644)];
         let image = Image::build("linux", "arm64", None, &files);
         let wrong = push(&image, &format!("wrong-{format}-arm64"), format);
-        let before = skopeo.tags(&project.image());
-        let refused = project.json(1, &["assemble", &target, &amd64, &wrong, "--check-content"]);
+        let before = skopeo.list_tags(&project.repository());
+        let refused = project.run_json(1, &["assemble", &target, &amd64, &wrong, "--check-content"]);
         assert_eq!(refused["reason"], "programs-mismatch", "{refused:#}");
-        assert_eq!(skopeo.tags(&project.image()), before, "nothing was written");
+        assert_eq!(skopeo.list_tags(&project.repository()), before, "nothing was written");
     }
-    let checked = project.json(0, &["assemble", &target, &amd64, &arm64, "--check-content"]);
+    let checked = project.run_json(0, &["assemble", &target, &amd64, &arm64, "--check-content"]);
     assert_eq!(checked["outcome"], "assembled");
-    assert_eq!(image::digest(&skopeo.raw(&target)), checked["image"]["digest"].as_str().unwrap());
+    assert_eq!(image::digest(&skopeo.fetch_manifest(&target)), checked["image"]["digest"].as_str().unwrap());
 }

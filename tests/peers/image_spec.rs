@@ -6,7 +6,7 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Registry, RegistryOptions, client, image};
-use quorate_support::peers::project::{ARCHITECTURES, Build, Project, REPOSITORY, said};
+use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, PeerProject, REPOSITORY, combined_output};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
@@ -23,12 +23,12 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 fn valid_by_the_image_spec(check: &Path) {
     let registry = Registry::start(RegistryOptions { referrers: false, ..RegistryOptions::default() });
     let host = registry.host();
-    let project = Project::new(&host);
+    let project = PeerProject::new(&host);
     let candidate = project.candidate();
     let mut sources = Vec::new();
     let mut attested = None;
     for (architecture, system) in ARCHITECTURES {
-        let build = Build::new(&project.path(""), architecture, "hello");
+        let build = BuiltImage::new(&project.path(""), architecture, "hello");
         let source = format!("{candidate}-{architecture}");
         let tag = source.rsplit(':').next().unwrap();
         build.image.push(&host, REPOSITORY, tag).unwrap();
@@ -36,11 +36,11 @@ fn valid_by_the_image_spec(check: &Path) {
         attested = Some((system, build));
     }
     let assembled = project
-        .json(0, &["assemble", &candidate, &sources[0], &sources[1], "--annotation", "org.example.a=b"]);
+        .run_json(0, &["assemble", &candidate, &sources[0], &sources[1], "--annotation", "org.example.a=b"]);
     let (system, build) = attested.unwrap();
     let attached = project.attest(0, &candidate, "github", system, &build, &[]);
     let fetch = |reference: &str| {
-        let answer = client::manifest(&host, REPOSITORY, reference).unwrap();
+        let answer = client::get_manifest(&host, REPOSITORY, reference).unwrap();
         assert_eq!(answer.status, 200, "{reference}");
         answer.body
     };
@@ -85,6 +85,6 @@ fn validate(check: &Path, folder: &Path, documents: &[(&str, &[u8])]) -> Vec<Str
     }
     let output = command.output().unwrap();
     let lines: Vec<_> = String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect();
-    assert_eq!(lines.len(), documents.len(), "a line for each document\n{}", said(&output));
+    assert_eq!(lines.len(), documents.len(), "a line for each document\n{}", combined_output(&output));
     lines
 }

@@ -8,11 +8,15 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, Registry, RegistryOptions, RekorV1, Tsa, keyless_root};
-use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, SEQUENCE, succeed};
+use quorate_support::peers::project::{
+    ARCHITECTURES, BuiltImage, COMMIT, PeerProject, SEQUENCE, run_successfully,
+};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
-use crate::bundles::{Made, other_commit, save, script, taken, unsigned};
+use crate::other_verifiers::{
+    SampleBundles, field_at, forged_checkpoint, payload_with_other_commit, save_bundle, verifier_script,
+};
 
 pub(crate) const ISSUER: &str = "https://token.actions.githubusercontent.com";
 pub(crate) const SAN: &str = "https://github.com/acme/app/.github/workflows/build.yml@refs/heads/main";
@@ -26,9 +30,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             &format!("keyless_bundles_hold_for::sigstore_js_from_rekor_v{version}"),
             [Peer::Node, Peer::NodeSigstore],
             move |[node, modules]| {
-                judged_by(version, |root, san, issuer, bundles| {
+                check_with_verifier(version, |root, san, issuer, bundles| {
                     let mut command = Command::new(node);
-                    command.arg(script("verify.cjs")).arg(modules).arg(root);
+                    command.arg(verifier_script("verify.cjs")).arg(modules).arg(root);
                     command.arg(format!("{san},{issuer}")).args(bundles);
                     command
                 });
@@ -38,9 +42,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             &format!("keyless_bundles_hold_for::sigstore_python_from_rekor_v{version}"),
             [Peer::PythonSigstore],
             move |[python]| {
-                judged_by(version, |root, san, issuer, bundles| {
+                check_with_verifier(version, |root, san, issuer, bundles| {
                     let mut command = Command::new(python);
-                    command.args(["-I", "-W", "ignore"]).arg(script("keyless.py")).arg("verify");
+                    command.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("verify");
                     command.arg(root).args([san, issuer]).args(bundles);
                     command
                 });
@@ -50,40 +54,44 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     for version in [1, 2] {
         let name = format!("a_bundle_of_sigstore_python_is_a_vote_from_rekor_v{version}");
         trials.push(peers.trial(&name, [Peer::PythonSigstore], move |[python]| {
-            signed_elsewhere(python, version);
+            count_python_signature(python, version);
         }));
     }
     trials
 }
 
 /// A project whose one builder is its own CI job.
-struct Works {
+struct KeylessProject {
     registry: Registry,
-    project: Project,
+    project: PeerProject,
     issuer: Issuer,
     fulcio: Fulcio,
     rekor: RekorV1,
     tsa: Tsa,
 }
 
-impl Works {
+impl KeylessProject {
     fn new() -> Self {
         let registry = Registry::start(RegistryOptions::default());
-        let project = Project::new(&registry.host());
+        let project = PeerProject::new(&registry.host());
         let issuer = Issuer::start(ISSUER);
         let (fulcio, rekor, tsa) = (Fulcio::start(&[&issuer]), RekorV1::start(), Tsa::start());
-        let works = Self { registry, project, issuer, fulcio, rekor, tsa };
-        fs::write(works.project.path("trusted_root.json"), works.root().to_string()).unwrap();
+        let keyless_project = Self { registry, project, issuer, fulcio, rekor, tsa };
+        fs::write(
+            keyless_project.project.path("trusted_root.json"),
+            keyless_project.trusted_root().to_string(),
+        )
+        .unwrap();
         let policy = format!(
             "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n\n\
              [[builder]]\nname = \"github\"\noperator = \"GitHub\"\nissuer = \"{ISSUER}\"\nsan = \"{SAN}\"\n",
-            works.project.image()
+            keyless_project.project.repository()
         );
-        fs::write(works.project.path("quorate.toml"), policy).unwrap();
-        works
+        fs::write(keyless_project.project.path("quorate.toml"), policy).unwrap();
+        keyless_project
     }
 
-    fn root(&self) -> Value {
+    fn trusted_root(&self) -> Value {
         keyless_root(&[&self.project.log], &[&self.rekor], &[&self.tsa], &[&self.fulcio])
     }
 
@@ -92,7 +100,7 @@ impl Works {
     }
 
     /// A token of the job, in a file.
-    fn token(&self) -> PathBuf {
+    fn write_token(&self) -> PathBuf {
         let file = self.project.path("token");
         fs::write(&file, self.issuer.token(&github_job("acme/app", "build.yml", MAIN, COMMIT))).unwrap();
         file
@@ -100,26 +108,26 @@ impl Works {
 
     /// The bundle that the job attaches, logged to that version of Rekor.
     fn attest(&self, version: u8, name: &str) -> Value {
-        let (build, image) = self.project.pushed(name);
+        let (build, image) = self.project.push_and_assemble(name);
         let rekor = self.rekor_url(version);
         let mut command = self.project.command(&["attest", &image, "--builder", "github", "--no-infer"]);
-        command.arg("--identity-token").arg(self.token()).args(["--fulcio-url", &self.fulcio.url()]);
+        command.arg("--identity-token").arg(self.write_token()).args(["--fulcio-url", &self.fulcio.url()]);
         command.args(["--rekor-url", &rekor, "--rekor-version", &version.to_string()]);
         command.args(["--tsa-url", &self.tsa.url(), "--bundle-out", "bundle.json"]);
-        succeed(command.args(said_of(&build)).arg("--result").arg(&build.result));
+        run_successfully(command.args(build_arguments(&build)).arg("--result").arg(&build.result));
         serde_json::from_slice(&fs::read(self.project.path("bundle.json")).unwrap()).unwrap()
     }
 }
 
 /// Six bundles of the job, logged to that version of Rekor.
-pub(crate) fn made(version: u8) -> Made {
-    let works = Works::new();
-    let bundles = (0..6).map(|number| works.attest(version, &format!("hello-{number}"))).collect();
-    Made { registry: works.registry, project: works.project, bundles }
+pub(crate) fn make_keyless_bundles(version: u8) -> SampleBundles {
+    let keyless_project = KeylessProject::new();
+    let bundles = (0..6).map(|number| keyless_project.attest(version, &format!("hello-{number}"))).collect();
+    SampleBundles { registry: keyless_project.registry, project: keyless_project.project, bundles }
 }
 
 /// What the builder says, but for the result.
-fn said_of(build: &Build) -> [&str; 12] {
+fn build_arguments(build: &BuiltImage) -> [&str; 12] {
     let (_, system) = ARCHITECTURES[0];
     let config = &build.image.config_digest;
     [
@@ -139,14 +147,14 @@ fn said_of(build: &Build) -> [&str; 12] {
 }
 
 /// A verifier, run on a trusted root, a SAN, an issuer and bundles, prints a line for each bundle.
-fn judged_by(version: u8, verifier: impl Fn(&Path, &str, &str, &[PathBuf]) -> Command) {
-    let works = Works::new();
-    let project = &works.project;
-    let bundles = [works.attest(version, "one"), works.attest(version, "two")];
-    let files = [0, 1].map(|number| save(project, &format!("bundle-{number}.json"), &bundles[number]));
+fn check_with_verifier(version: u8, verifier: impl Fn(&Path, &str, &str, &[PathBuf]) -> Command) {
+    let keyless_project = KeylessProject::new();
+    let project = &keyless_project.project;
+    let bundles = [keyless_project.attest(version, "one"), keyless_project.attest(version, "two")];
+    let files = [0, 1].map(|number| save_bundle(project, &format!("bundle-{number}.json"), &bundles[number]));
     let root = project.path("trusted_root.json");
     let judge = |root: &Path, san: &str, issuer: &str, bundles: &[PathBuf]| {
-        let lines = String::from_utf8(succeed(&mut verifier(root, san, issuer, bundles))).unwrap();
+        let lines = String::from_utf8(run_successfully(&mut verifier(root, san, issuer, bundles))).unwrap();
         let lines: Vec<_> = lines.lines().map(str::to_owned).collect();
         assert_eq!(lines.len(), bundles.len(), "a line for each bundle: {lines:#?}");
         lines
@@ -154,7 +162,7 @@ fn judged_by(version: u8, verifier: impl Fn(&Path, &str, &str, &[PathBuf]) -> Co
     assert_eq!(judge(&root, SAN, ISSUER, &files), ["holds", "holds"]);
 
     let other_root = project.path("other_root.json");
-    fs::write(&other_root, Works::new().root().to_string()).unwrap();
+    fs::write(&other_root, KeylessProject::new().trusted_root().to_string()).unwrap();
     for (root, san, issuer) in [
         (&root, SAN, "https://gitlab.com"),
         (&root, &SAN.replace("main", "side"), ISSUER),
@@ -167,32 +175,32 @@ fn judged_by(version: u8, verifier: impl Fn(&Path, &str, &str, &[PathBuf]) -> Co
     let checkpoint = format!("{entry}/inclusionProof/checkpoint/envelope");
     let [other, bundle] = &bundles;
     let twins = [
-        ("/dsseEnvelope/payload", other_commit(bundle)),
-        ("/dsseEnvelope/signatures/0/sig", taken(other, "/dsseEnvelope/signatures/0/sig")),
-        ("/verificationMaterial/certificate", taken(other, "/verificationMaterial/certificate")),
-        (entry, taken(other, entry)),
-        (&checkpoint, unsigned(bundle, &checkpoint)),
+        ("/dsseEnvelope/payload", payload_with_other_commit(bundle)),
+        ("/dsseEnvelope/signatures/0/sig", field_at(other, "/dsseEnvelope/signatures/0/sig")),
+        ("/verificationMaterial/certificate", field_at(other, "/verificationMaterial/certificate")),
+        (entry, field_at(other, entry)),
+        (&checkpoint, forged_checkpoint(bundle, &checkpoint)),
     ];
     for (pointer, value) in twins {
         let mut bundle = bundle.clone();
         *bundle.pointer_mut(pointer).unwrap() = value;
-        let refused = judge(&root, SAN, ISSUER, &[save(project, "broken.json", &bundle)]);
+        let refused = judge(&root, SAN, ISSUER, &[save_bundle(project, "broken.json", &bundle)]);
         assert_ne!(refused, ["holds"], "{pointer}");
     }
 }
 
 /// sigstore-python signs what `quorate predicate` says, with the token of the job.
-fn signed_elsewhere(python: &Path, version: u8) {
-    let works = Works::new();
-    let project = &works.project;
-    let (build, image) = works.project.pushed("one");
+fn count_python_signature(python: &Path, version: u8) {
+    let keyless_project = KeylessProject::new();
+    let project = &keyless_project.project;
+    let (build, image) = keyless_project.project.push_and_assemble("one");
     let mut predicate = project.command(&["predicate", "--builder", "github", "--no-infer"]);
-    predicate.args(said_of(&build)).arg("--result").arg(&build.result);
-    let predicate: Value = serde_json::from_slice(&succeed(&mut predicate)).unwrap();
+    predicate.args(build_arguments(&build)).arg("--result").arg(&build.result);
+    let predicate: Value = serde_json::from_slice(&run_successfully(&mut predicate)).unwrap();
     let statement = json!({
         "_type": "https://in-toto.io/Statement/v1",
         "subject": [{
-            "name": project.image(),
+            "name": project.repository(),
             "digest": {"sha256": build.image.manifest_digest.trim_start_matches("sha256:")},
         }],
         "predicateType": "https://quorate.dev/predicates/build/v1",
@@ -204,31 +212,31 @@ fn signed_elsewhere(python: &Path, version: u8) {
     };
     let config = json!({
         "mediaType": "application/vnd.dev.sigstore.clienttrustconfig.v0.1+json",
-        "trustedRoot": works.root(),
+        "trustedRoot": keyless_project.trusted_root(),
         "signingConfig": {
             "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
-            "caUrls": service(works.fulcio.url(), 1),
-            "oidcUrls": service(works.issuer.url(), 1),
-            "rekorTlogUrls": service(works.rekor_url(version), version),
+            "caUrls": service(keyless_project.fulcio.url(), 1),
+            "oidcUrls": service(keyless_project.issuer.url(), 1),
+            "rekorTlogUrls": service(keyless_project.rekor_url(version), version),
             "rekorTlogConfig": {"selector": "ANY"},
-            "tsaUrls": service(works.tsa.url(), 1),
+            "tsaUrls": service(keyless_project.tsa.url(), 1),
             "tsaConfig": {"selector": "ANY"},
         },
     });
     let [config, statement] = [("config.json", config), ("statement.json", statement)]
-        .map(|(name, content)| save(project, name, &content));
+        .map(|(name, content)| save_bundle(project, name, &content));
     let mut sign = Command::new(python);
-    sign.args(["-I", "-W", "ignore"]).arg(script("keyless.py")).arg("sign");
-    let bundle = succeed(sign.arg(config).arg(works.token()).arg(statement));
+    sign.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("sign");
+    let bundle = run_successfully(sign.arg(config).arg(keyless_project.write_token()).arg(statement));
     fs::write(project.path("bundle.json"), bundle).unwrap();
 
-    let entries = if version == 1 { works.rekor.size() } else { project.log.size() };
+    let entries = if version == 1 { keyless_project.rekor.size() } else { project.log.size() };
     assert_eq!(entries, 1);
-    let before = project.json(1, &["verify", &image]);
+    let before = project.run_json(1, &["verify", &image]);
     assert_eq!(before["verdict"], "short");
-    let attached = project.json(0, &["attest", &image, "--bundle", "bundle.json"]);
+    let attached = project.run_json(0, &["attest", &image, "--bundle", "bundle.json"]);
     assert_eq!(attached["outcome"], "attested");
-    let after = project.json(0, &["verify", &image, "--expect-commit", COMMIT]);
+    let after = project.run_json(0, &["verify", &image, "--expect-commit", COMMIT]);
     assert_eq!(after["verdict"], "met");
     assert_eq!(after["platforms"][0]["cells"][0]["status"], "counted");
 }

@@ -14,50 +14,59 @@ use std::time::{Duration, Instant};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
-use quorate_bed::{Authority, Fault};
+use quorate_bed::{Fault, TlsAuthority};
 use quorate_support::TestEnv;
-use quorate_support::peers::api_server::{CLUSTER, Cluster, PEERS, REFUSED};
-use quorate_support::peers::project::said;
+use quorate_support::peers::api_server::{API_SERVER_PEERS, ApiServer, CLUSTER_TOML, DENIED_MESSAGE};
+use quorate_support::peers::project::combined_output;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::webhook_process::WebhookProcess;
 use serde_json::{Value, json};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("kubernetes::a_pod_runs_by_the_judged_digest_or_not_at_all", PEERS, |peers| {
-            judged(&Cluster::start(peers));
+        peers.trial("kubernetes::a_pod_runs_by_the_judged_digest_or_not_at_all", API_SERVER_PEERS, |peers| {
+            admit_only_judged_digest(&ApiServer::start(peers));
         }),
-        peers.trial("kubernetes::nothing_that_is_replaced_or_down_stops_good_pods", PEERS, |peers| {
-            disturbed(&Cluster::start(peers));
+        peers.trial(
+            "kubernetes::nothing_that_is_replaced_or_down_stops_good_pods",
+            API_SERVER_PEERS,
+            |peers| {
+                survive_disturbances(&ApiServer::start(peers));
+            },
+        ),
+        peers.trial("kubernetes::the_job_that_watches_runs_as_it_is_kept", API_SERVER_PEERS, |peers| {
+            run_monitor_job(&ApiServer::start(peers));
         }),
-        peers.trial("kubernetes::the_job_that_watches_runs_as_it_is_kept", PEERS, |peers| {
-            watched(&Cluster::start(peers));
+        peers.trial("kubernetes::the_login_for_ecr_renews_itself", API_SERVER_PEERS, |peers| {
+            renew_ecr_login(&ApiServer::start(peers));
         }),
-        peers.trial("kubernetes::the_login_for_ecr_renews_itself", PEERS, |peers| {
-            logged_in(&Cluster::start(peers));
-        }),
-        peers.trial("kubernetes::the_jobs_are_admitted_in_the_namespace_of_the_webhook", PEERS, |peers| {
-            admitted(&Cluster::start(peers));
-        }),
+        peers.trial(
+            "kubernetes::the_jobs_are_admitted_in_the_namespace_of_the_webhook",
+            API_SERVER_PEERS,
+            |peers| {
+                check_pod_security(&ApiServer::start(peers));
+            },
+        ),
         peers.trial("kubernetes::gatekeeper_is_as_strict_as_the_webhook", [Peer::Gatekeeper], |[program]| {
-            gatekeeper(program);
+            check_gatekeeper_example(program);
         }),
     ]
 }
 
 /// `kubectl run` in a namespace.
-fn run<'a>(name: &'a str, image: &'a str, namespace: &'a str) -> [&'a str; 6] {
+fn kubectl_run_arguments<'a>(name: &'a str, image: &'a str, namespace: &'a str) -> [&'a str; 6] {
     ["run", name, "--image", image, "--namespace", namespace]
 }
 
 /// What the API server keeps of the job, with its folders on this machine.
-fn watched(cluster: &Cluster) {
-    let env = TestEnv::open();
-    let _serving = cluster.install(&env);
+fn run_monitor_job(cluster: &ApiServer) {
+    let env = TestEnv::start();
+    let _serving = cluster.install_webhook(&env);
     let policy = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kubernetes/network-policy.yaml");
-    cluster.does(&["apply", "--validate=strict", "-f", policy.to_str().unwrap()]);
+    cluster.kubectl(&["apply", "--validate=strict", "-f", policy.to_str().unwrap()]);
     let read = |object: &str| -> Value {
-        serde_json::from_str(&cluster.does(&["get", object, "--namespace=quorate", "--output=json"])).unwrap()
+        serde_json::from_str(&cluster.kubectl(&["get", object, "--namespace=quorate", "--output=json"]))
+            .unwrap()
     };
     let (job, files) = (read("cronjob/quorate-monitor"), read("configmap/quorate"));
     let pod = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
@@ -75,24 +84,27 @@ fn watched(cluster: &Cluster) {
         .collect();
     arguments.push(format!("--log-url={}={}/api/v2", env.bed.log.origin(), env.bed.log.url()));
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    env.quorate(&arguments).exits(3).says("no saved state");
+    env.quorate(&arguments).exits(3).fails_with("no saved state");
     env.quorate(&arguments).exits(0);
     assert!(env.path("state.json").exists());
 }
 
 /// The Pods of the jobs meet the security level of their namespace.
-fn admitted(cluster: &Cluster) {
-    let env = TestEnv::open();
-    let _serving = cluster.install(&env);
+fn check_pod_security(cluster: &ApiServer) {
+    let env = TestEnv::start();
+    let _serving = cluster.install_webhook(&env);
     let login = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kubernetes/ecr-login.yaml");
-    cluster.does(&["apply", "--validate=strict", "-f", login.to_str().unwrap()]);
+    cluster.kubectl(&["apply", "--validate=strict", "-f", login.to_str().unwrap()]);
     let template = |object: &str, place: &str| -> Value {
-        let object = cluster.does(&["get", object, "--namespace=quorate", "--output=json"]);
+        let object = cluster.kubectl(&["get", object, "--namespace=quorate", "--output=json"]);
         serde_json::from_str::<Value>(&object).unwrap().pointer(place).unwrap()["spec"].clone()
     };
     let create = |namespace: &str, spec: &Value| {
         let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "one", "namespace": namespace }, "spec": spec });
-        said(&cluster.given(&["create", "--dry-run=server", "-f", "-"], pod.to_string().as_bytes()))
+        combined_output(
+            &cluster
+                .kubectl_with_stdin(&["create", "--dry-run=server", "-f", "-"], pod.to_string().as_bytes()),
+        )
     };
     for job in ["quorate-monitor", "ecr-login"] {
         let pod = template(&format!("cronjob/{job}"), "/spec/jobTemplate/spec/template");
@@ -103,48 +115,53 @@ fn admitted(cluster: &Cluster) {
     assert!(refused.contains("violates PodSecurity \"restricted"), "{refused}");
 }
 
-fn judged(cluster: &Cluster) {
-    let env = TestEnv::open();
-    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+fn admit_only_judged_digest(cluster: &ApiServer) {
+    let env = TestEnv::start();
+    let (good, short) = (env.assemble_candidate("git-1", "1"), env.assemble_candidate("git-2", "2"));
     env.attest_all(&good, &["github", "garnix"]);
     env.attest_all(&short, &["github"]);
-    let _serving = cluster.install(&env);
+    let _serving = cluster.install_webhook(&env);
 
-    assert_eq!(cluster.does(&run("good", &good.reference, "shop")), "pod/good created\n");
-    assert_eq!(cluster.images("good"), format!("{}@{}", good.reference, good.digest));
-    assert_eq!(cluster.does(&run("proxy", "nginx", "shop")), "pod/proxy created\n");
-    assert_eq!(cluster.images("proxy"), "nginx");
+    assert_eq!(
+        cluster.kubectl(&kubectl_run_arguments("good", &good.reference, "shop")),
+        "pod/good created\n"
+    );
+    assert_eq!(cluster.pod_images("good"), format!("{}@{}", good.reference, good.digest));
+    assert_eq!(cluster.kubectl(&kubectl_run_arguments("proxy", "nginx", "shop")), "pod/proxy created\n");
+    assert_eq!(cluster.pod_images("proxy"), "nginx");
 
     let why = "1 vote is missing on each platform: garnix or basement";
-    let heard = cluster.says(&run("short", &short.reference, "shop"));
+    let heard = cluster.kubectl_output(&kubectl_run_arguments("short", &short.reference, "shop"));
     let next = format!("next: `quorate verify {}` shows the votes\n", short.reference);
-    assert_eq!(heard, format!("{REFUSED}{}: {why}\n{next}", short.reference));
-    let heard = cluster.says(&run("short", &short.reference, "default"));
+    assert_eq!(heard, format!("{DENIED_MESSAGE}{}: {why}\n{next}", short.reference));
+    let heard = cluster.kubectl_output(&kubectl_run_arguments("short", &short.reference, "default"));
     assert_eq!(heard, format!("pod/short created\nWarning: {}: {why}\n", short.reference));
     // Another webhook may replace an image without a rule, so its Deployment only gets a warning.
-    let heard = cluster.says(&["create", "deployment", "web", "--image=quay.io/acme/db:1", "-n=shop"]);
+    let heard =
+        cluster.kubectl_output(&["create", "deployment", "web", "--image=quay.io/acme/db:1", "-n=shop"]);
     let uncovered = "quay.io/acme/db:1: neither the policy nor an exemption of the cluster matches it\n";
     assert_eq!(heard, format!("deployment.apps/web created\nWarning: {uncovered}"));
 
     // A container for debugging comes on a way of its own.
-    let pod = cluster.does(&["get", "pod", "good", "--namespace=shop", "--output=json"]);
+    let pod = cluster.kubectl(&["get", "pod", "good", "--namespace=shop", "--output=json"]);
     let mut pod: Value = serde_json::from_str(&pod).unwrap();
     let path = "/api/v1/namespaces/shop/pods/good/ephemeralcontainers";
     for (image, taken) in [("quay.io/acme/db:1", false), ("busybox", true)] {
         pod["spec"]["ephemeralContainers"] = json!([{ "name": "debug", "image": image }]);
-        let output = cluster.given(&["replace", "--raw", path, "-f", "-"], pod.to_string().as_bytes());
-        assert_eq!(output.status.success(), taken, "{}", said(&output));
+        let output =
+            cluster.kubectl_with_stdin(&["replace", "--raw", path, "-f", "-"], pod.to_string().as_bytes());
+        assert_eq!(output.status.success(), taken, "{}", combined_output(&output));
         assert_eq!(
-            said(&output).contains("neither the policy nor an exemption"),
+            combined_output(&output).contains("neither the policy nor an exemption"),
             !taken,
             "{}",
-            said(&output)
+            combined_output(&output)
         );
     }
-    cluster.does(&["label", "pod", "good", "--namespace=shop", "more=less"]);
+    cluster.kubectl(&["label", "pod", "good", "--namespace=shop", "more=less"]);
 
     // What runs is read as `kubectl` prints it.
-    let pods = cluster.does(&["get", "pods", "--all-namespaces", "--output=json"]);
+    let pods = cluster.kubectl(&["get", "pods", "--all-namespaces", "--output=json"]);
     env.write("pods.json", pods);
     let audit = env.quorate(&["audit", "pods.json", "--cluster", "cluster.toml", "-o", "json"]);
     let audit = audit.exits(1).json();
@@ -154,17 +171,17 @@ fn judged(cluster: &Cluster) {
         found.unwrap_or_else(|| panic!("{audit:#}"))["answer"].clone()
     };
     assert_eq!([answer(&good.digest), answer("nginx"), answer("git-2")], ["met", "exempt", "refused"]);
-    cluster.does(&["delete", "pod", "good", "--namespace=shop", "--now"]);
+    cluster.kubectl(&["delete", "pod", "good", "--namespace=shop", "--now"]);
 }
 
-fn disturbed(cluster: &Cluster) {
-    let env = TestEnv::open();
-    let good = env.agreed("git-1", "1");
-    let mut serving = cluster.install(&env);
+fn survive_disturbances(cluster: &ApiServer) {
+    let env = TestEnv::start();
+    let good = env.approved_release("git-1", "1");
+    let mut serving = cluster.install_webhook(&env);
     let mut created = 0;
-    let mut create = |cluster: &Cluster| {
+    let mut create = |cluster: &ApiServer| {
         created += 1;
-        cluster.does(&run(&format!("p{created}"), &good.reference, "shop"))
+        cluster.kubectl(&kubectl_run_arguments(&format!("p{created}"), &good.reference, "shop"))
     };
     create(cluster);
 
@@ -176,36 +193,36 @@ fn disturbed(cluster: &Cluster) {
     }
     // One takes over from the other; who is in between is still answered.
     let next = WebhookProcess::start(&env);
-    cluster.lead_to(&next);
+    cluster.route_reviews_to(&next);
     serving.terminate();
     for _ in 0..5 {
         create(cluster);
     }
-    assert_eq!(serving.ended(), Some(0));
+    assert_eq!(serving.wait_for_exit(), Some(0));
 
     // What was met is known for a while, whatever its registry says.
-    env.bed.registry.fault(Fault::status(503));
+    env.bed.registry.add_fault(Fault::status(503));
     create(cluster);
-    let other = env.at("unknown");
-    let heard = cluster.says(&run("other", &other, "shop"));
-    assert!(heard.starts_with(&format!("{REFUSED}{other}: ")) && heard.contains("503"), "{heard}");
+    let other = env.reference("unknown");
+    let heard = cluster.kubectl_output(&kubectl_run_arguments("other", &other, "shop"));
+    assert!(heard.starts_with(&format!("{DENIED_MESSAGE}{other}: ")) && heard.contains("503"), "{heard}");
 
     drop(next);
-    let heard = cluster.says(&run("late", "nginx", "shop"));
+    let heard = cluster.kubectl_output(&kubectl_run_arguments("late", "nginx", "shop"));
     assert!(heard.contains("failed calling webhook \"mutate.quorate.dev\""), "{heard}");
-    cluster.does(&["delete", "pod", "p1", "--namespace=shop", "--now"]);
+    cluster.kubectl(&["delete", "pod", "p1", "--namespace=shop", "--now"]);
 }
 
 /// `examples/kubernetes/ecr-login.yaml`, with a stand-in for the client of AWS.
-fn logged_in(cluster: &Cluster) {
+fn renew_ecr_login(cluster: &ApiServer) {
     let folder = cluster.folder.path();
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kubernetes/ecr-login.yaml");
-    cluster.does(&["create", "namespace", "quorate"]);
+    cluster.kubectl(&["create", "namespace", "quorate"]);
     let logins = ["create", "secret", "docker-registry", "quorate-registry", "--namespace=quorate"];
     let nobody = ["--docker-server=none", "--docker-username=none", "--docker-password=none"];
-    cluster.does(&[&logins[..], &nobody].concat());
-    cluster.does(&["apply", "--validate=strict", "-f", example.to_str().unwrap()]);
-    let job = cluster.does(&["get", "cronjob", "ecr-login", "--namespace=quorate", "--output=json"]);
+    cluster.kubectl(&[&logins[..], &nobody].concat());
+    cluster.kubectl(&["apply", "--validate=strict", "-f", example.to_str().unwrap()]);
+    let job = cluster.kubectl(&["get", "cronjob", "ecr-login", "--namespace=quorate", "--output=json"]);
     let job: Value = serde_json::from_str(&job).unwrap();
     let container = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0];
     let text = |value: &Value| value.as_str().unwrap().to_owned();
@@ -214,7 +231,7 @@ fn logged_in(cluster: &Cluster) {
     let command: Vec<String> = command.map(text).collect();
 
     // As its account, which may do no more than this.
-    let token = cluster.does(&["create", "token", "ecr-login", "--namespace=quorate"]);
+    let token = cluster.kubectl(&["create", "token", "ecr-login", "--namespace=quorate"]);
     fs::write(folder.join("token"), token.trim()).unwrap();
     fs::copy(folder.join("certificates/apiserver.crt"), folder.join("ca.crt")).unwrap();
     fs::write(folder.join("aws"), "#!/bin/sh\n[ \"$*\" = 'ecr get-login-password' ] && echo a+/=b\n")
@@ -225,14 +242,14 @@ fn logged_in(cluster: &Cluster) {
         let mut run = Command::new(&command[0]);
         run.args(&command[1..]).env("PATH", &path).env("REGISTRY", registry).env("ACCOUNT", folder);
         run.env("KUBERNETES_SERVICE_HOST", "127.0.0.1");
-        run.env("KUBERNETES_SERVICE_PORT", cluster.server.port().to_string());
+        run.env("KUBERNETES_SERVICE_PORT", cluster.address.port().to_string());
         run.stdin(Stdio::null()).output().unwrap()
     };
     let registry = "123456789012.dkr.ecr.eu-central-1.amazonaws.com";
     let output = run(registry);
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", combined_output(&output));
     let logins = "--output=jsonpath={.data.\\.dockerconfigjson}";
-    let logins = cluster.does(&["get", "secret", "quorate-registry", "--namespace=quorate", logins]);
+    let logins = cluster.kubectl(&["get", "secret", "quorate-registry", "--namespace=quorate", logins]);
     let logins: Value = serde_json::from_slice(&STANDARD.decode(logins).unwrap()).unwrap();
     assert_eq!(logins, json!({ "auths": { registry: { "auth": STANDARD.encode("AWS:a+/=b") } } }));
     // Without a token the old login stays.
@@ -241,15 +258,15 @@ fn logged_in(cluster: &Cluster) {
 }
 
 /// `examples/kubernetes/gatekeeper.yaml`, in the engine of Gatekeeper.
-fn gatekeeper(program: &Path) {
-    let env = TestEnv::open();
-    env.write("cluster.toml", CLUSTER);
-    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
-    let authority = Authority::generate("localhost");
+fn check_gatekeeper_example(program: &Path) {
+    let env = TestEnv::start();
+    env.write("cluster.toml", CLUSTER_TOML);
+    let (good, short) = (env.approved_release("git-1", "1"), env.assemble_candidate("git-2", "2"));
+    let authority = TlsAuthority::generate("localhost");
     fs::create_dir(env.path("hook")).unwrap();
-    env.write("hook/ca.crt", authority.root());
-    env.write("hook/tls.crt", authority.certificate());
-    env.write("hook/tls.key", authority.key());
+    env.write("hook/ca.crt", authority.root_pem());
+    env.write("hook/tls.crt", authority.certificate_pem());
+    env.write("hook/tls.key", authority.key_pem());
     let serving = WebhookProcess::start(&env);
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kubernetes/gatekeeper.yaml");
     let example = fs::read_to_string(example).unwrap();
@@ -257,7 +274,7 @@ fn gatekeeper(program: &Path) {
     env.write("validation.yaml", example[..without_mutation].trim_end().trim_end_matches("---"));
     env.write("all.yaml", &example);
 
-    let url = format!("https://localhost:{}/gatekeeper/validate", serving.reviews.port());
+    let url = format!("https://localhost:{}/gatekeeper/validate", serving.reviews_address.port());
     let once = |manifests: &str, operation: &str, pod: &Value, old: &Value| -> Value {
         let mut command = Command::new(program);
         command.current_dir(env.path(".")).args([

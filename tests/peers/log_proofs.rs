@@ -18,22 +18,22 @@ const FROM_EMPTY: &str = "size1 is zero and does not equal size2";
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![peers.trial("proofs_of_logs_hold_where_the_vectors_say_so", [Peer::MerkleVectors], |[vectors]| {
         quorate::init().unwrap();
-        let inclusion = judge(&vectors.join("inclusion"), |case| {
-            let leaf = hash(&case["leafHash"])?;
+        let inclusion = count_valid_and_invalid(&vectors.join("inclusion"), |case| {
+            let leaf = parse_hash(&case["leafHash"])?;
             let (index, size) = (case["leafIdx"].as_u64()?, case["treeSize"].as_u64()?);
-            verify_inclusion_proof(&leaf, index, size, &proof(case)?, &hash(&case["root"])?).ok()
+            verify_inclusion_proof(&leaf, index, size, &parse_proof(case)?, &parse_hash(&case["root"])?).ok()
         });
-        let consistency = judge(&vectors.join("consistency"), |case| {
+        let consistency = count_valid_and_invalid(&vectors.join("consistency"), |case| {
             let (old, new) = (case["size1"].as_u64()?, case["size2"].as_u64()?);
-            let (from, to) = (hash(&case["root1"])?, hash(&case["root2"])?);
-            verify_consistency_proof(old, new, &proof(case)?, &from, &to).ok()
+            let (from, to) = (parse_hash(&case["root1"])?, parse_hash(&case["root2"])?);
+            verify_consistency_proof(old, new, &parse_proof(case)?, &from, &to).ok()
         });
         assert_eq!((inclusion, consistency), ([6, 92], [8, 89]), "those that hold, and those that do not");
     })]
 }
 
 /// How many cases hold, and how many do not, each as it should.
-fn judge(folder: &Path, holds: impl Fn(&Value) -> Option<()>) -> [usize; 2] {
+fn count_valid_and_invalid(folder: &Path, holds: impl Fn(&Value) -> Option<()>) -> [usize; 2] {
     let mut count = [0, 0];
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -52,12 +52,12 @@ fn judge(folder: &Path, holds: impl Fn(&Value) -> Option<()>) -> [usize; 2] {
     count
 }
 
-fn proof(case: &Value) -> Option<Vec<Sha256Hash>> {
-    case["proof"].as_array().map_or(Some(Vec::new()), |proof| proof.iter().map(hash).collect())
+fn parse_proof(case: &Value) -> Option<Vec<Sha256Hash>> {
+    case["proof"].as_array().map_or(Some(Vec::new()), |proof| proof.iter().map(parse_hash).collect())
 }
 
 /// A hash; `don't care 1` and the like stand for any, as long as they differ.
-fn hash(value: &Value) -> Option<Sha256Hash> {
+fn parse_hash(value: &Value) -> Option<Sha256Hash> {
     let text = value.as_str()?;
     let any = |bytes: Vec<u8>| bytes.starts_with(b"don't care").then(|| sigstore_crypto::sha256(&bytes));
     Sha256Hash::from_base64(text).ok().or_else(|| STANDARD.decode(text).ok().and_then(any))

@@ -11,13 +11,11 @@ mod accounts;
 mod actions;
 mod assemblers;
 mod build_scripts;
-mod bundles;
-mod caches;
 mod causes;
 mod cluster;
 mod complete_cluster;
-mod conformance;
-mod conformance_cli;
+mod conformance_bundles;
+mod conformance_suite;
 mod containerd;
 mod cosign;
 mod dockerfiles;
@@ -32,16 +30,18 @@ mod image_sources;
 mod image_spec;
 mod kept_votes;
 mod keyless;
+mod kubectl_manifests;
 mod kubernetes;
 mod log_proofs;
-mod manifests;
-mod manual;
+mod man_pages;
 mod model;
 mod monitor;
 mod mutations;
 mod nar;
 mod nix;
+mod nix_caches;
 mod other_tools;
+mod other_verifiers;
 mod page_upload;
 mod promote_faults;
 mod promote_to;
@@ -70,7 +70,7 @@ use quorate_support::peers::Peers;
 
 fn main() -> ExitCode {
     // The trials of the conformance suite run this very program as the client.
-    if std::env::args().nth(1).as_deref() == Some(conformance_cli::COMMAND) {
+    if std::env::args().nth(1).as_deref() == Some(conformance_suite::COMMAND) {
         return match sigstore_conformance::main() {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
@@ -80,7 +80,7 @@ fn main() -> ExitCode {
         };
     }
     let arguments = Arguments::from_args();
-    let peers = Peers::find();
+    let peers = Peers::discover();
     // First what mostly waits, so that the others fill the time.
     let mut trials = service_faults::trials(&peers);
     trials.extend(forge::trials(&peers));
@@ -93,7 +93,7 @@ fn main() -> ExitCode {
     trials.extend(vote_store::trials(&peers));
     trials.extend(kubernetes::trials(&peers));
     trials.extend(helm::trials(&peers));
-    trials.extend(manifests::trials(&peers));
+    trials.extend(kubectl_manifests::trials(&peers));
     trials.extend(containerd::trials(&peers));
     trials.extend(promote_to::trials(&peers));
     trials.extend(registry_login::trials(&peers));
@@ -103,7 +103,7 @@ fn main() -> ExitCode {
     trials.extend(gitlab::trials(&peers));
     trials.extend(first_releases::trials(&peers));
     trials.extend(assemblers::trials(&peers));
-    trials.extend(caches::trials(&peers));
+    trials.extend(nix_caches::trials(&peers));
     trials.extend(image_sources::trials(&peers));
     trials.extend(rebuild::trials(&peers));
     trials.extend(rebuild_lfs::trials(&peers));
@@ -117,12 +117,12 @@ fn main() -> ExitCode {
     trials.extend(log_proofs::trials(&peers));
     trials.extend(model::trials(&peers));
     trials.extend(nix::trials(&peers));
-    trials.extend(manual::trials(&peers));
+    trials.extend(man_pages::trials(&peers));
     trials.extend(publish::trials(&peers));
     trials.extend(push::trials(&peers));
     trials.extend(image_spec::trials(&peers));
-    trials.extend(bundles::trials(&peers));
-    trials.extend(conformance::trials(&peers));
+    trials.extend(other_verifiers::trials(&peers));
+    trials.extend(conformance_bundles::trials(&peers));
     trials.extend(keyless::trials(&peers));
     trials.extend(mutations::trials(&peers));
     trials.extend(cosign::trials(&peers));
@@ -130,6 +130,6 @@ fn main() -> ExitCode {
     trials.extend(page_upload::trials(&peers));
     trials.extend(witnesses::trials(&peers));
     trials.extend(release_keyless::trials(&peers));
-    trials.extend(conformance_cli::trials(&peers));
+    trials.extend(conformance_suite::trials(&peers));
     libtest_mimic::run(&arguments, trials).exit_code()
 }

@@ -16,7 +16,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("a_second_model_of_the_decision_holds_to_the_docs", [Peer::Python], |[python]| {
             let judged = Command::new(python).arg("-B").arg(script("test_decide.py")).output().unwrap();
-            assert!(judged.status.success(), "{}", said(&judged));
+            assert!(judged.status.success(), "{}", output_text(&judged));
         }),
         peers.trial("decisions_equal_those_of_a_second_model", [Peer::Python, Peer::UnitTests], |peers| {
             let [python, writer] = peers;
@@ -49,14 +49,14 @@ fn compare(python: &Path, writer: &Path, seed: u64) {
         .unwrap();
     let judged = Command::new(python).arg("-B").arg(script("decide.py")).arg(&pipe).output().unwrap();
     let written = writing.wait_with_output().unwrap();
-    let said = said(&judged);
+    let said = output_text(&judged);
     assert!(judged.status.success(), "seed {seed}: {said}");
-    assert!(written.status.success(), "seed {seed}: {}", self::said(&written));
+    assert!(written.status.success(), "seed {seed}: {}", self::output_text(&written));
     assert!(said.contains(&format!("judged {CASES}, agreed {CASES}")), "seed {seed}: {said}");
     eprintln!("seed {seed}: {}", said.trim());
 }
 
-fn said(output: &Output) -> String {
+fn output_text(output: &Output) -> String {
     let texts = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
     texts.concat()
 }

@@ -7,43 +7,47 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate::attestation::PublicKey;
 use quorate_bed::{Registry, RegistryOptions, client, image};
-use quorate_support::peers::process::{Process, free_address};
-use quorate_support::peers::project::{ARCHITECTURES, BUILDERS, Build, Project, REPOSITORY, succeed};
-use quorate_support::peers::services::{ORIGIN, Services};
+use quorate_support::peers::process::{ServerProcess, free_address};
+use quorate_support::peers::project::{
+    ARCHITECTURES, BUILDERS, BuiltImage, PeerProject, REPOSITORY, run_successfully,
+};
+use quorate_support::peers::services::{LOG_ORIGIN, SigstoreServices};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::RekorServer, Peer::TimestampServer, Peer::Cosign, Peer::Python, Peer::LogEntries];
     vec![
-        peers.trial("a_theft_is_found_in_a_real_log", needs, |peers| a_theft(&peers)),
-        peers.trial("a_real_log_that_shows_another_history_is_found", needs, |peers| another_history(&peers)),
+        peers.trial("a_theft_is_found_in_a_real_log", needs, |peers| detect_stolen_key(&peers)),
+        peers.trial("a_real_log_that_shows_another_history_is_found", needs, |peers| {
+            detect_rewritten_log(&peers)
+        }),
     ]
 }
 
 /// A project, its registry, and a log whose files can be read.
-struct Watched {
-    services: Services,
+struct MonitoredProject {
+    services: SigstoreServices,
     registry: Registry,
-    project: Project,
-    files: Option<Process>,
+    project: PeerProject,
+    files: Option<ServerProcess>,
     url: String,
 }
 
-impl Watched {
+impl MonitoredProject {
     /// After a first run.
     fn start([rekor, tsa, cosign, python, _]: &[&Path; 5]) -> Self {
-        let services = Services::start(rekor, tsa, cosign);
+        let services = SigstoreServices::start(rekor, tsa, cosign);
         let address = free_address();
         let mut files = Command::new(python);
         files.args(["-m", "http.server", &address.port().to_string(), "--bind", "127.0.0.1", "--directory"]);
         files.arg(services.path("log"));
-        let (files, ()) = Process::start(&mut files, &services.path("files.txt"), |_| {
+        let (files, ()) = ServerProcess::start(&mut files, &services.path("files.txt"), |_| {
             let answer = client::get(&address.to_string(), "/checkpoint", None).ok()?;
             (answer.status == 200).then_some(())
         });
         let registry = Registry::start(RegistryOptions::default());
-        let mut project = Project::new(&registry.host());
+        let mut project = PeerProject::new(&registry.host());
         project.environment.extend(services.environment());
         let watched =
             Self { services, registry, project, files: Some(files), url: format!("http://{address}") };
@@ -52,44 +56,44 @@ impl Watched {
     }
 
     fn monitor(&self, code: i32, more: &[&str]) -> Value {
-        let log = format!("{ORIGIN}={}", self.url);
+        let log = format!("{LOG_ORIGIN}={}", self.url);
         let usual = ["monitor", "--state", "state.json", "--settle", "1s", "--log-url", &log];
-        self.project.json(code, &[&usual[..], more].concat())
+        self.project.run_json(code, &[&usual[..], more].concat())
     }
 
     /// An image on which two builders agree.
-    fn release(&self, tag: &str) -> Build {
+    fn approved_release(&self, tag: &str) -> BuiltImage {
         let (architecture, system) = ARCHITECTURES[0];
-        let built = Build::new(&self.project.path(""), architecture, tag);
+        let built = BuiltImage::new(&self.project.path(""), architecture, tag);
         built.image.push(&self.registry.host(), REPOSITORY, tag).unwrap();
         for (builder, _) in &BUILDERS[..2] {
-            let image = format!("{}:{tag}", self.project.image());
+            let image = format!("{}:{tag}", self.project.repository());
             self.project.attest(0, &image, builder, system, &built, &[]);
         }
         built
     }
 
     /// Has the log go on with what another folder holds, or leave a copy there.
-    fn log_files(&mut self, from: &str, to: &str) {
+    fn switch_log_files(&mut self, from: &str, to: &str) {
         self.services.stop_log();
         let [from, to] = [from, to].map(|name| self.services.path(name));
         if to.exists() {
             fs::remove_dir_all(&to).unwrap();
         }
-        succeed(Command::new("cp").arg("-a").args([from, to]));
+        run_successfully(Command::new("cp").arg("-a").args([from, to]));
         self.services.start_log();
     }
 }
 
-fn a_theft(peers: &[&Path; 5]) {
-    let watched = Watched::start(peers);
-    let built = watched.release("one");
+fn detect_stolen_key(peers: &[&Path; 5]) {
+    let watched = MonitoredProject::start(peers);
+    let built = watched.approved_release("one");
     let clear = watched.monitor(0, &[]);
     assert_eq!(clear["totals"]["accounted"], 2, "{clear}");
     // `--result` says more of the build than a thief would.
     let stolen = ["--again", "--target", "another", "--no-attach", "--bundle-out", "stolen.json"];
     let (project, thief) = (&watched.project, BUILDERS[1].0);
-    project.attest(0, &format!("{}:one", project.image()), thief, ARCHITECTURES[0].1, &built, &stolen);
+    project.attest(0, &format!("{}:one", project.repository()), thief, ARCHITECTURES[0].1, &built, &stolen);
     let found = watched.monitor(1, &[]);
     assert_eq!((&found["findings"][0]["what"], &found["totals"]["found"]), (&"unknown".into(), &1.into()));
 
@@ -97,30 +101,30 @@ fn a_theft(peers: &[&Path; 5]) {
     let key = fs::read_to_string(project.path(&format!("{thief}.key.pub"))).unwrap();
     let key = image::digest(&PublicKey::from_pem(&key).unwrap().to_der());
     let mut reader = Command::new(peers[4]);
-    reader.args([&watched.url, ORIGIN]).arg(watched.services.path("log.pub"));
-    let seen = succeed(reader.arg(key.trim_start_matches("sha256:")));
+    reader.args([&watched.url, LOG_ORIGIN]).arg(watched.services.path("log.pub"));
+    let seen = run_successfully(reader.arg(key.trim_start_matches("sha256:")));
     let index = &found["findings"][0]["index"];
     assert_eq!(String::from_utf8_lossy(&seen), format!("1\n{index}\n"));
 }
 
 /// Its operator puts back what it held before, and goes on from there.
-fn another_history(peers: &[&Path; 5]) {
-    let mut watched = Watched::start(peers);
+fn detect_rewritten_log(peers: &[&Path; 5]) {
+    let mut watched = MonitoredProject::start(peers);
     let state = |document: &Value| document["logs"][0]["state"].as_str().unwrap().to_owned();
-    watched.release("one");
-    watched.log_files("log", "before");
-    watched.release("two");
+    watched.approved_release("one");
+    watched.switch_log_files("log", "before");
+    watched.approved_release("two");
     assert_eq!(watched.monitor(0, &[])["totals"]["accounted"], 4);
-    watched.log_files("log", "after");
+    watched.switch_log_files("log", "after");
 
-    watched.log_files("before", "log");
+    watched.switch_log_files("before", "log");
     assert_eq!(state(&watched.monitor(1, &[])), "shrunk");
     for tag in ["three", "four"] {
-        watched.release(tag);
+        watched.approved_release(tag);
     }
     assert_eq!(state(&watched.monitor(1, &[])), "split");
     // Nothing of that is kept.
-    watched.log_files("after", "log");
+    watched.switch_log_files("after", "log");
     assert_eq!(state(&watched.monitor(0, &[])), "read");
     watched.files = None;
     assert_eq!(state(&watched.monitor(3, &[])), "unread");

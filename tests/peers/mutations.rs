@@ -17,18 +17,18 @@ use quorate::attestation::verify::verify_attestation;
 use quorate::attestation::{
     AcceptedSigner, Bundle, CertificateIdentity, CertificateMatcher, PublicKey, SigstoreTrust,
 };
-use quorate_support::peers::project::said;
+use quorate_support::peers::project::combined_output;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
-use crate::bundles::{Made, made, script};
 use crate::keyless;
+use crate::other_verifiers::{SampleBundles, make_key_bundles, verifier_script};
 
 /// How many different mutants there must be at least of each kind of bundle.
-const ENOUGH: usize = 10_000;
+const MIN_MUTANTS: usize = 10_000;
 /// The kinds of bundles: whether a certificate names the signer, the version of Rekor, and the table.
 /// Its rows are a mutation, what quorate says, and what the other says, with ` | ` between them.
-const KINDS: [(bool, u8, &str); 4] = [
+const BUNDLE_KINDS: [(bool, u8, &str); 4] = [
     (false, 1, "key_in_rekor_v1"),
     (false, 2, "key_in_rekor_v2"),
     (true, 1, "certificate_in_rekor_v1"),
@@ -38,14 +38,16 @@ const KINDS: [(bool, u8, &str); 4] = [
 const TRIES: usize = 120;
 /// How many mutants of one kind the other is asked about that quorate refuses for one reason. It is slow, and
 /// asked about each that quorate takes.
-const ALIKE: usize = 4;
+const MAX_SIMILAR_MUTANTS: usize = 4;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let of = |(keyless, rekor, table)| {
         let name = format!("mutated_bundles_are_refused_where_sigstore_python_refuses::{table}");
-        peers.trial(&name, [Peer::PythonSigstore], move |[python]| mutated(python, keyless, rekor, table))
+        peers.trial(&name, [Peer::PythonSigstore], move |[python]| {
+            compare_on_mutants(python, keyless, rekor, table)
+        })
     };
-    KINDS.map(of).into()
+    BUNDLE_KINDS.map(of).into()
 }
 
 /// xorshift64*: random enough to choose bytes with.
@@ -64,13 +66,13 @@ impl Random {
         usize::try_from(self.next()).unwrap() % end
     }
 
-    fn of<'a, T>(&mut self, all: &'a [T]) -> &'a T {
+    fn pick<'a, T>(&mut self, all: &'a [T]) -> &'a T {
         &all[self.below(all.len())]
     }
 }
 
 /// Where bytes stand in base64.
-const BYTES: [&str; 9] = [
+const BASE64_FIELDS: [&str; 9] = [
     "/dsseEnvelope/payload",
     "/dsseEnvelope/signatures/0/sig",
     TIMESTAMP,
@@ -82,7 +84,7 @@ const BYTES: [&str; 9] = [
     "/verificationMaterial/tlogEntries/0/inclusionProof/hashes/0",
 ];
 /// Where text stands.
-const TEXTS: [&str; 6] = [
+const TEXT_FIELDS: [&str; 6] = [
     "/mediaType",
     "/verificationMaterial/publicKey/hint",
     "/verificationMaterial/tlogEntries/0/kindVersion/kind",
@@ -91,14 +93,14 @@ const TEXTS: [&str; 6] = [
     "/dsseEnvelope/signatures/0/keyid",
 ];
 /// Where numbers stand, as strings.
-const NUMBERS: [&str; 4] = [
+const NUMBER_FIELDS: [&str; 4] = [
     "/verificationMaterial/tlogEntries/0/logIndex",
     "/verificationMaterial/tlogEntries/0/integratedTime",
     "/verificationMaterial/tlogEntries/0/inclusionProof/logIndex",
     "/verificationMaterial/tlogEntries/0/inclusionProof/treeSize",
 ];
 /// Where objects and lists stand.
-const NODES: [&str; 16] = [
+const CONTAINER_FIELDS: [&str; 16] = [
     "/verificationMaterial",
     "/verificationMaterial/publicKey",
     "/verificationMaterial/certificate",
@@ -117,7 +119,7 @@ const NODES: [&str; 16] = [
     "/dsseEnvelope/signatures/0",
 ];
 const TIMESTAMP: &str = "/verificationMaterial/timestampVerificationData/rfc3161Timestamps/0/signedTimestamp";
-const STAMPS: &str = "/verificationMaterial/timestampVerificationData/rfc3161Timestamps";
+const TIMESTAMPS: &str = "/verificationMaterial/timestampVerificationData/rfc3161Timestamps";
 const CERTIFICATE: &str = "/verificationMaterial/certificate/rawBytes";
 const PROMISE: &str = "/verificationMaterial/tlogEntries/0/inclusionPromise/signedEntryTimestamp";
 const CHECKPOINT: &str = "/verificationMaterial/tlogEntries/0/inclusionProof/checkpoint/envelope";
@@ -138,7 +140,15 @@ struct Mutations(Vec<(String, Mutate)>);
 impl Mutations {
     fn all() -> Self {
         let mut all = Self::default();
-        for some in [of_bytes, of_texts, of_numbers, of_members, of_parts, of_checkpoints, of_files] {
+        for some in [
+            add_byte_mutations,
+            add_text_mutations,
+            add_number_mutations,
+            add_member_mutations,
+            add_part_mutations,
+            add_checkpoint_mutations,
+            add_file_mutations,
+        ] {
             some(&mut all);
         }
         all
@@ -150,25 +160,29 @@ impl Mutations {
 }
 
 /// Bytes in base64, and how they are written.
-fn of_bytes(all: &mut Mutations) {
-    for pointer in BYTES {
+fn add_byte_mutations(all: &mut Mutations) {
+    for pointer in BASE64_FIELDS {
         let mut bytes = |what: &str, change: ChangeBytes| {
             all.add(
                 format!("{pointer}: {what}"),
                 Box::new(move |random, bundle, other| {
-                    let [old, other] = [bundle, other].map(|bundle| decoded(bundle, pointer));
-                    set(bundle, pointer, STANDARD.encode(change(random, old?, other.unwrap_or_default())?))
+                    let [old, other] = [bundle, other].map(|bundle| decode_field(bundle, pointer));
+                    with_field(
+                        bundle,
+                        pointer,
+                        STANDARD.encode(change(random, old?, other.unwrap_or_default())?),
+                    )
                 }),
             );
         };
         bytes("bit flipped", |random, mut bytes, _| {
-            let idle = idle(&bytes);
+            let idle = unsigned_offsets(&bytes);
             let position = random.below(bytes.len());
             bytes[position] ^= 1 << random.below(8);
             (!idle.contains(&position)).then_some(bytes)
         });
         bytes("byte changed", |random, mut bytes, _| {
-            let idle = idle(&bytes);
+            let idle = unsigned_offsets(&bytes);
             let position = random.below(bytes.len());
             bytes[position] = u8::try_from(random.below(256)).unwrap();
             (!idle.contains(&position)).then_some(bytes)
@@ -189,7 +203,9 @@ fn of_bytes(all: &mut Mutations) {
         let mut text = |what: &str, encode: fn(&[u8]) -> String| {
             all.add(
                 format!("{pointer}: {what}"),
-                Box::new(move |_, bundle, _| set(bundle, pointer, encode(&decoded(bundle, pointer)?))),
+                Box::new(move |_, bundle, _| {
+                    with_field(bundle, pointer, encode(&decode_field(bundle, pointer)?))
+                }),
             );
         };
         text("URL-safe alphabet", |bytes| URL_SAFE.encode(bytes));
@@ -203,24 +219,24 @@ fn of_bytes(all: &mut Mutations) {
     all.add(
         format!("{TIMESTAMP}: bit flipped in what its signature does not cover"),
         Box::new(|random, bundle, _| {
-            let mut bytes = decoded(bundle, TIMESTAMP)?;
-            let position = *random.of(&idle(&bytes));
+            let mut bytes = decode_field(bundle, TIMESTAMP)?;
+            let position = *random.pick(&unsigned_offsets(&bytes));
             bytes[position] ^= 1 << random.below(8);
-            set(bundle, TIMESTAMP, STANDARD.encode(bytes))
+            with_field(bundle, TIMESTAMP, STANDARD.encode(bytes))
         }),
     );
 }
 
 /// Texts.
-fn of_texts(all: &mut Mutations) {
-    for pointer in TEXTS {
+fn add_text_mutations(all: &mut Mutations) {
+    for pointer in TEXT_FIELDS {
         let mut text = |what: &str, change: ChangeText| {
             all.add(
                 format!("{pointer}: {what}"),
                 Box::new(move |random, bundle, other| {
                     let [old, other] = [bundle, other]
                         .map(|bundle| bundle.pointer(pointer).and_then(Value::as_str).map(str::to_owned));
-                    set(bundle, pointer, change(random, old?.chars().collect(), other)?)
+                    with_field(bundle, pointer, change(random, old?.chars().collect(), other)?)
                 }),
             );
         };
@@ -228,7 +244,7 @@ fn of_texts(all: &mut Mutations) {
             (!old.is_empty()).then(|| other_character(random, &old.iter().collect::<String>()))
         });
         text("character inserted", |random, mut old, _| {
-            old.insert(random.below(old.len() + 1), character(random));
+            old.insert(random.below(old.len() + 1), random_character(random));
             Some(old.into_iter().collect())
         });
         text("cut", |random, old, _| {
@@ -241,14 +257,14 @@ fn of_texts(all: &mut Mutations) {
 }
 
 /// Numbers.
-fn of_numbers(all: &mut Mutations) {
-    for pointer in NUMBERS {
+fn add_number_mutations(all: &mut Mutations) {
+    for pointer in NUMBER_FIELDS {
         let mut number = |what: &str, change: fn(&mut Random, i128) -> Option<Value>| {
             all.add(
                 format!("{pointer}: {what}"),
                 Box::new(move |random, bundle, _| {
                     let old = bundle.pointer(pointer)?.as_str()?.parse().unwrap();
-                    set(bundle, pointer, change(random, old)?)
+                    with_field(bundle, pointer, change(random, old)?)
                 }),
             );
         };
@@ -267,8 +283,14 @@ fn of_numbers(all: &mut Mutations) {
 }
 
 /// Any member or item.
-fn of_members(all: &mut Mutations) {
-    for pointer in BYTES.iter().chain(&TEXTS).chain(&NUMBERS).chain(&NODES).chain(&[CHECKPOINT]) {
+fn add_member_mutations(all: &mut Mutations) {
+    for pointer in BASE64_FIELDS
+        .iter()
+        .chain(&TEXT_FIELDS)
+        .chain(&NUMBER_FIELDS)
+        .chain(&CONTAINER_FIELDS)
+        .chain(&[CHECKPOINT])
+    {
         let mut member = |what: &str, change: fn(&mut Value, &str) -> Option<()>| {
             let (parent, name) = pointer.rsplit_once('/').unwrap();
             all.add(
@@ -285,9 +307,9 @@ fn of_members(all: &mut Mutations) {
             Value::Array(items) => items.pop().map(drop),
             _ => None,
         });
-        member("null", |parent, name| put(parent, name, Value::Null));
+        member("null", |parent, name| set_child(parent, name, Value::Null));
         member("empty", |parent, name| {
-            let value = at(parent, name)?;
+            let value = child_mut(parent, name)?;
             *value = match value {
                 Value::Object(_) => json!({}),
                 Value::Array(_) => json!([]),
@@ -295,7 +317,7 @@ fn of_members(all: &mut Mutations) {
             };
             Some(())
         });
-        member("of another type", |parent, name| put(parent, name, json!(true)));
+        member("of another type", |parent, name| set_child(parent, name, json!(true)));
         member("twice", |parent, name| match parent {
             Value::Object(members) => {
                 let value = members.get(name)?.clone();
@@ -315,42 +337,46 @@ fn of_members(all: &mut Mutations) {
             Some(())
         });
         member("with an unknown member", |parent, name| {
-            at(parent, name)?.as_object_mut()?.insert("extra".to_owned(), json!("x"));
+            child_mut(parent, name)?.as_object_mut()?.insert("extra".to_owned(), json!("x"));
             Some(())
         });
     }
 }
 
 /// Parts that come from elsewhere, or are too many.
-fn of_parts(all: &mut Mutations) {
-    for pointer in NODES[1..].iter().chain(&[CHECKPOINT]) {
+fn add_part_mutations(all: &mut Mutations) {
+    for pointer in CONTAINER_FIELDS[1..].iter().chain(&[CHECKPOINT]) {
         all.add(
             format!("{pointer}: of another bundle"),
-            Box::new(|_, bundle, other| set(bundle, pointer, other.pointer(pointer)?.clone())),
+            Box::new(|_, bundle, other| with_field(bundle, pointer, other.pointer(pointer)?.clone())),
         );
     }
-    for (what, pointer) in [("signature", BYTES[1]), ("promise", PROMISE)] {
+    for (what, pointer) in [("signature", BASE64_FIELDS[1]), ("promise", PROMISE)] {
         all.add(
             format!("{what}: the other of two that ECDSA has"),
             Box::new(move |_, bundle, _| {
-                set(bundle, pointer, STANDARD.encode(other_s(&decoded(bundle, pointer)?)))
+                with_field(
+                    bundle,
+                    pointer,
+                    STANDARD.encode(malleate_signature(&decode_field(bundle, pointer)?)),
+                )
             }),
         );
     }
     all.add(
         "certificate: the other of two signatures that ECDSA has".to_owned(),
         Box::new(|_, bundle, _| {
-            let mut bytes = decoded(bundle, CERTIFICATE)?;
-            let signed = content(&bytes, content(&bytes, 0).start).end;
+            let mut bytes = decode_field(bundle, CERTIFICATE)?;
+            let signed = der_content_range(&bytes, der_content_range(&bytes, 0).start).end;
             // The signature is the last of three parts, after the byte that counts its unused bits.
-            let signature = content(&bytes, content(&bytes, signed).end).start + 1;
-            let other = other_s(&bytes[signature..]);
+            let signature = der_content_range(&bytes, der_content_range(&bytes, signed).end).start + 1;
+            let other = malleate_signature(&bytes[signature..]);
             bytes.truncate(signature);
             bytes[signature - 2] = u8::try_from(other.len() + 1).unwrap();
             bytes.extend(other);
             let length = u16::try_from(bytes.len() - 4).unwrap();
             bytes[2..4].copy_from_slice(&length.to_be_bytes());
-            set(bundle, CERTIFICATE, STANDARD.encode(bytes))
+            with_field(bundle, CERTIFICATE, STANDARD.encode(bytes))
         }),
     );
     all.add(
@@ -358,16 +384,16 @@ fn of_parts(all: &mut Mutations) {
         Box::new(|_, bundle, other| {
             let list = "/verificationMaterial/tlogEntries";
             let all = [bundle, other].map(|bundle| bundle.pointer(list).unwrap().as_array().unwrap().clone());
-            set(bundle, list, all.concat())
+            with_field(bundle, list, all.concat())
         }),
     );
     all.add(
         "timestamps: those of another bundle besides".to_owned(),
         Box::new(|random, bundle, other| {
-            let both = [bundle, other].map(|bundle| bundle.pointer(STAMPS)?.as_array().cloned());
+            let both = [bundle, other].map(|bundle| bundle.pointer(TIMESTAMPS)?.as_array().cloned());
             let [Some(one), Some(other)] = both else { return None };
             let all = if random.below(2) == 0 { [other, one] } else { [one, other] };
-            set(bundle, STAMPS, all.concat())
+            with_field(bundle, TIMESTAMPS, all.concat())
         }),
     );
     for (name, content) in [
@@ -388,14 +414,14 @@ fn of_parts(all: &mut Mutations) {
         "a message signature besides the envelope".to_owned(),
         Box::new(|_, bundle, _| {
             let mut bundle = bundle.clone();
-            bundle["messageSignature"] = json!({"signature": bundle.pointer(BYTES[1])?});
+            bundle["messageSignature"] = json!({"signature": bundle.pointer(BASE64_FIELDS[1])?});
             Some(bundle.to_string().into_bytes())
         }),
     );
 }
 
 /// The checkpoint, which is a signed note.
-fn of_checkpoints(all: &mut Mutations) {
+fn add_checkpoint_mutations(all: &mut Mutations) {
     let mut note = |what: &str, change: fn(&mut Random, [&str; 3]) -> String| {
         all.add(
             format!("{CHECKPOINT}: {what}"),
@@ -403,7 +429,7 @@ fn of_checkpoints(all: &mut Mutations) {
                 let note = bundle.pointer(CHECKPOINT)?.as_str()?;
                 let (text, line) = note.split_once("\n\n\u{2014} ")?;
                 let (name, signature) = line.trim_end().split_once(' ')?;
-                set(bundle, CHECKPOINT, change(random, [text, name, signature]))
+                with_field(bundle, CHECKPOINT, change(random, [text, name, signature]))
             }),
         );
     };
@@ -438,13 +464,13 @@ fn of_checkpoints(all: &mut Mutations) {
 }
 
 /// The text of the JSON.
-fn of_files(all: &mut Mutations) {
+fn add_file_mutations(all: &mut Mutations) {
     all.add(
         "space where JSON allows it".to_owned(),
         Box::new(|random, bundle, _| {
             let text = serde_json::to_string_pretty(bundle).unwrap();
             let lines: Vec<_> = text.match_indices('\n').map(|(position, _)| position).collect();
-            let at = *random.of(&lines);
+            let at = *random.pick(&lines);
             Some(format!("{}{}{}", &text[..at], " ".repeat(1 + random.below(9)), &text[at..]).into_bytes())
         }),
     );
@@ -454,7 +480,7 @@ fn of_files(all: &mut Mutations) {
             let mut text = bundle.to_string();
             let letters: Vec<_> =
                 text.char_indices().filter(|(_, c)| c.is_ascii_uppercase()).map(|(at, _)| at).collect();
-            let at = *random.of(&letters);
+            let at = *random.pick(&letters);
             let escape = format!("\\u{:04x}", text.as_bytes()[at]);
             text.replace_range(at..=at, &escape);
             Some(text.into_bytes())
@@ -476,7 +502,7 @@ fn of_files(all: &mut Mutations) {
     });
 }
 
-fn character(random: &mut Random) -> char {
+fn random_character(random: &mut Random) -> char {
     char::from(u8::try_from(32 + random.below(95)).unwrap())
 }
 
@@ -484,11 +510,11 @@ fn character(random: &mut Random) -> char {
 fn other_character(random: &mut Random, text: &str) -> String {
     let mut all: Vec<_> = text.chars().collect();
     let position = random.below(all.len());
-    all[position] = character(random);
+    all[position] = random_character(random);
     all.into_iter().collect()
 }
 
-fn at<'a>(parent: &'a mut Value, name: &str) -> Option<&'a mut Value> {
+fn child_mut<'a>(parent: &'a mut Value, name: &str) -> Option<&'a mut Value> {
     match parent {
         Value::Object(members) => members.get_mut(name),
         Value::Array(items) => items.get_mut(name.parse::<usize>().ok()?),
@@ -496,46 +522,46 @@ fn at<'a>(parent: &'a mut Value, name: &str) -> Option<&'a mut Value> {
     }
 }
 
-fn put(parent: &mut Value, name: &str, value: Value) -> Option<()> {
-    *at(parent, name)? = value;
+fn set_child(parent: &mut Value, name: &str, value: Value) -> Option<()> {
+    *child_mut(parent, name)? = value;
     Some(())
 }
 
-fn set(bundle: &Value, pointer: &str, value: impl Into<Value>) -> Option<Vec<u8>> {
+fn with_field(bundle: &Value, pointer: &str, value: impl Into<Value>) -> Option<Vec<u8>> {
     let mut bundle = bundle.clone();
     *bundle.pointer_mut(pointer)? = value.into();
     Some(bundle.to_string().into_bytes())
 }
 
-fn decoded(bundle: &Value, pointer: &str) -> Option<Vec<u8>> {
+fn decode_field(bundle: &Value, pointer: &str) -> Option<Vec<u8>> {
     Some(STANDARD.decode(bundle.pointer(pointer)?.as_str()?).unwrap())
 }
 
 /// Where a `TimeStampResp` of the test's authority (RFC 3161, section 2.4.2) says what its signature
 /// does not cover, and what one does not need who knows the authority's certificate: the status,
 /// versions, certificates, names of algorithms. Nowhere in other bytes.
-fn idle(bytes: &[u8]) -> Vec<usize> {
+fn unsigned_offsets(bytes: &[u8]) -> Vec<usize> {
     const SIGNED_DATA: [u8; 11] = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 2];
     const ECDSA_SHA256: [u8; 10] = [6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 2];
     if !bytes.get(13..).is_some_and(|rest| rest.starts_with(&SIGNED_DATA)) {
         return Vec::new();
     }
     let (status, version, algorithms) = (8, 34, 35);
-    let content_info = content(bytes, algorithms).end;
+    let content_info = der_content_range(bytes, algorithms).end;
     let octet_string = content_info + 17;
-    let certificates = content(bytes, content_info).end;
-    let signer_version = content(bytes, certificates).end + 10;
+    let certificates = der_content_range(bytes, content_info).end;
+    let signer_version = der_content_range(bytes, certificates).end + 10;
     let algorithm = bytes.windows(10).rposition(|window| window == ECDSA_SHA256).unwrap();
     [status, version, octet_string, signer_version]
         .into_iter()
         .chain(algorithms..content_info)
-        .chain(content(bytes, certificates))
+        .chain(der_content_range(bytes, certificates))
         .chain(algorithm..algorithm + 10)
         .collect()
 }
 
 /// Where the content of the DER element lies that begins there.
-fn content(bytes: &[u8], element: usize) -> Range<usize> {
+fn der_content_range(bytes: &[u8], element: usize) -> Range<usize> {
     let first = usize::from(bytes[element + 1]);
     let more = first.saturating_sub(0x80);
     let start = element + 2 + more;
@@ -544,7 +570,7 @@ fn content(bytes: &[u8], element: usize) -> Range<usize> {
 }
 
 /// The DER of an ECDSA signature on P-256 with n - s for s: it holds as well.
-fn other_s(der: &[u8]) -> Vec<u8> {
+fn malleate_signature(der: &[u8]) -> Vec<u8> {
     const N: [u8; 32] = [
         0xff, 0xff, 0xff, 0xff, 0x00, 0x00, 0x00, 0x00, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xbc,
         0xe6, 0xfa, 0xad, 0xa7, 0x17, 0x9e, 0x84, 0xf3, 0xb9, 0xca, 0xc2, 0xfc, 0x63, 0x25, 0x51,
@@ -568,8 +594,9 @@ fn other_s(der: &[u8]) -> Vec<u8> {
     [&[0x30, length(&integers)], &integers[..]].concat()
 }
 
-fn mutated(python: &Path, keyless: bool, rekor: u8, table: &str) {
-    let Made { project, bundles, .. } = if keyless { keyless::made(rekor) } else { made(rekor) };
+fn compare_on_mutants(python: &Path, keyless: bool, rekor: u8, table: &str) {
+    let SampleBundles { project, bundles, .. } =
+        if keyless { keyless::make_keyless_bundles(rekor) } else { make_key_bundles(rekor) };
     let seed = env::var("QUORATE_SEED").map_or_else(|_| 1, |seed| seed.parse().unwrap());
     eprintln!("QUORATE_SEED={seed}");
     let mut random = Random(seed);
@@ -579,11 +606,12 @@ fn mutated(python: &Path, keyless: bool, rekor: u8, table: &str) {
     for (name, mutate) in &mutations {
         let mut seen = HashSet::new();
         // There, the same mutation can have many outcomes, and some of them are rare.
-        let often =
-            [BYTES[0], TIMESTAMP, CERTIFICATE].iter().any(|part| name.starts_with(&format!("{part}: b")));
+        let often = [BASE64_FIELDS[0], TIMESTAMP, CERTIFICATE]
+            .iter()
+            .any(|part| name.starts_with(&format!("{part}: b")));
         for _ in 0..if often || name.ends_with("longer") { 5 * TRIES } else { TRIES } {
             // The first has no hashes in its proof.
-            let (bundle, other) = (random.of(&bundles[1..]), random.of(&bundles[1..]));
+            let (bundle, other) = (random.pick(&bundles[1..]), random.pick(&bundles[1..]));
             if bundle != other
                 && let Some(mutant) = mutate(&mut random, bundle, other)
                 && !genuine.contains(&mutant)
@@ -597,7 +625,8 @@ fn mutated(python: &Path, keyless: bool, rekor: u8, table: &str) {
     quorate::init().unwrap();
     let trust = SigstoreTrust::from_json(&fs::read(&root).unwrap()).unwrap();
     let signer = if keyless {
-        let identity = CertificateIdentity::from_der(&decoded(&bundles[0], CERTIFICATE).unwrap()).unwrap();
+        let identity =
+            CertificateIdentity::from_der(&decode_field(&bundles[0], CERTIFICATE).unwrap()).unwrap();
         AcceptedSigner::Certificate(CertificateMatcher::from_issuer_and_name(&identity))
     } else {
         let key = fs::read_to_string(project.path("github.key.pub")).unwrap();
@@ -610,14 +639,14 @@ fn mutated(python: &Path, keyless: bool, rekor: u8, table: &str) {
         }
     };
     assert!(genuine.iter().all(|bundle| ours(bundle) == "holds"));
-    assert!(mutants.len() >= ENOUGH);
+    assert!(mutants.len() >= MIN_MUTANTS);
     let mut alike = HashMap::new();
     let judged = mutants.iter().map(|(name, mutant)| (*name, ours(mutant), mutant));
     let asked: Vec<_> = judged
         .filter(|(name, ours, _)| {
             let alike = alike.entry((*name, *ours)).or_insert(0);
             *alike += 1;
-            *ours == "holds" || *alike <= ALIKE
+            *ours == "holds" || *alike <= MAX_SIMILAR_MUTANTS
         })
         .collect();
     let lines: String = asked.iter().map(|(.., mutant)| STANDARD.encode(mutant) + "\n").collect();
@@ -627,9 +656,12 @@ fn mutated(python: &Path, keyless: bool, rekor: u8, table: &str) {
     let mut peer = Command::new(python);
     peer.args(["-I", "-W", "ignore"]);
     if keyless {
-        peer.arg(script("keyless.py")).arg("verify").arg(&root).args([keyless::SAN, keyless::ISSUER]);
+        peer.arg(verifier_script("keyless.py"))
+            .arg("verify")
+            .arg(&root)
+            .args([keyless::SAN, keyless::ISSUER]);
     } else {
-        peer.arg(script("verify.py")).args([&root, &project.path("github.key.pub")]);
+        peer.arg(verifier_script("verify.py")).args([&root, &project.path("github.key.pub")]);
     }
     let answered = peer
         .stdin(fs::File::open(project.path("mutants")).unwrap())
@@ -637,7 +669,7 @@ fn mutated(python: &Path, keyless: bool, rekor: u8, table: &str) {
         .stderr(Stdio::piped())
         .output()
         .unwrap();
-    assert!(answered.status.success(), "{}", said(&answered));
+    assert!(answered.status.success(), "{}", combined_output(&answered));
     let answers = fs::read_to_string(answers).unwrap();
     let theirs: Vec<_> =
         answers.lines().map(|line| if line == "holds" { "holds" } else { "refused" }).collect();

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
-use quorate_support::peers::project::{ARCHITECTURES, COMMIT, SEQUENCE, quorate, succeed};
+use quorate_support::peers::project::{ARCHITECTURES, COMMIT, SEQUENCE, quorate_command, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
@@ -21,31 +21,31 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 let folder = tempfile::tempdir().unwrap();
                 let tree = folder.path().join("tree");
                 plant(&tree);
-                assert_eq!(nar_hash(&tree), nix_hash(nix, &tree, folder.path()));
+                assert_eq!(hash_with_quorate(&tree), hash_with_nix(nix, &tree, folder.path()));
             })
         })
         .collect();
     trials.push(peers.trial("nar_hash_equals_golden_data::store_paths", [Peer::Vectors], |[vectors]| {
-        store_paths(&vectors.join("nix2container"));
+        hash_store_paths(&vectors.join("nix2container"));
     }));
     trials.push(peers.trial("nar_hash_equals_golden_data::image_json", [Peer::Vectors], |[vectors]| {
-        image_json(&vectors.join("nix2container"));
+        hash_image_json(&vectors.join("nix2container"));
     }));
     trials.push(peers.trial("config_digest_equals_golden_data::image_json", [Peer::Vectors], |[vectors]| {
-        configurations(&vectors.join("nix2container"));
+        check_config_digests(&vectors.join("nix2container"));
     }));
     trials
 }
 
 /// Makes a file, a directory or a link at a path.
-type Plant = fn(&Path);
+type CreateTree = fn(&Path);
 
-const TREES: [(&str, Plant); 14] = [
+const TREES: [(&str, CreateTree); 14] = [
     ("file", |tree| fs::write(tree, "content").unwrap()),
     ("empty_file", |tree| fs::write(tree, "").unwrap()),
     ("executable", |tree| {
         fs::write(tree, "#!/bin/sh\n").unwrap();
-        mode(tree, 0o755);
+        set_mode(tree, 0o755);
     }),
     ("link", |tree| symlink("/etc/passwd", tree).unwrap()),
     ("empty_directory", |tree| fs::create_dir(tree).unwrap()),
@@ -70,7 +70,7 @@ const TREES: [(&str, Plant); 14] = [
         for bits in [0o400, 0o444, 0o500, 0o600, 0o644, 0o654, 0o645, 0o744, 0o755, 0o777] {
             let file = tree.join(format!("{bits:o}"));
             fs::write(&file, "content").unwrap();
-            mode(&file, bits);
+            set_mode(&file, bits);
         }
     }),
     ("names_sorted_by_bytes", |tree| {
@@ -113,22 +113,24 @@ const TREES: [(&str, Plant); 14] = [
     }),
 ];
 
-fn mode(path: &Path, bits: u32) {
+fn set_mode(path: &Path, bits: u32) {
     fs::set_permissions(path, Permissions::from_mode(bits)).unwrap();
 }
 
 /// The three store paths in `store.tar`.
-fn store_paths(golden: &Path) {
+fn hash_store_paths(golden: &Path) {
     let folder = tempfile::tempdir().unwrap();
-    succeed(Command::new("tar").arg("-xf").arg(golden.join("store.tar")).arg("-C").arg(folder.path()));
+    run_successfully(
+        Command::new("tar").arg("-xf").arg(golden.join("store.tar")).arg("-C").arg(folder.path()),
+    );
     let hashes = fs::read_to_string(golden.join("nar/HASHES")).unwrap();
     let mut seen = 0;
     for line in hashes.lines() {
         let fields: Vec<_> = line.split_whitespace().collect();
         let [sri, base32, name] = fields[..] else { panic!("{line}") };
         let path = folder.path().join(name);
-        assert_eq!(nar_hash(&path), sri, "{name}");
-        let document = succeed(quorate().args(["nar-hash", "-o", "json"]).arg(&path));
+        assert_eq!(hash_with_quorate(&path), sri, "{name}");
+        let document = run_successfully(quorate_command().args(["nar-hash", "-o", "json"]).arg(&path));
         let document: Value = serde_json::from_slice(&document).unwrap();
         assert_eq!(document["narHash"], sri);
         assert_eq!(document["base32"], base32);
@@ -136,11 +138,11 @@ fn store_paths(golden: &Path) {
     }
     assert_eq!(seen, 3);
     // Store paths are read-only, which only root can remove as it is.
-    succeed(Command::new("chmod").args(["-R", "u+w"]).arg(folder.path()));
+    run_successfully(Command::new("chmod").args(["-R", "u+w"]).arg(folder.path()));
 }
 
 /// What `nix build` of an image leaves as `result`.
-fn image_json(golden: &Path) {
+fn hash_image_json(golden: &Path) {
     for architecture in ["amd64", "arm64"] {
         let folder = golden.join(architecture);
         let expected = fs::read_to_string(folder.join("EXPECTED")).unwrap();
@@ -148,12 +150,12 @@ fn image_json(golden: &Path) {
         // A copy: the executable bit of the golden file is not part of it.
         let copy = tempfile::NamedTempFile::new().unwrap();
         fs::write(copy.path(), fs::read(folder.join("image.json")).unwrap()).unwrap();
-        assert_eq!(nar_hash(copy.path()), sri, "{architecture}");
+        assert_eq!(hash_with_quorate(copy.path()), sri, "{architecture}");
     }
 }
 
 /// The configurations that nix2container pushed for its image JSON.
-fn configurations(golden: &Path) {
+fn check_config_digests(golden: &Path) {
     for (architecture, system) in ARCHITECTURES {
         let folder = golden.join(architecture);
         let expected = fs::read_to_string(folder.join("EXPECTED")).unwrap();
@@ -162,7 +164,9 @@ fn configurations(golden: &Path) {
         let result = tempfile::NamedTempFile::new().unwrap();
         fs::write(result.path(), fs::read(folder.join("image.json")).unwrap()).unwrap();
         let build = ["--builder", "garnix", "--system", system, "--commit", COMMIT, "--sequence", SEQUENCE];
-        let printed = succeed(quorate().arg("predicate").args(build).arg("--result").arg(result.path()));
+        let printed = run_successfully(
+            quorate_command().arg("predicate").args(build).arg("--result").arg(result.path()),
+        );
         let predicate: Value = serde_json::from_slice(&printed).unwrap();
         assert_eq!(predicate["configDigest"], config, "{architecture}");
         assert_eq!(predicate["narHash"], sri, "{architecture}");
@@ -170,17 +174,17 @@ fn configurations(golden: &Path) {
 }
 
 /// What quorate says.
-fn nar_hash(path: &Path) -> String {
-    line(succeed(quorate().arg("nar-hash").arg(path)))
+fn hash_with_quorate(path: &Path) -> String {
+    trimmed_line(run_successfully(quorate_command().arg("nar-hash").arg(path)))
 }
 
 /// What Nix says; `state` is where it may keep what it likes.
-fn nix_hash(nix: &Path, path: &Path, state: &Path) -> String {
+fn hash_with_nix(nix: &Path, path: &Path, state: &Path) -> String {
     let mut command = Command::new(nix);
     command.args(["--extra-experimental-features", "nix-command", "hash", "path"]).arg(path);
-    line(succeed(command.env("HOME", state)))
+    trimmed_line(run_successfully(command.env("HOME", state)))
 }
 
-fn line(stdout: Vec<u8>) -> String {
+fn trimmed_line(stdout: Vec<u8>) -> String {
     String::from_utf8(stdout).unwrap().trim_end().to_owned()
 }

@@ -13,8 +13,10 @@ use libtest_mimic::Trial;
 use quorate::oci::NixSystem;
 use quorate_bed::RegistryOptions;
 use quorate_bed::image::{Image, minimal_elf};
-use quorate_support::peers::project::{ARCHITECTURES, Project, quorate, said, succeed};
-use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::project::{
+    ARCHITECTURES, PeerProject, combined_output, quorate_command, run_successfully,
+};
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
@@ -37,34 +39,36 @@ type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let tests: [(&str, Test); 12] = [
-        ("its_own_tests_hold", own_tests),
-        ("it_knows_the_systems_that_the_binary_knows", systems),
-        ("refusals_say_why", refusals),
-        ("a_plan_is_assembled", plan),
-        ("the_outputs_of_the_flake", outputs),
-        ("options_have_the_defaults_of_the_documentation", defaults),
-        ("images_for_every_system", images),
-        ("a_system_without_packages_in_the_inputs", rare_system),
+        ("its_own_tests_hold", run_nix_tests),
+        ("it_knows_the_systems_that_the_binary_knows", check_systems),
+        ("refusals_say_why", check_refusals),
+        ("a_plan_is_assembled", check_plan),
+        ("the_outputs_of_the_flake", check_outputs),
+        ("options_have_the_defaults_of_the_documentation", check_defaults),
+        ("images_for_every_system", check_images),
+        ("a_system_without_packages_in_the_inputs", check_rare_system),
         ("an_image_upon_another", from_image),
-        ("a_module_that_is_not_enabled_makes_nothing", disabled),
+        ("a_module_that_is_not_enabled_makes_nothing", check_disabled_module),
         ("recipes_go_to_just_flake_where_it_is", just_flake),
-        ("the_flake_of_the_example", example),
+        ("the_flake_of_the_example", check_example),
     ];
     let mut trials: Vec<Trial> = tests
         .into_iter()
         .map(|(name, test)| peers.trial(&format!("nix::{name}"), [Peer::Nix], move |[nix]| test(nix)))
         .collect();
     let needs = [Peer::Nix, Peer::Just];
-    trials.push(peers.trial("nix::recipes_run", needs, |[nix, just]| recipes(nix, just)));
-    trials.push(peers.trial("nix::recipes_take_words_as_words", needs, |[nix, just]| words(nix, just)));
+    trials.push(peers.trial("nix::recipes_run", needs, |[nix, just]| check_recipes(nix, just)));
+    trials.push(
+        peers.trial("nix::recipes_take_words_as_words", needs, |[nix, just]| check_recipe_quoting(nix, just)),
+    );
     let needs = [Peer::Nix, Peer::Nix2container, Peer::DockerRegistry, Peer::Buildah];
-    trials.push(peers.trial("nix::an_image_is_built_pushed_and_run", needs, built));
-    trials.push(peers.trial("nix::a_seed_builds_without_a_network", needs, seeded));
+    trials.push(peers.trial("nix::an_image_is_built_pushed_and_run", needs, run_built_image));
+    trials.push(peers.trial("nix::a_seed_builds_without_a_network", needs, build_in_seed));
     trials
 }
 
 /// What gives Nix a store of its own below `folder`, and no network.
-pub(crate) fn settings(folder: &Path) -> [(&'static str, String); 5] {
+pub(crate) fn nix_variables(folder: &Path) -> [(&'static str, String); 5] {
     let below = |name: &str| folder.join(name).display().to_string();
     let config = "experimental-features = nix-command flakes\nbuild-users-group =\nsubstitute = false\n\
                   flake-registry =\n";
@@ -77,40 +81,40 @@ pub(crate) fn settings(folder: &Path) -> [(&'static str, String); 5] {
     ]
 }
 
-fn nix(nix: &Path, folder: &Path) -> Command {
+fn nix_command(nix: &Path, folder: &Path) -> Command {
     let mut command = Command::new(nix);
-    command.env("HOME", folder).envs(settings(folder)).stdin(Stdio::null());
+    command.env("HOME", folder).envs(nix_variables(folder)).stdin(Stdio::null());
     command
 }
 
 /// What came of evaluating an expression.
 fn evaluate(program: &Path, expression: &str) -> Output {
     let folder = tempfile::tempdir().unwrap();
-    let mut command = nix(program, folder.path());
+    let mut command = nix_command(program, folder.path());
     command.args(["eval", "--store", "dummy://", "--impure", "--json", "--expr", expression]);
     command.output().unwrap()
 }
 
-fn value(program: &Path, expression: &str) -> Value {
+fn evaluate_json(program: &Path, expression: &str) -> Value {
     let output = evaluate(program, expression);
-    assert!(output.status.success(), "{expression}\n{}", said(&output));
+    assert!(output.status.success(), "{expression}\n{}", combined_output(&output));
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-fn lib(program: &Path, expression: &str) -> Value {
-    value(program, &format!("with import {ROOT}/nix/lib.nix; {expression}"))
+fn evaluate_lib(program: &Path, expression: &str) -> Value {
+    evaluate_json(program, &format!("with import {ROOT}/nix/lib.nix; {expression}"))
 }
 
-fn module(program: &Path, settings: &str, expression: &str) -> Value {
-    value(program, &with_module(settings, expression))
+fn evaluate_module(program: &Path, settings: &str, expression: &str) -> Value {
+    evaluate_json(program, &with_module(settings, expression))
 }
 
 fn with_module(settings: &str, expression: &str) -> String {
     format!("with import {ROOT}/tests/peers/nix/module.nix {{ {settings} }}; {expression}")
 }
 
-fn own_tests(program: &Path) {
-    let tests = value(program, &format!("import {ROOT}/nix/tests.nix"));
+fn run_nix_tests(program: &Path) {
+    let tests = evaluate_json(program, &format!("import {ROOT}/nix/tests.nix"));
     let tests = tests.as_object().unwrap();
     assert!(tests.len() > 10);
     for (name, test) in tests {
@@ -118,8 +122,8 @@ fn own_tests(program: &Path) {
     }
 }
 
-fn systems(program: &Path) {
-    let suffixes = lib(program, "suffixes");
+fn check_systems(program: &Path) {
+    let suffixes = evaluate_lib(program, "suffixes");
     let suffixes = suffixes.as_object().unwrap();
     for (system, suffix) in suffixes {
         let found = NixSystem::from_suffix(suffix.as_str().unwrap()).unwrap();
@@ -131,7 +135,7 @@ fn systems(program: &Path) {
     assert_eq!(known, suffixes.keys().map(String::as_str).collect());
 }
 
-fn refusals(program: &Path) {
+fn check_refusals(program: &Path) {
     let lib = |expression: &str| format!("with import {ROOT}/nix/lib.nix; {expression}");
     let app = |settings: &str, perhaps: &str| {
         let settings = APP
@@ -162,25 +166,25 @@ fn refusals(program: &Path) {
         let output = evaluate(program, &expression);
         assert!(!output.status.success(), "{expression}");
         assert!(
-            said(&output).contains(&format!("quorate.images: {says}")),
+            combined_output(&output).contains(&format!("quorate.images: {says}")),
             "{expression}\n{}",
-            said(&output)
+            combined_output(&output)
         );
     }
     // The same, with nothing wrong in it.
-    module(program, APP, "flake");
+    evaluate_module(program, APP, "flake");
 }
 
 /// The plan as a recipe writes it goes through the binary, which looks at the images.
-fn plan(program: &Path) {
+fn check_plan(program: &Path) {
     let registry = quorate_bed::Registry::start(RegistryOptions::default());
     let settings = APP.replace("ghcr.io/acme", &registry.host());
-    let plan = module(program, &settings, "flake.imageManifests.app");
+    let plan = evaluate_module(program, &settings, "flake.imageManifests.app");
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("plan.json"), plan.to_string()).unwrap();
     let target = format!("{}/app:git-1", registry.host());
     let assemble = || {
-        let mut command = quorate();
+        let mut command = quorate_command();
         command.args(["assemble", &target, "--plan", "plan.json", "--dry-run", "-o", "json"]);
         command.current_dir(folder.path()).env("HOME", folder.path()).output().unwrap()
     };
@@ -193,16 +197,16 @@ fn plan(program: &Path) {
     // Not all is pushed, and then not what the plan says.
     let amd64 = push("git-1-amd64", "amd64");
     let output = assemble();
-    assert_eq!(output.status.code(), Some(2), "{}", said(&output));
-    assert!(said(&output).contains("there is no image"), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(2), "{}", combined_output(&output));
+    assert!(combined_output(&output).contains("there is no image"), "{}", combined_output(&output));
     push("git-1-arm64", "amd64");
     let output = assemble();
-    assert_eq!(output.status.code(), Some(1), "{}", said(&output));
-    assert!(said(&output).contains("suffix-mismatch"), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", combined_output(&output));
+    assert!(combined_output(&output).contains("suffix-mismatch"), "{}", combined_output(&output));
     let arm64 = push("git-1-arm64", "arm64");
-    registry.clear_log();
+    registry.clear_requests();
     let output = assemble();
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", combined_output(&output));
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     let digests: Vec<&Value> =
         report["manifests"].as_array().unwrap().iter().map(|image| &image["digest"]).collect();
@@ -211,20 +215,20 @@ fn plan(program: &Path) {
 }
 
 /// What `nix flake check` and users find, with stand-ins for the inputs.
-fn outputs(program: &Path) {
+fn check_outputs(program: &Path) {
     let folder = tempfile::tempdir().unwrap();
     // What the flake reads, without what cargo built.
     let flake = folder.path().join("flake");
     fs::create_dir(&flake).unwrap();
     let files = ["flake.nix", "nix", "Cargo.toml", "Cargo.lock"].map(|name| format!("{ROOT}/{name}"));
-    succeed(Command::new("cp").arg("-r").args(files).arg(&flake));
+    run_successfully(Command::new("cp").arg("-r").args(files).arg(&flake));
     let run = |arguments: &[&str]| {
-        let mut command = nix(program, folder.path());
+        let mut command = nix_command(program, folder.path());
         command.args(arguments).arg("--no-write-lock-file");
         for input in ["nixpkgs", "nix2container"] {
             command.args(["--override-input", input, &format!("path:{ROOT}/tests/peers/nix/{input}")]);
         }
-        succeed(&mut command)
+        run_successfully(&mut command)
     };
     let place = format!("path:{}", flake.display());
     let eval = |attribute: &str, apply: &str| -> Value {
@@ -253,9 +257,9 @@ fn outputs(program: &Path) {
     assert_eq!(eval("lib", "lib: lib.suffix \"aarch64-linux\""), "arm64");
 }
 
-fn defaults(program: &Path) {
+fn check_defaults(program: &Path) {
     assert_eq!(
-        module(program, "", "options"),
+        evaluate_module(program, "", "options"),
         json!({
             "enable": false, "linuxSystem": null, "linuxSystems": ["x86_64-linux"], "registry": null,
             "labels": {}, "addRevisionLabel": true, "authMode": "ghcr", "policy": "quorate.toml",
@@ -263,7 +267,7 @@ fn defaults(program: &Path) {
         })
     );
     assert_eq!(
-        module(program, "perSystem = _: { quorate.images.images.app = { }; };", "perSystem"),
+        evaluate_module(program, "perSystem = _: { quorate.images.images.app = { }; };", "perSystem"),
         json!({"commonPackages": [], "images": {"app": {
             "name": "app", "registry": null, "packages": [], "entrypoint": [], "cmd": [], "env": [],
             "workingDir": "/workspace", "user": null, "labels": {}, "tag": "latest", "extraLayers": [],
@@ -271,7 +275,7 @@ fn defaults(program: &Path) {
         }}, "seeds": {}})
     );
     assert_eq!(
-        module(program, "perSystem = _: { quorate.images.seeds.ci = { }; };", "perSystem.seeds.ci"),
+        evaluate_module(program, "perSystem = _: { quorate.images.seeds.ci = { }; };", "perSystem.seeds.ci"),
         json!({
             "name": "ci", "registry": null, "of": [], "packages": null, "sources": null, "nixConf": "",
             "labels": {}, "tag": "latest",
@@ -279,17 +283,24 @@ fn defaults(program: &Path) {
     );
     // The older form of the option is heard, unless there is the newer one.
     let older = "settings.quorate.images.linuxSystem = \"aarch64-linux\";";
-    assert_eq!(module(program, older, "options.linuxSystems"), json!(["aarch64-linux"]));
+    assert_eq!(evaluate_module(program, older, "options.linuxSystems"), json!(["aarch64-linux"]));
     let newer = "settings.quorate.images.linuxSystems = [ \"i686-linux\" ];";
-    assert_eq!(module(program, &format!("{older}{newer}"), "options.linuxSystems"), json!(["i686-linux"]));
+    assert_eq!(
+        evaluate_module(program, &format!("{older}{newer}"), "options.linuxSystems"),
+        json!(["i686-linux"])
+    );
 }
 
-fn images(program: &Path) {
+fn check_images(program: &Path) {
     let seed = "settings.quorate.images.enable = true;
                 perSystem = _: { quorate.images.seeds.ci.of = [ \"/store/app\" ]; };";
     let shell = json!({"ci": {"inputsFrom": ["/store/app"], "packages": []}});
-    assert_eq!(module(program, seed, "shells \"aarch64-linux\""), shell, "where there are no images");
-    let flake = module(program, &format!("{APP} self.rev = \"1234\";"), "flake");
+    assert_eq!(
+        evaluate_module(program, seed, "shells \"aarch64-linux\""),
+        shell,
+        "where there are no images"
+    );
+    let flake = evaluate_module(program, &format!("{APP} self.rev = \"1234\";"), "flake");
     let image = |system: &str| {
         let common = json!({"copyToRoot": "links to /store/common-1"});
         json!({
@@ -325,7 +336,7 @@ fn images(program: &Path) {
     let packages = "map (system: removeAttrs (packages system) [ \"images-just\" ]) \
                     [ \"x86_64-linux\" \"aarch64-linux\" \"aarch64-darwin\" ]";
     assert_eq!(
-        module(program, &format!("{APP} self.rev = \"1234\";"), packages),
+        evaluate_module(program, &format!("{APP} self.rev = \"1234\";"), packages),
         json!([{"app-image": amd64}, {"app-image": arm64}, {}])
     );
     // A tree with changes says so, and none says nothing.
@@ -333,16 +344,16 @@ fn images(program: &Path) {
         ("self.dirtyRev = \"1234-dirty\";", json!({"org.opencontainers.image.revision": "1234-dirty"})),
         ("", Value::Null),
     ] {
-        let config = module(program, &format!("{APP}{about}"), "flake.images.app.config");
+        let config = evaluate_module(program, &format!("{APP}{about}"), "flake.images.app.config");
         assert_eq!(config["Labels"], labels);
     }
 }
 
 /// The flakes of nix2container and quorate have no packages for i686.
-fn rare_system(program: &Path) {
+fn check_rare_system(program: &Path) {
     let settings = APP.replace("\"aarch64-linux\" ]", "\"i686-linux\" ]");
-    assert_eq!(module(program, &settings, "flake.images.app-i686.isImported"), true);
-    let recipes = module(program, &settings, "(packages \"i686-linux\").images-just");
+    assert_eq!(evaluate_module(program, &settings, "flake.images.app-i686.isImported"), true);
+    let recipes = evaluate_module(program, &settings, "(packages \"i686-linux\").images-just");
     assert!(recipes.as_str().unwrap().contains("/store/quorate-from-source/bin/quorate"), "{recipes}");
 }
 
@@ -351,40 +362,40 @@ fn from_image(program: &Path) {
         "quorate.images.images.app.packages",
         "quorate.images.images.app.fromImage = \"/store/base\"; quorate.images.images.app.packages",
     );
-    let image = module(program, &settings, "flake.images.app");
+    let image = evaluate_module(program, &settings, "flake.images.app");
     assert_eq!(image["fromImage"], "/store/base");
     // The base has its own basis.
     assert_eq!(
         image["layers"],
         json!([{"copyToRoot": "links to /store/app-x86_64-linux", "layers": [], "nestedLayers": []}])
     );
-    assert_eq!(module(program, APP, "flake.images.app ? fromImage"), false);
+    assert_eq!(evaluate_module(program, APP, "flake.images.app ? fromImage"), false);
 }
 
 /// What Nix really builds, in a registry, and run by buildah.
-struct Built<'a> {
-    project: Project,
-    registry: Registry,
+struct RealNixBuild<'a> {
+    project: PeerProject,
+    registry: RealRegistry,
     nix: &'a Path,
     buildah: &'a Path,
     tools: OsString,
     system: String,
 }
 
-impl<'a> Built<'a> {
+impl<'a> RealNixBuild<'a> {
     fn new([nix, nix2container, registry, buildah]: [&'a Path; 4]) -> Self {
-        let registry = Registry::distribution(registry, &Access::Open);
+        let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);
         let path = std::env::var_os("PATH").unwrap();
         let folders = [nix2container.parent().unwrap().to_owned()];
         let tools = std::env::join_paths(folders.into_iter().chain(std::env::split_paths(&path))).unwrap();
         let system = format!("{}-linux", std::env::consts::ARCH);
-        Self { project: Project::at(&registry), registry, nix, buildah, tools, system }
+        Self { project: PeerProject::logged_in_to(&registry), registry, nix, buildah, tools, system }
     }
 
     fn nix(&self) -> Command {
         let folder = self.project.path("nix");
-        let [.., (name, config)] = settings(&folder);
-        let mut command = nix(self.nix, &folder);
+        let [.., (name, config)] = nix_variables(&folder);
+        let mut command = nix_command(self.nix, &folder);
         // What is built uses the tools of this machine.
         command.env(name, config + "sandbox = false\n").env("TOOLS", &self.tools);
         command
@@ -403,7 +414,9 @@ impl<'a> Built<'a> {
         fs::write(&file, expression).unwrap();
         let result = self.project.path("result");
         let mut build = self.nix();
-        succeed(build.args(["build", "--impure", "--file"]).arg(&file).arg("--out-link").arg(&result));
+        run_successfully(
+            build.args(["build", "--impure", "--file"]).arg(&file).arg("--out-link").arg(&result),
+        );
         serde_json::from_slice(&fs::read(result).unwrap()).unwrap()
     }
 
@@ -413,17 +426,17 @@ impl<'a> Built<'a> {
         let mut command = Command::new(self.buildah);
         command.arg("--root").arg(project.path("storage")).arg("--runroot").arg(project.path("run"));
         command.args(["--storage-driver", "vfs"]).env("HOME", project.path(""));
-        command.env("REGISTRY_AUTH_FILE", project.login());
+        command.env("REGISTRY_AUTH_FILE", project.auth_file());
         command
     }
 
     /// Pushes what was built, and makes a container of what the registry then has.
     fn container(&self) -> String {
-        let image = format!("{}:built", self.project.image());
+        let image = format!("{}:built", self.project.repository());
         let result = self.project.path("result").display().to_string();
         self.project.run(0, &["push", &result, &image, "--system", &self.system]);
         let mut from = self.buildah();
-        succeed(from.args(["from", "--tls-verify=false", "--pull-always", &image]));
+        run_successfully(from.args(["from", "--tls-verify=false", "--pull-always", &image]));
         format!("{}-working-container", self.registry.host().split(':').next().unwrap())
     }
 
@@ -434,11 +447,11 @@ impl<'a> Built<'a> {
         alone.arg("--net").arg(buildah.get_program()).args(buildah.get_args());
         alone.envs(buildah.get_envs().filter_map(|(name, value)| Some((name, value?))));
         alone.args(["run", "--isolation", "chroot"]).args(options).args([container, "--"]).args(words);
-        String::from_utf8(succeed(&mut alone)).unwrap()
+        String::from_utf8(run_successfully(&mut alone)).unwrap()
     }
 }
 
-impl Drop for Built<'_> {
+impl Drop for RealNixBuild<'_> {
     /// Store paths are read-only.
     fn drop(&mut self) {
         let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.project.path("")).status();
@@ -446,8 +459,8 @@ impl Drop for Built<'_> {
 }
 
 /// The program is wrapped. In the common layer, only one package has `bin`, and only one has `etc`.
-fn built(peers: [&Path; 4]) {
-    let built = Built::new(peers);
+fn run_built_image(peers: [&Path; 4]) {
+    let built = RealNixBuild::new(peers);
     let settings = r#"perSystem = _: with real.pkgs; {
       quorate.images.commonPackages = [ shell (text "etc/app/motd" "common") ];
       quorate.images.images.app = {
@@ -472,8 +485,8 @@ fn built(peers: [&Path; 4]) {
 }
 
 /// A seed has all that a build needs but the source, so that another one leaves its layers as they are.
-fn seeded(peers: [&Path; 4]) {
-    let built = Built::new(peers);
+fn build_in_seed(peers: [&Path; 4]) {
+    let built = RealNixBuild::new(peers);
     let (project, system) = (&built.project, &built.system);
     let folder = |name: &str| project.path(name).display().to_string();
     for name in ["tools", "src"] {
@@ -481,7 +494,9 @@ fn seeded(peers: [&Path; 4]) {
     }
     let fixture = Path::new(ROOT).join("tests/peers/nix/seeded");
     let mut maker = Command::new("musl-gcc");
-    succeed(maker.arg("-static").arg(fixture.join("maker.c")).arg("-o").arg(project.path("tools/maker")));
+    run_successfully(
+        maker.arg("-static").arg(fixture.join("maker.c")).arg("-o").arg(project.path("tools/maker")),
+    );
     fs::write(project.path("library"), "a library, ").unwrap();
     let flake = fs::read_to_string(fixture.join("flake.nix")).unwrap();
     let flake = flake.replace("@SYSTEM@", system).replace("@TOOLS@", &folder("tools"));
@@ -489,7 +504,7 @@ fn seeded(peers: [&Path; 4]) {
     let source = format!("path:{}", folder("src"));
     let seed = |text: &str| {
         fs::write(project.path("src/app.txt"), text).unwrap();
-        succeed(built.nix().args(["flake", "lock", &source]));
+        run_successfully(built.nix().args(["flake", "lock", &source]));
         let settings = format!(
             "self = builtins.getFlake \"{source}\";\nperSystem = _: {{ quorate.images.seeds.ci = {{\n\
              of = [ (builtins.getFlake \"{source}\").packages.${{system}}.app ];\n\
@@ -523,22 +538,25 @@ fn seeded(peers: [&Path; 4]) {
     assert_eq!(made, "a library, and another app");
 }
 
-fn disabled(program: &Path) {
+fn check_disabled_module(program: &Path) {
     let settings = APP.replace("enable = true;", "");
-    assert_eq!(module(program, &settings, "{ inherit flake made; }"), json!({"flake": {}, "made": {}}));
+    assert_eq!(
+        evaluate_module(program, &settings, "{ inherit flake made; }"),
+        json!({"flake": {}, "made": {}})
+    );
 }
 
 fn just_flake(program: &Path) {
-    let made = module(program, &format!("{APP} justFlake = true;"), "made");
+    let made = evaluate_module(program, &format!("{APP} justFlake = true;"), "made");
     assert_eq!(made["just-flake"]["features"]["images"]["enable"], true);
     assert_eq!(made["just-flake"]["features"]["images"]["justfile"], made["packages"]["images-just"]);
-    assert!(module(program, APP, "made").get("just-flake").is_none());
+    assert!(evaluate_module(program, APP, "made").get("just-flake").is_none());
 }
 
 /// A folder where the recipes find a Nix, a git and a quorate that write down how they are called.
-fn workplace(program: &Path, settings: &str) -> tempfile::TempDir {
+fn create_recipe_folder(program: &Path, settings: &str) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
-    let justfile = module(program, settings, "made.packages.images-just");
+    let justfile = evaluate_module(program, settings, "made.packages.images-just");
     let quorate = folder.path().join("quorate");
     let justfile = justfile
         .as_str()
@@ -557,7 +575,7 @@ fn workplace(program: &Path, settings: &str) -> tempfile::TempDir {
 }
 
 /// Runs a recipe: whether it succeeded, and what it called.
-fn run(just: &Path, folder: &Path, words: &[&str]) -> (bool, Vec<String>) {
+fn run_recipe(just: &Path, folder: &Path, words: &[&str]) -> (bool, Vec<String>) {
     let calls = folder.join("calls");
     let _ = fs::remove_file(&calls);
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
@@ -567,12 +585,12 @@ fn run(just: &Path, folder: &Path, words: &[&str]) -> (bool, Vec<String>) {
     (output.status.success(), calls)
 }
 
-fn verify(policy: &str, tag: &str) -> String {
+fn verify_call(policy: &str, tag: &str) -> String {
     format!("quorate [verify] [--policy] [{policy}] [ghcr.io/acme/app:{tag}]")
 }
 
-fn recipes(program: &Path, just: &Path) {
-    let folder = workplace(program, APP);
+fn check_recipes(program: &Path, just: &Path) {
+    let folder = create_recipe_folder(program, APP);
     let build =
         |system: &str| format!("nix [build] [.#imagesBySystem.{system}.app] [--out-link] [result-{system}]");
     let push = |system: &str, tag: &str| {
@@ -614,11 +632,11 @@ fn recipes(program: &Path, just: &Path) {
                 format!("quorate [promote] [--policy] [quorate.toml] [{candidate}] [--tag] [1.4.2]"),
             ],
         ),
-        (vec!["image-verify", "app"], vec![verify("quorate.toml", "latest")]),
+        (vec!["image-verify", "app"], vec![verify_call("quorate.toml", "latest")]),
     ] {
-        assert_eq!(run(just, folder.path(), &words), (true, calls), "{words:?}");
+        assert_eq!(run_recipe(just, folder.path(), &words), (true, calls), "{words:?}");
     }
-    let (done, calls) = run(just, folder.path(), &["image-assemble", "app", "pr-7"]);
+    let (done, calls) = run_recipe(just, folder.path(), &["image-assemble", "app", "pr-7"]);
     assert!(done);
     assert_eq!(calls[0], "nix [eval] [--json] [.#imageManifests.app]");
     let (call, plan) = calls[1].rsplit_once(" [").unwrap();
@@ -627,9 +645,9 @@ fn recipes(program: &Path, just: &Path) {
 
     // The policy that is named.
     let named = APP.replace("enable = true;", "enable = true; policy = \"ci/our policy's.toml\";");
-    let folder = workplace(program, &named);
-    let calls = run(just, folder.path(), &["image-verify", "app"]).1;
-    assert_eq!(calls, [verify("ci/our policy's.toml", "latest")]);
+    let folder = create_recipe_folder(program, &named);
+    let calls = run_recipe(just, folder.path(), &["image-verify", "app"]).1;
+    assert_eq!(calls, [verify_call("ci/our policy's.toml", "latest")]);
 
     // The login of each mode.
     for (mode, words) in [
@@ -641,40 +659,44 @@ fn recipes(program: &Path, just: &Path) {
         ),
     ] {
         let settings = APP.replace("enable = true;", &format!("enable = true; {mode}"));
-        let folder = workplace(program, &settings);
-        let calls = run(just, folder.path(), &["image-verify", "app"]).1;
+        let folder = create_recipe_folder(program, &settings);
+        let calls = run_recipe(just, folder.path(), &["image-verify", "app"]).1;
         assert_eq!(
             calls,
-            [verify("quorate.toml", "latest").replace("[verify] ", &format!("[verify] {words}"))]
+            [verify_call("quorate.toml", "latest").replace("[verify] ", &format!("[verify] {words}"))]
         );
         // Nobody is asked who we are to tell a digest.
-        let calls = run(just, folder.path(), &["image-digest", "app"]).1;
+        let calls = run_recipe(just, folder.path(), &["image-digest", "app"]).1;
         assert_eq!(calls[1], "quorate [push] [--dry-run] [result-x86_64-linux] [ghcr.io/acme/app]");
     }
 }
 
-fn words(program: &Path, just: &Path) {
-    let folder = workplace(program, APP);
+fn check_recipe_quoting(program: &Path, just: &Path) {
+    let folder = create_recipe_folder(program, APP);
     let none: Vec<String> = Vec::new();
     for name in ["web", "", "app\"; touch made; \"", "$(touch made)", "a*", "app'"] {
         for recipe in ["image-build", "image-push", "image-verify"] {
-            assert_eq!(run(just, folder.path(), &[recipe, name]), (false, none.clone()), "{recipe} {name:?}");
+            assert_eq!(
+                run_recipe(just, folder.path(), &[recipe, name]),
+                (false, none.clone()),
+                "{recipe} {name:?}"
+            );
         }
     }
     for tag in ["a b", "$(touch made)", "`touch made`", "'\"; touch made; #", "{{arch()}}"] {
-        let called = run(just, folder.path(), &["image-verify", "app", tag]).1;
-        assert_eq!(called, [verify("quorate.toml", tag)]);
+        let called = run_recipe(just, folder.path(), &["image-verify", "app", tag]).1;
+        assert_eq!(called, [verify_call("quorate.toml", tag)]);
     }
     assert!(!folder.path().join("made").exists());
     // One that fails fails the recipe; where all are tried, after the others.
-    assert!(!run(just, folder.path(), &["image-verify", "app", "fail"]).0);
-    assert!(!run(just, folder.path(), &["image-push-all", "fail"]).0);
+    assert!(!run_recipe(just, folder.path(), &["image-verify", "app", "fail"]).0);
+    assert!(!run_recipe(just, folder.path(), &["image-push-all", "fail"]).0);
 }
 
 /// `examples/jackpkgs`: a flake as a user writes it.
-fn example(program: &Path) {
+fn check_example(program: &Path) {
     let example = format!("import {ROOT}/tests/peers/nix/example.nix {ROOT}/examples/jackpkgs/flake.nix");
-    let all = value(
+    let all = evaluate_json(
         program,
         &format!(
             "with {example}; {{ names = builtins.attrNames flake.images; plans = flake.imageManifests; \
@@ -701,7 +723,7 @@ fn example(program: &Path) {
 
     let seed = format!("import {ROOT}/tests/peers/nix/example.nix {ROOT}/examples/nix-seed/flake.nix");
     let made = "{ names = builtins.attrNames flake.images; plan = flake.imageManifests.nix-seed; }";
-    let seed = value(program, &format!("with {seed}; {made}"));
+    let seed = evaluate_json(program, &format!("with {seed}; {made}"));
     assert_eq!(seed["names"], json!(["nix-seed", "nix-seed-aarch64"]));
     let policy = fs::read_to_string(format!("{ROOT}/examples/nix-seed/quorate.toml")).unwrap();
     assert!(policy.contains(&format!("repository = {}\n", seed["plan"]["repository"])));

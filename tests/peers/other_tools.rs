@@ -9,25 +9,27 @@ use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{RekorV1, Tuf, keyless_root};
-use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, said, succeed};
-use quorate_support::peers::registries::Registry;
-use quorate_support::peers::services::cosign_in;
+use quorate_support::peers::project::{
+    ARCHITECTURES, BuiltImage, COMMIT, PeerProject, combined_output, run_successfully,
+};
+use quorate_support::peers::registries::RealRegistry;
+use quorate_support::peers::services::cosign_command;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
-use crate::assemblers::{REGISTRIES, assemble, pushed};
-use crate::fulcio::{Keyless, SERVICES};
+use crate::assemblers::{REGISTRIES, assemble, push_builds};
+use crate::fulcio::{KEYLESS_PEERS, KeylessServices};
 use crate::keyless::ISSUER;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let [fulcio, ct_log, rekor, tsa, cosign] = SERVICES;
+    let [fulcio, ct_log, rekor, tsa, cosign] = KEYLESS_PEERS;
     let mut trials = Vec::new();
     for (registry, start) in REGISTRIES {
         let name = format!("the_manual_checks_a_record_with::cosign_and_kyverno_on_{}", registry.name());
         let needs = [registry, Peer::Kyverno, fulcio, ct_log, rekor, tsa, cosign];
         trials.push(peers.trial(&name, needs, move |[registry, kyverno, services @ ..]| {
             let [.., cosign] = services;
-            check_record(&start(registry), &Keyless::start(services), cosign, kyverno);
+            check_record(&start(registry), &KeylessServices::start(services), cosign, kyverno);
         }));
         for (target, start_target) in REGISTRIES {
             let name = format!("attachments_travel::from_{}_to_{}", registry.name(), target.name());
@@ -49,8 +51,8 @@ fn find_block(language: &str, text: &str) -> String {
 }
 
 /// Pushes and assembles a candidate, on which two builders vote. Returns its builds.
-fn prepare_release(project: &Project, registry: &Registry) -> Vec<Build> {
-    let builds = pushed(project, registry);
+fn prepare_release(project: &PeerProject, registry: &RealRegistry) -> Vec<BuiltImage> {
+    let builds = push_builds(project, registry);
     assemble(project, &project.candidate());
     for (build, (_, system)) in builds.iter().zip(ARCHITECTURES) {
         for builder in ["github", "garnix"] {
@@ -61,21 +63,21 @@ fn prepare_release(project: &Project, registry: &Registry) -> Vec<Build> {
 }
 
 /// A block of the page, with the repository and the issuer of this test.
-fn localize(block: &str, project: &Project, keyless: &Keyless) -> String {
-    block.replace("ghcr.io/acme/app", &project.image()).replace(ISSUER, keyless.issuer.name())
+fn localize(block: &str, project: &PeerProject, keyless: &KeylessServices) -> String {
+    block.replace("ghcr.io/acme/app", &project.repository()).replace(ISSUER, keyless.issuer.name())
 }
 
 /// The Kyverno CLI with the policy of the page.
 struct Kyverno<'a> {
     program: &'a Path,
-    project: &'a Project,
+    project: &'a PeerProject,
     policy: String,
     _tuf: Tuf,
 }
 
 impl<'a> Kyverno<'a> {
     /// Publishes the trusted root, and adds its address to the policy as the page describes.
-    fn new(program: &'a Path, project: &'a Project, keyless: &Keyless) -> Self {
+    fn new(program: &'a Path, project: &'a PeerProject, keyless: &KeylessServices) -> Self {
         let read = |name: &str| fs::read(keyless.services.path(name)).unwrap();
         let tuf = Tuf::start(&serde_json::from_slice(&read("trusted_root.json")).unwrap());
         // Kyverno also reads the files from before trusted roots existed.
@@ -108,13 +110,13 @@ impl<'a> Kyverno<'a> {
             .current_dir(self.project.path(""));
         let output = apply.env_clear().env("HOME", self.project.path("")).output().unwrap();
         let expected = if output.status.success() { "pass: 1, fail: 0" } else { "the image has no record" };
-        assert!(said(&output).contains(expected), "{}", said(&output));
+        assert!(combined_output(&output).contains(expected), "{}", combined_output(&output));
         output.status.success()
     }
 }
 
 /// Starts a Rekor v1, and adds it to the trusted root of the other services.
-fn start_rekor_v1(keyless: &Keyless) -> RekorV1 {
+fn start_rekor_v1(keyless: &KeylessServices) -> RekorV1 {
     let (log, file) = (RekorV1::start(), keyless.services.trusted_root());
     let mut root: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     let entry = keyless_root(&[], &[&log], &[], &[])["tlogs"][0].take();
@@ -124,28 +126,28 @@ fn start_rekor_v1(keyless: &Keyless) -> RekorV1 {
 }
 
 /// cosign and Kyverno accept a release only after the workflow of the page has recorded it.
-fn check_record(registry: &Registry, keyless: &Keyless, cosign: &Path, kyverno: &Path) {
+fn check_record(registry: &RealRegistry, keyless: &KeylessServices, cosign: &Path, kyverno: &Path) {
     let (rekor_v1, project) = (start_rekor_v1(keyless), keyless.services.project(registry));
     let builds = prepare_release(&project, registry);
-    let (candidate, release) = (project.candidate(), format!("{}:1.4.2", project.image()));
+    let (candidate, release) = (project.candidate(), format!("{}:1.4.2", project.repository()));
     let mut kyverno = Kyverno::new(kyverno, &project, keyless);
     let pod = ("containers", release.as_str());
     let line =
         localize(&find_block("sh", "cosign verify-attestation"), &project, keyless).replace("\\\n", "");
     let words: Vec<&str> = line.split_whitespace().skip(1).map(|word| word.trim_matches('\'')).collect();
     let run_cosign = |words: &[&str]| {
-        let mut verify = cosign_in(cosign, &project.path(""));
+        let mut verify = cosign_command(cosign, &project.path(""));
         verify.args(words).arg("--trusted-root").arg(keyless.services.trusted_root());
         let output = verify.output().unwrap();
-        if output.status.success() { Ok(()) } else { Err(said(&output)) }
+        if output.status.success() { Ok(()) } else { Err(combined_output(&output)) }
     };
     let promote = ["promote", candidate.as_str(), "--tag", "1.4.2", "--record"];
-    let fulcio = format!("http://{}", keyless.fulcio());
+    let fulcio = format!("http://{}", keyless.fulcio_address());
     let promote_as = |workflow: &str, more: &[&str]| {
         let job = github_job("acme/app", workflow, "refs/tags/v1.4.2", COMMIT);
         fs::write(project.path("token"), keyless.issuer.token(&job)).unwrap();
         let identity = ["--identity-token", "token", "--fulcio-url", fulcio.as_str()];
-        let report = project.json(0, &[&promote[..], &identity[..], more].concat());
+        let report = project.run_json(0, &[&promote[..], &identity[..], more].concat());
         assert_eq!(report["record"]["action"], "attached");
         report
     };
@@ -160,14 +162,14 @@ fn check_record(registry: &Registry, keyless: &Keyless, cosign: &Path, kyverno: 
     // One more vote leads to a new record.
     project.attest(0, &candidate, "basement", ARCHITECTURES[0].1, &builds[0], &[]);
     let report = promote_as("promote.yml", &in_rekor_v1);
-    let by_digest = format!("{}@{}", project.image(), report["image"]["digest"].as_str().unwrap());
+    let by_digest = format!("{}@{}", project.repository(), report["image"]["digest"].as_str().unwrap());
     // The policy does not apply to this image.
-    let sidecar = format!("{}-sidecar:1", project.image());
+    let sidecar = format!("{}-sidecar:1", project.repository());
     builds[0].image.push(registry.host(), "acme/app-sidecar", "1").unwrap();
     assert!(kyverno.admits(&[pod]));
     assert!(kyverno.admits(&[pod, ("initContainers", by_digest.as_str()), ("containers", sidecar.as_str())]));
     // The image of one platform has votes, but no record.
-    let platform = format!("{}@{}", project.image(), builds[0].image.manifest_digest);
+    let platform = format!("{}@{}", project.repository(), builds[0].image.manifest_digest);
     for list in ["containers", "initContainers", "ephemeralContainers"] {
         assert!(!kyverno.admits(&[pod, (list, platform.as_str())]), "{list}");
     }
@@ -177,20 +179,21 @@ fn check_record(registry: &Registry, keyless: &Keyless, cosign: &Path, kyverno: 
     project.run(0, &["key", "generate", "record.key"]);
     let with_key = [&words[..words.len() - 4], &["--key", "record.key.pub"]].concat();
     assert!(run_cosign(&with_key).is_err());
-    project.json(0, &[&promote[..], &["--key", "record.key"]].concat());
+    project.run_json(0, &[&promote[..], &["--key", "record.key"]].concat());
     run_cosign(&with_key).unwrap();
 }
 
 /// cosign and oras find at the target what they attached at the source.
-fn copy_attachments(source: &Registry, target: &Registry, cosign: &Path, oras: &Path) {
-    let project = Project::at(source);
+fn copy_attachments(source: &RealRegistry, target: &RealRegistry, cosign: &Path, oras: &Path) {
+    let project = PeerProject::logged_in_to(source);
     let builds = prepare_release(&project, source);
     let index = String::from_utf8(project.run(0, &["resolve", &project.candidate()])).unwrap();
     let (index, amd64, arm64) =
         (index.trim(), &builds[0].image.manifest_digest, builds[1].image.manifest_digest.as_str());
-    let (from, to) = (project.image(), format!("{}/acme/production", target.host()));
+    let (from, to) = (project.repository(), format!("{}/acme/production", target.host()));
     let run = |program: &Path, arguments: &[&str]| {
-        String::from_utf8(succeed(cosign_in(program, &project.path("")).args(arguments))).unwrap()
+        String::from_utf8(run_successfully(cosign_command(program, &project.path("")).args(arguments)))
+            .unwrap()
     };
     fs::write(project.path("sbom.json"), r#"{"spdxVersion":"SPDX-2.3"}"#).unwrap();
     let attach = ["attach", "--plain-http", "--artifact-type", "application/spdx+json", "--format", "json"];
@@ -214,7 +217,7 @@ fn copy_attachments(source: &Registry, target: &Registry, cosign: &Path, oras: &
     let policy = policy.replacen(&format!("{from}\""), &format!("{to}\"\nnames = [\"{from}\"]"), 1);
     fs::write(project.path("quorate.toml"), policy).unwrap();
     for action in ["copied", "present"] {
-        let report = project.json(0, &["promote", &project.candidate(), "--to", &to, "--tag", "1.4.2"]);
+        let report = project.run_json(0, &["promote", &project.candidate(), "--to", &to, "--tag", "1.4.2"]);
         let attachments = report["copied"]["attachments"].as_array().unwrap();
         assert_eq!(attachments.iter().map(|one| &one["action"]).collect::<Vec<_>>(), [action; 4], "{report}");
     }
@@ -235,5 +238,5 @@ fn copy_attachments(source: &Registry, target: &Registry, cosign: &Path, oras: &
         fs::read(project.path("pulled/sbom.json")).unwrap(),
         fs::read(project.path("sbom.json")).unwrap()
     );
-    project.json(0, &["verify", &format!("{to}:1.4.2")]);
+    project.run_json(0, &["verify", &format!("{to}:1.4.2")]);
 }

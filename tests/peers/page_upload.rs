@@ -5,7 +5,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use libtest_mimic::Trial;
-use quorate_support::peers::project::succeed;
+use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -28,7 +28,8 @@ fn attach_pages(bash: &Path) {
         let mut script = Command::new(bash);
         script.arg(root.join(".github/actions/page/attach.sh")).arg(path(name)).env("PATH", programs);
         script.env("SEEN", folder.path()).env("RELEASES", "https://api.example/repos/acme/app/releases");
-        String::from_utf8(succeed(script.env("TAG", "v1.4.2").env("TOKEN", "release-secret"))).unwrap()
+        String::from_utf8(run_successfully(script.env("TAG", "v1.4.2").env("TOKEN", "release-secret")))
+            .unwrap()
     };
     fs::write(path("immutable"), "").unwrap();
     assert_eq!(attach("app.html"), "https://downloads.example/app.html\n");

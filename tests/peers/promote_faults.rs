@@ -4,7 +4,7 @@ use std::sync::Mutex;
 
 use libtest_mimic::Trial;
 use quorate_bed::Registry as Front;
-use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::promote_faults;
 
@@ -24,8 +24,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name, [Peer::DockerRegistry], move |[program]| {
             let registries = Mutex::new(Vec::new());
             scenario(&|_| {
-                let registry = Registry::distribution(program, &Access::Open);
-                let opened = (Front::proxy_to(registry.host()), registry.referrers);
+                let registry = RealRegistry::start_distribution(program, &RegistryAccess::Open);
+                let opened = (Front::proxy_to(registry.host()), registry.has_referrers_api);
                 // They end with the trial.
                 registries.lock().unwrap().push(registry);
                 opened

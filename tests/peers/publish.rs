@@ -11,9 +11,9 @@ use libtest_mimic::Trial;
 use quorate_bed::image::minimal_elf;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
-use quorate_support::peers::project::succeed;
+use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ARM64, Run, TestEnv, cell};
+use quorate_support::{AMD64, ARM64, ProgramOutput, TestEnv, describe_cell};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -22,14 +22,18 @@ const PROJECT: &str = "Acme/quorate";
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("publish::an_image_releases_itself", [Peer::Bash, Peer::Crane], |[_, crane]| {
-            release(crane)
+            release_own_image(crane)
         }),
-        peers.trial("publish::the_release_before_promotes", [Peer::Bash], |_| gate()),
-        peers.trial("publish::the_image_follows_from_the_program", [Peer::Bash], |_| deterministic()),
-        peers.trial("publish::a_program_that_could_not_start_gets_no_image", [Peer::Bash], |_| startable()),
-        peers.trial("publish::archives_are_where_binstall_looks", [Peer::Bash], |_| binstall()),
+        peers.trial("publish::the_release_before_promotes", [Peer::Bash], |_| build_previous_release()),
+        peers.trial("publish::the_image_follows_from_the_program", [Peer::Bash], |_| {
+            check_deterministic_images()
+        }),
+        peers.trial("publish::a_program_that_could_not_start_gets_no_image", [Peer::Bash], |_| {
+            check_startable_programs()
+        }),
+        peers.trial("publish::archives_are_where_binstall_looks", [Peer::Bash], |_| check_binstall_names()),
         peers.trial("publish::packages_follow_from_the_archives", [Peer::Bash], |_| same_packages()),
-        peers.trial("publish::jobs_download_the_pinned_program", [Peer::Bash], |_| download()),
+        peers.trial("publish::jobs_download_the_pinned_program", [Peer::Bash], |_| download_program()),
         peers.trial("publish::a_repeated_job_stages_the_remaining_npm_packages", [Peer::Bash], |_| {
             stage_on_npm()
         }),
@@ -37,28 +41,28 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 }
 
 /// Makes the images of both architectures, below `folder`.
-fn images(folder: &Path) {
+fn make_images(folder: &Path) {
     for (architecture, _) in [AMD64, ARM64] {
         let program = folder.join(format!("program-{architecture}"));
         fs::write(&program, minimal_elf(architecture)).unwrap();
         let image = folder.join(format!("image-{architecture}"));
-        succeed(dist().arg("image").args([&program, Path::new(architecture), &image]));
+        run_successfully(dist_command().arg("image").args([&program, Path::new(architecture), &image]));
     }
 }
 
-fn dist() -> Command {
+fn dist_command() -> Command {
     Command::new(format!("{ROOT}/.ci/dist"))
 }
 
-fn release(crane: &Path) {
-    let env = TestEnv::open();
+fn release_own_image(crane: &Path) {
+    let env = TestEnv::start();
     let issuer = Issuer::start("https://token.actions.githubusercontent.com");
     let fulcio = Fulcio::start(&[&issuer]);
     let root = keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]);
     env.write("root.json", root.to_string());
-    images(env.folder());
-    packages(env.folder());
-    let head = succeed(Command::new("git").args(["-C", ROOT, "rev-parse", "HEAD"]));
+    make_images(env.folder());
+    make_packages(env.folder());
+    let head = run_successfully(Command::new("git").args(["-C", ROOT, "rev-parse", "HEAD"]));
     let commit = String::from_utf8(head).unwrap().trim().to_owned();
     let image = format!("{}/acme/quorate", env.host());
     let tag = format!("v{VERSION}");
@@ -68,7 +72,7 @@ fn release(crane: &Path) {
         let git_ref = format!("refs/tags/{git_tag}");
         let job = github_job(PROJECT, "publish.yml", &git_ref, &commit);
         env.write("job.token", issuer.token(&job));
-        let mut command = env.script(Path::new(ROOT).join(".ci/publish").as_path(), words);
+        let mut command = env.script_command(Path::new(ROOT).join(".ci/publish").as_path(), words);
         command
             .env("IMAGE", &image)
             .env_remove("POLICY")
@@ -83,7 +87,7 @@ fn release(crane: &Path) {
             .env("QUORATE_SEQUENCE", "1763700000")
             .env("QUORATE_SOURCE_URI", format!("git+https://github.com/{PROJECT}"))
             .env("QUORATE_REF", git_ref);
-        Run::of(&mut command)
+        ProgramOutput::from_command(&mut command)
     };
     let named = |tag: &str| {
         let run = env.quorate(&["resolve", &format!("{image}:{tag}")]);
@@ -93,7 +97,7 @@ fn release(crane: &Path) {
     // A tag that is not the version: nothing is asked of anybody.
     let run = publish("v99.0.0", &["candidate", "."]).exits(2);
     assert!(run.stderr.contains(&format!("the tag is v99.0.0, and Cargo.toml has version {VERSION}")));
-    assert!(env.bed.registry.log().is_empty());
+    assert!(env.bed.registry.requests().is_empty());
 
     // A candidate is no release.
     let run = publish(&tag, &["candidate", "."]).exits(0);
@@ -105,12 +109,12 @@ fn release(crane: &Path) {
     assert_eq!((named("latest"), named(VERSION)), (Some(candidate.clone()), Some(candidate)));
 
     // Once more: the candidate is written again, by tag and by digest, and nothing else; no vote is signed anew.
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     publish(&tag, &["candidate", "."]).exits(0);
     let (candidate, logged) = (format!("/manifests/git-{commit}"), env.bed.registry.writes());
     let is_candidate = |path: &str| path.contains(&candidate) || path.contains("/manifests/sha256:");
     assert!(logged.iter().all(|write| is_candidate(&write.path)), "{logged:?}");
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     publish(&tag, &["promote"]).exits(0);
     assert!(env.bed.registry.writes().is_empty(), "{:?}", env.bed.registry.writes());
 
@@ -120,12 +124,12 @@ fn release(crane: &Path) {
     env.write("quorate.toml", policy.replace("publish.yml", "other.yml"));
     let verified = env.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(1).json();
     assert_eq!(
-        (verified["verdict"].as_str(), cell(&verified, "linux/amd64", "github").as_str()),
+        (verified["verdict"].as_str(), describe_cell(&verified, "linux/amd64", "github").as_str()),
         (Some("short"), "missing")
     );
     env.write("quorate.toml", policy);
     let verified = env.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(0).json();
-    assert_eq!(cell(&verified, "linux/arm64", "github"), "counted");
+    assert_eq!(describe_cell(&verified, "linux/arm64", "github"), "counted");
 
     // The votes cover every package, as CONTRIBUTING.md describes.
     fs::copy(env.path("quorate.toml"), env.path("release.toml")).unwrap();
@@ -133,26 +137,26 @@ fn release(crane: &Path) {
     let (_, section) = page.split_once("### Check the published files").unwrap();
     let check = section.split("```").nth(1).unwrap().strip_prefix("sh").unwrap().replace("VERSION", VERSION);
     let check = check.replace("ghcr.io/OWNER/quorate", &image).replace("crane", crane.to_str().unwrap());
-    let run = || Run::of(&mut env.script("bash".as_ref(), &["-c", &check]));
+    let run = || ProgramOutput::from_command(&mut env.script_command("bash".as_ref(), &["-c", &check]));
     assert!(run().exits(0).stdout.contains("_amd64.deb: OK"));
     env.write(&format!("quorate_{VERSION}_amd64.deb"), "another package");
     run().exits(1);
 }
 
 /// Makes the archives and packages of all targets, with a script as the program. Returns `SHA256SUMS`.
-fn packages(folder: &Path) -> String {
+fn make_packages(folder: &Path) -> String {
     let archives = r#"for name in quorate-v$0-{x86_64,aarch64}-{unknown-linux-musl,apple-darwin}; do
         mkdir -p "$name"/{man,completions}
         touch "$name"/{LICENSE,THIRD-PARTY-LICENSES,README.md,man/quorate.1,completions/quorate.{bash,fish,zsh}}
         printf '#!/bin/sh\necho %s\n' "$name" | install /dev/stdin "$name/quorate"
         tar --create --sort=name --mtime=@0 "$name" | gzip --no-name >"$name.tar.gz"
     done"#;
-    succeed(Command::new("bash").args(["-euc", archives, VERSION]).current_dir(folder));
-    String::from_utf8(succeed(dist().arg("packages").arg(folder))).unwrap()
+    run_successfully(Command::new("bash").args(["-euc", archives, VERSION]).current_dir(folder));
+    String::from_utf8(run_successfully(dist_command().arg("packages").arg(folder))).unwrap()
 }
 
 fn same_packages() {
-    let [one, two] = [(); 2].map(|()| packages(tempfile::tempdir().unwrap().path()));
+    let [one, two] = [(); 2].map(|()| make_packages(tempfile::tempdir().unwrap().path()));
     assert_eq!(one, two);
     let number = |end: &str| one.lines().filter(|line| line.ends_with(end)).count();
     assert_eq!([".tar.gz", ".whl", ".tgz", ".deb"].map(number), [4, 4, 5, 2]);
@@ -161,8 +165,8 @@ fn same_packages() {
 
 /// A stand-in for npm has one package published and one staged, and prints what it is asked to stage.
 fn stage_on_npm() {
-    let env = TestEnv::open();
-    packages(env.folder());
+    let env = TestEnv::start();
+    make_packages(env.folder());
     let npm = format!(
         r#"#!/bin/sh
         case "$*" in
@@ -176,14 +180,14 @@ fn stage_on_npm() {
     fs::create_dir(env.path("tools")).unwrap();
     env.write("tools/npm", npm);
     fs::set_permissions(env.path("tools/npm"), fs::Permissions::from_mode(0o755)).unwrap();
-    let mut publish = env.script(Path::new(ROOT).join(".ci/publish").as_path(), &["npm", "."]);
+    let mut publish = env.script_command(Path::new(ROOT).join(".ci/publish").as_path(), &["npm", "."]);
     publish
         .env("PATH", format!("{}:{}", env.path("tools").display(), std::env::var("PATH").unwrap()))
         .env_remove("POLICY")
         .env("GITHUB_REPOSITORY", PROJECT)
         .env("GITHUB_REF_NAME", format!("v{VERSION}"))
         .env("GITHUB_SHA", quorate_support::COMMIT);
-    let printed = Run::of(&mut publish).exits(0).stdout;
+    let printed = ProgramOutput::from_command(&mut publish).exits(0).stdout;
     let mut staged: Vec<&str> = printed.lines().filter_map(|line| line.strip_prefix("staging ")).collect();
     staged.sort_unstable();
     assert_eq!(
@@ -193,14 +197,14 @@ fn stage_on_npm() {
 }
 
 /// The GitHub action and the GitLab component, on a machine without `quorate`.
-fn download() {
+fn download_program() {
     let folder = tempfile::tempdir().unwrap();
-    packages(folder.path());
+    make_packages(folder.path());
     let bash = |script: &str| {
         let mut bash = Command::new("bash");
         bash.args(["-ec", script]).current_dir(&folder).env("ROOT", ROOT).env("SOURCE", ROOT);
         bash.env("PATH", format!("{}/tools:/usr/bin:/bin", folder.path().display()));
-        Run::of(bash.env("QUORATE_JOB_SOURCE", "git.example/acme/quorate@0123"))
+        ProgramOutput::from_command(bash.env("QUORATE_JOB_SOURCE", "git.example/acme/quorate@0123"))
     };
     bash(r#"(cd "$ROOT" && cp -r --parents .ci Cargo.toml .github/actions/setup templates "$OLDPWD")
         git init --quiet && git -c user.name=a -c user.email=a@r.example commit --quiet --allow-empty --message one
@@ -226,14 +230,14 @@ fn download() {
 }
 
 /// The program that promotes is built from the last version tag before this commit, if there is one.
-fn gate() {
-    let env = TestEnv::open();
+fn build_previous_release() {
+    let env = TestEnv::start();
     fs::create_dir_all(env.path("project/.ci")).unwrap();
     fs::copy(format!("{ROOT}/.ci/publish"), env.path("project/.ci/publish")).unwrap();
     let git = |words: &[&str]| {
         let mut git = Command::new("git");
         git.args(["-c", "user.name=a", "-c", "user.email=a@r.example"]).args(words);
-        succeed(git.current_dir(env.path("project")).env("HOME", env.folder()));
+        run_successfully(git.current_dir(env.path("project")).env("HOME", env.folder()));
     };
     // A stand-in for cargo: the program is the version of its source.
     fs::create_dir(env.path("tools")).unwrap();
@@ -251,17 +255,17 @@ fn gate() {
         git(&["tag", version]);
         let gate = env.path(&format!("gate-{version}"));
         let mut publish = Command::new(env.path("project/.ci/publish"));
-        succeed(publish.arg("gate").arg(&gate).env("PATH", &path).env("HOME", env.folder()));
+        run_successfully(publish.arg("gate").arg(&gate).env("PATH", &path).env("HOME", env.folder()));
         assert_eq!(fs::read_to_string(gate.join("bin/quorate")).unwrap(), before, "{version}");
     }
 }
 
-fn deterministic() {
-    let env = TestEnv::open();
+fn check_deterministic_images() {
+    let env = TestEnv::start();
     let digests = ["one", "two"].map(|name| {
         let folder = env.path(name);
         fs::create_dir(&folder).unwrap();
-        images(&folder);
+        make_images(&folder);
         [AMD64, ARM64].map(|(architecture, _)| {
             let image = folder.join(format!("image-{architecture}"));
             let pushed = env.quorate(&[
@@ -279,17 +283,17 @@ fn deterministic() {
     });
     assert_eq!(digests[0], digests[1]);
     assert_ne!(digests[0][0], digests[0][1]);
-    assert!(env.bed.registry.log().is_empty());
+    assert!(env.bed.registry.requests().is_empty());
 }
 
 /// An image has no C library, and a node starts programs of its own architecture.
-fn startable() {
+fn check_startable_programs() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| folder.path().join(name);
     fs::write(file("arm64"), minimal_elf("arm64")).unwrap();
     fs::write(file("script"), "#!/bin/sh\n").unwrap();
     let image = |program: &Path, architecture: &str| {
-        dist().arg("image").args([program, Path::new(architecture), &file("image")]).output().unwrap()
+        dist_command().arg("image").args([program, Path::new(architecture), &file("image")]).output().unwrap()
     };
     for (program, architecture, why) in [
         (Path::new(env!("CARGO_BIN_EXE_quorate")), "amd64", "needs the C library"),
@@ -307,7 +311,7 @@ fn startable() {
 
 /// The archive of each target that the workflow builds has the name and the folder in it that
 /// `cargo binstall` is told of.
-fn binstall() {
+fn check_binstall_names() {
     let manifest: toml::Table = fs::read_to_string(format!("{ROOT}/Cargo.toml")).unwrap().parse().unwrap();
     let told = &manifest["package"]["metadata"]["binstall"];
     let workflow = fs::read_to_string(format!("{ROOT}/.github/workflows/publish.yml")).unwrap();
@@ -336,7 +340,7 @@ fn binstall() {
             let text = told[field].as_str().unwrap().to_owned();
             values.iter().fold(text, |text, (key, value)| text.replace(&format!("{{ {key} }}"), value))
         };
-        let name = String::from_utf8(succeed(dist().args(["name", target]))).unwrap();
+        let name = String::from_utf8(run_successfully(dist_command().args(["name", target]))).unwrap();
         let name = name.trim();
         assert_eq!(
             fill("pkg-url"),

@@ -7,8 +7,8 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::{client, image};
 use quorate_support::peers::clients::Skopeo;
-use quorate_support::peers::project::{ARCHITECTURES, Project, REPOSITORY, succeed};
-use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::project::{ARCHITECTURES, PeerProject, REPOSITORY, run_successfully};
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
@@ -16,55 +16,63 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::Vectors, Peer::DockerRegistry, Peer::Skopeo, Peer::Buildah];
     let pushed = peers.trial("push::golden_images", needs, |[vectors, registry, skopeo, buildah]| {
         let golden = vectors.join("nix2container");
-        golden_images(&golden, &Registry::distribution(registry, &Access::Open), skopeo, buildah);
+        push_golden_images(
+            &golden,
+            &RealRegistry::start_distribution(registry, &RegistryAccess::Open),
+            skopeo,
+            buildah,
+        );
     });
     let needs = [Peer::Vectors, Peer::DockerRegistry];
     let guarded = peers.trial("push::over_tls_with_a_password", needs, |[vectors, registry]| {
-        logged_in(&vectors.join("nix2container"), &Registry::distribution(registry, &Access::TlsPassword));
+        push_with_login(
+            &vectors.join("nix2container"),
+            &RealRegistry::start_distribution(registry, &RegistryAccess::TlsPassword),
+        );
     });
     let forge = peers.trial("push::to_gitea", [Peer::Vectors, Peer::Gitea], |[vectors, registry]| {
-        logged_in(&vectors.join("nix2container"), &Registry::gitea(registry));
+        push_with_login(&vectors.join("nix2container"), &RealRegistry::start_gitea(registry));
     });
     vec![pushed, guarded, forge]
 }
 
 /// As it is and compressed, to a registry that asks who is there.
-fn logged_in(golden: &Path, registry: &Registry) {
-    let project = Project::at(registry);
-    let store = Store::new(golden, &project);
+fn push_with_login(golden: &Path, registry: &RealRegistry) {
+    let project = PeerProject::logged_in_to(registry);
+    let store = GoldenStore::new(golden, &project);
     for options in [["--compress", "none"], ["--compress", "gzip"]] {
         let pushed = store.push(&project, "amd64", &options);
-        let name = format!("{}@{}", project.image(), pushed["image"]["digest"].as_str().unwrap());
+        let name = format!("{}@{}", project.repository(), pushed["image"]["digest"].as_str().unwrap());
         project.run(0, &["resolve", &name]);
     }
 }
 
 /// The golden store paths, below a folder of the project.
-struct Store<'a> {
+struct GoldenStore<'a> {
     golden: &'a Path,
     root: std::path::PathBuf,
 }
 
-impl<'a> Store<'a> {
-    fn new(golden: &'a Path, project: &Project) -> Self {
+impl<'a> GoldenStore<'a> {
+    fn new(golden: &'a Path, project: &PeerProject) -> Self {
         let root = project.path("root");
         fs::create_dir_all(root.join("nix/store")).unwrap();
         let mut tar = Command::new("tar");
         tar.arg("-xpf").arg(golden.join("store.tar")).arg("-C").arg(root.join("nix/store"));
-        succeed(&mut tar);
+        run_successfully(&mut tar);
         Self { golden, root }
     }
 
-    fn push(&self, project: &Project, architecture: &str, options: &[&str]) -> Value {
-        let target = format!("{}:git-1", project.image());
+    fn push(&self, project: &PeerProject, architecture: &str, options: &[&str]) -> Value {
+        let target = format!("{}:git-1", project.repository());
         let mut command = project.command(&["push"]);
         command.arg(self.golden.join(architecture).join("image.json")).args([&target, "--suffix", "arch"]);
         command.arg("--store-root").arg(&self.root).args(options).args(["-o", "json"]);
-        serde_json::from_slice(&succeed(&mut command)).unwrap()
+        serde_json::from_slice(&run_successfully(&mut command)).unwrap()
     }
 }
 
-impl Drop for Store<'_> {
+impl Drop for GoldenStore<'_> {
     /// Store paths are read-only, which only root can remove as it is.
     fn drop(&mut self) {
         let _ = Command::new("chmod").args(["-R", "u+w"]).arg(&self.root).status();
@@ -72,9 +80,9 @@ impl Drop for Store<'_> {
 }
 
 /// Configuration and layers are the golden ones to the byte; skopeo and buildah take the image.
-fn golden_images(golden: &Path, registry: &Registry, skopeo: &Path, buildah: &Path) {
-    let project = Project::at(registry);
-    let store = Store::new(golden, &project);
+fn push_golden_images(golden: &Path, registry: &RealRegistry, skopeo: &Path, buildah: &Path) {
+    let project = PeerProject::logged_in_to(registry);
+    let store = GoldenStore::new(golden, &project);
     for (architecture, _) in ARCHITECTURES {
         let plain = ["--compress", "none", "--dry-run"];
         let foretold = store.push(&project, architecture, &plain)["image"]["digest"].clone();
@@ -94,13 +102,13 @@ fn golden_images(golden: &Path, registry: &Registry, skopeo: &Path, buildah: &Pa
             assert_eq!(blob(&layer["digest"]), tar, "{hex}");
         }
 
-        let reference = format!("{}:git-1-{architecture}", project.image());
+        let reference = format!("{}:git-1-{architecture}", project.repository());
         let client = Skopeo::new(skopeo, registry, &project);
-        assert_eq!(image::digest(&client.raw(&reference)), foretold.as_str().unwrap());
+        assert_eq!(image::digest(&client.fetch_manifest(&reference)), foretold.as_str().unwrap());
         let mut inspect = Command::new(skopeo);
         inspect.args(["--insecure-policy", "inspect", "--tls-verify=false", "--override-os", "linux"]);
         inspect.args(["--override-arch", architecture]).arg(format!("docker://{reference}"));
-        let inspected: Value = serde_json::from_slice(&succeed(&mut inspect)).unwrap();
+        let inspected: Value = serde_json::from_slice(&run_successfully(&mut inspect)).unwrap();
         assert_eq!(inspected["Digest"], foretold);
         assert_eq!(inspected["Architecture"], architecture);
         assert_eq!(inspected["Layers"].as_array().unwrap().len(), 2);
@@ -109,8 +117,8 @@ fn golden_images(golden: &Path, registry: &Registry, skopeo: &Path, buildah: &Pa
         pull.arg("--root").arg(project.path("storage")).arg("--runroot").arg(project.path("run"));
         pull.args(["--storage-driver", "vfs", "pull", "--tls-verify=false", "--policy", "always"]);
         pull.args(["--arch", architecture, &reference]).env("HOME", project.path(""));
-        pull.env("REGISTRY_AUTH_FILE", project.login());
-        let id = String::from_utf8(succeed(&mut pull)).unwrap();
+        pull.env("REGISTRY_AUTH_FILE", project.auth_file());
+        let id = String::from_utf8(run_successfully(&mut pull)).unwrap();
         assert_eq!(format!("sha256:{}", id.trim()), pushed["configDigest"].as_str().unwrap());
     }
 }

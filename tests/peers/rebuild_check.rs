@@ -4,7 +4,7 @@ use std::fs;
 
 use libtest_mimic::Trial;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{Run, TestEnv, build, git};
+use quorate_support::{ProgramOutput, TestEnv, build_image, run_git};
 use serde_json::{Value, json};
 
 use crate::reproducible::architecture;
@@ -27,8 +27,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 }
 
 fn create_checkout() -> TestEnv {
-    let env = TestEnv::open();
-    git(env.folder(), &["init", "--quiet", "app"]);
+    let env = TestEnv::start();
+    run_git(env.folder(), &["init", "--quiet", "app"]);
     env
 }
 
@@ -37,13 +37,15 @@ fn commit_build(env: &TestEnv, commands: &str) {
         "app/build-image",
         format!("mkdir -p root/etc\n{commands}{}", PACK.replace("ARCHITECTURE", architecture().0)),
     );
-    git(&env.path("app"), &["add", "--all"]);
-    git(&env.path("app"), &["commit", "--quiet", "--message", "build"]);
+    run_git(&env.path("app"), &["add", "--all"]);
+    run_git(&env.path("app"), &["commit", "--quiet", "--message", "build"]);
 }
 
-fn check(env: &TestEnv, more: &[&str]) -> Run {
+fn check(env: &TestEnv, more: &[&str]) -> ProgramOutput {
     let mut command = env.command(&[&["rebuild", "--check", "--min-free", "0"], more].concat());
-    Run::of(command.current_dir(env.path("app")).env("QUORATE_REBUILD_STATE", env.path("state")))
+    ProgramOutput::from_command(
+        command.current_dir(env.path("app")).env("QUORATE_REBUILD_STATE", env.path("state")),
+    )
 }
 
 fn fix_a_build() {
@@ -71,11 +73,11 @@ fn fix_a_build() {
 }
 
 fn warn_about_drift() {
-    let (env, base) = (create_checkout(), build(architecture().0, "base"));
+    let (env, base) = (create_checkout(), build_image(architecture().0, "base"));
     let digest = base.push(&env.host(), "acme/app", "base").unwrap();
     env.write(
         "app/Dockerfile",
-        format!("FROM {} AS app\nRUN pip install -r requirements.txt\n", env.at("base")),
+        format!("FROM {} AS app\nRUN pip install -r requirements.txt\n", env.reference("base")),
     );
     env.write("app/requirements.txt", "bottle\n");
     commit_build(&env, "echo app:!:99999:::::: >root/etc/shadow");
@@ -86,7 +88,7 @@ fn warn_about_drift() {
     };
     let expected = |digest: &str| {
         json!([
-            ["unpinned-base", 1, format!("FROM {}@{digest} AS app", env.at("base"))],
+            ["unpinned-base", 1, format!("FROM {}@{digest} AS app", env.reference("base"))],
             ["unpinned-packages", 2, "bottle==VERSION"],
             ["late-shadow-day", null, "ARG SOURCE_DATE_EPOCH"],
         ])
@@ -97,12 +99,12 @@ fn warn_about_drift() {
 
 fn fail_to_build() {
     let env = create_checkout();
-    check(&env, &[]).exits(2).says("git commit");
-    git(&env.path("app"), &["commit", "--quiet", "--allow-empty", "--message", "empty"]);
-    check(&env, &[]).exits(2).says("no script `build-image`");
+    check(&env, &[]).exits(2).fails_with("git commit");
+    run_git(&env.path("app"), &["commit", "--quiet", "--allow-empty", "--message", "empty"]);
+    check(&env, &[]).exits(2).fails_with("no script `build-image`");
     check(&env, &["--build", "echo no compiler; exit 1"])
         .exits(3)
         .mentions("| no compiler")
         .mentions("--network");
-    check(&env, &["--every", "1m"]).exits(2).says("cannot be used with");
+    check(&env, &["--every", "1m"]).exits(2).fails_with("cannot be used with");
 }

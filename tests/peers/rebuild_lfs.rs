@@ -5,8 +5,8 @@ use std::fs;
 use libtest_mimic::Trial;
 use quorate_support::git_server::GitServer;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::upstream::{Upstream, detail};
-use quorate_support::{Run, SOURCE, build, git};
+use quorate_support::upstream::{UpstreamProject, first_build_detail};
+use quorate_support::{ProgramOutput, SOURCE, build_image, run_git};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
@@ -17,16 +17,16 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 }
 
 /// Adds the LFS file `model.bin` to a repository. Its content is the name of the repository.
-fn add_model(project: &Upstream, repository: &str) {
+fn add_model(project: &UpstreamProject, repository: &str) {
     let folder = project.env.path(repository);
-    git(&folder, &["lfs", "install", "--local"]);
-    git(&folder, &["lfs", "track", "*.bin"]);
+    run_git(&folder, &["lfs", "install", "--local"]);
+    run_git(&folder, &["lfs", "track", "*.bin"]);
     project.env.write(&format!("{repository}/model.bin"), repository);
-    git(&folder, &["add", "--all"]);
-    git(&folder, &["commit", "--quiet", "--message", "model"]);
+    run_git(&folder, &["add", "--all"]);
+    run_git(&folder, &["commit", "--quiet", "--message", "model"]);
 }
 
-fn build_from(project: &Upstream, server: &GitServer, more: &[&str]) -> Run {
+fn build_from(project: &UpstreamProject, server: &GitServer, more: &[&str]) -> ProgramOutput {
     let script = "touch model.bin; test -z \"$(git status --porcelain)\"; find . -name model.bin | sort | xargs cat >~/seen; \
         cp image.tar \"$RESULT\"";
     let source = server.url("origin");
@@ -36,14 +36,14 @@ fn build_from(project: &Upstream, server: &GitServer, more: &[&str]) -> Run {
 }
 
 fn all_files() {
-    let project = Upstream::new();
+    let project = UpstreamProject::new();
     let server = GitServer::start(project.env.folder());
-    git(project.env.folder(), &["init", "--quiet", "theme"]);
+    run_git(project.env.folder(), &["init", "--quiet", "theme"]);
     add_model(&project, "theme");
     project.git(&["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", "../theme", "theme"]);
     project.env.write("origin/.lfsconfig", "[lfs]\nfetchexclude = model.bin\n");
     add_model(&project, "origin");
-    project.release_image(&build("amd64", "one").docker_archive());
+    project.release_image(&build_image("amd64", "one").docker_archive());
     build_from(&project, &server, &[]).exits(0);
     assert_eq!(project.read("seen"), "origintheme");
 
@@ -56,17 +56,17 @@ fn all_files() {
     fs::remove_file(project.env.path("seen")).unwrap();
     fs::remove_dir_all(project.env.path("theme/.git/lfs/objects")).unwrap();
     let run = build_from(&project, &server, &[]).exits(3);
-    assert!(detail(&run).contains("cannot fetch the LFS files"), "{}", run.stdout);
+    assert!(first_build_detail(&run).contains("cannot fetch the LFS files"), "{}", run.stdout);
     assert!(!project.env.path("seen").exists());
 }
 
 fn other_server() {
     for key in ["lfs.url", "remote.origin.lfsurl"] {
-        let project = Upstream::new();
+        let project = UpstreamProject::new();
         let [server, other] = [(); 2].map(|()| GitServer::start(project.env.folder()));
         project.git(&["config", "--file", ".lfsconfig", key, &other.url("origin.git/info/lfs")]);
         add_model(&project, "origin");
-        project.release_image(&build("amd64", "one").docker_archive());
+        project.release_image(&build_image("amd64", "one").docker_archive());
         build_from(&project, &server, &[]).exits(2).mentions(&format!("`--git-host {}`", other.host()));
         assert_eq!(other.connections(), 0);
         build_from(&project, &server, &["--git-host", &other.host()]).exits(0);

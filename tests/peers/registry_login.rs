@@ -7,10 +7,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use libtest_mimic::Trial;
-use quorate_bed::{Authority, Fault, FaultAction};
+use quorate_bed::{Fault, FaultAction, TlsAuthority};
 use quorate_support::peers::clients::Skopeo;
-use quorate_support::peers::project::{ARCHITECTURES, Build, Project, said, succeed};
-use quorate_support::peers::registries::{Access, Registry, tokens};
+use quorate_support::peers::project::{
+    ARCHITECTURES, BuiltImage, PeerProject, combined_output, run_successfully,
+};
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess, start_token_service};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
@@ -21,25 +23,25 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             "strangers_are_refused_by_docker_registry_with_a_password",
             needs,
             |[program, skopeo]| {
-                let registry = Registry::distribution(program, &Access::TlsPassword);
-                strangers_are_refused(&Publisher::open(&registry, skopeo));
+                let registry = RealRegistry::start_distribution(program, &RegistryAccess::TlsPassword);
+                strangers_are_refused(&Publisher::start(&registry, skopeo));
             },
         ),
         peers.trial("strangers_are_refused_by_docker_registry_with_tokens", needs, |[program, skopeo]| {
-            let service = tokens(300, 300);
-            let registry = Registry::distribution(program, &Access::Token(&service));
-            strangers_are_refused(&Publisher::open(&registry, skopeo));
+            let service = start_token_service(300, 300);
+            let registry = RealRegistry::start_distribution(program, &RegistryAccess::Token(&service));
+            strangers_are_refused(&Publisher::start(&registry, skopeo));
         }),
         peers.trial("strangers_are_refused_by_gitea", [Peer::Gitea, Peer::Skopeo], |[program, skopeo]| {
-            strangers_are_refused(&Publisher::open(&Registry::gitea(program), skopeo));
+            strangers_are_refused(&Publisher::start(&RealRegistry::start_gitea(program), skopeo));
         }),
         peers.trial("only_a_trusted_certificate_is_believed", needs, |[program, skopeo]| {
-            let registry = Registry::distribution(program, &Access::TlsPassword);
-            only_a_trusted_certificate_is_believed(&Publisher::open(&registry, skopeo));
+            let registry = RealRegistry::start_distribution(program, &RegistryAccess::TlsPassword);
+            only_a_trusted_certificate_is_believed(&Publisher::start(&registry, skopeo));
         }),
         peers.trial("loopback_is_asked_over_tls_where_that_is_wished", needs, |[program, skopeo]| {
-            let registry = Registry::distribution(program, &Access::Tls);
-            loopback_over_tls(&Publisher::open(&registry, skopeo));
+            let registry = RealRegistry::start_distribution(program, &RegistryAccess::Tls);
+            loopback_over_tls(&Publisher::start(&registry, skopeo));
         }),
         peers.trial("a_token_may_run_out_unannounced", needs, |[program, skopeo]| {
             a_token_may_run_out(program, skopeo, 300);
@@ -52,21 +54,21 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 
 /// A project with the image of each architecture in its registry.
 struct Publisher<'a> {
-    registry: &'a Registry,
-    project: Project,
+    registry: &'a RealRegistry,
+    project: PeerProject,
     skopeo: Skopeo,
-    builds: Vec<Build>,
+    builds: Vec<BuiltImage>,
 }
 
 impl<'a> Publisher<'a> {
-    fn open(registry: &'a Registry, skopeo: &Path) -> Self {
-        let project = Project::at(registry);
+    fn start(registry: &'a RealRegistry, skopeo: &Path) -> Self {
+        let project = PeerProject::logged_in_to(registry);
         let skopeo = Skopeo::new(skopeo, registry, &project);
         let builds = ARCHITECTURES
             .map(|(architecture, _)| {
-                let build = Build::new(&project.path(""), architecture, "hello");
+                let build = BuiltImage::new(&project.path(""), architecture, "hello");
                 let layout = project.path(&format!("layout-{architecture}"));
-                build.layout(&layout);
+                build.write_layout(&layout);
                 let target = format!("{}-{architecture}", project.candidate());
                 skopeo.push(&["--preserve-digests"], &layout, &target);
                 build
@@ -76,82 +78,84 @@ impl<'a> Publisher<'a> {
     }
 
     /// `assemble` to a tag.
-    fn assemble(&self, tag: &str) -> Command {
-        let target = format!("{}:{tag}", self.project.image());
+    fn assemble_command(&self, tag: &str) -> Command {
+        let target = format!("{}:{tag}", self.project.repository());
         let sources =
             ARCHITECTURES.map(|(architecture, _)| format!("{}-{architecture}", self.project.candidate()));
         self.project.command(&["assemble", &target, &sources[0], &sources[1], "-o", "json"])
     }
 
     fn tags(&self) -> Vec<String> {
-        self.skopeo.tags(&self.project.image())
+        self.skopeo.list_tags(&self.project.repository())
     }
 }
 
 /// The error of a run that ended without a decision.
-fn undecided(command: &mut Command) -> Value {
+fn undecided_error(command: &mut Command) -> Value {
     let output = command.output().unwrap();
-    assert_eq!(output.status.code(), Some(3), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(3), "{}", combined_output(&output));
     let mut document: Value = serde_json::from_slice(&output.stdout).unwrap();
     document["error"].take()
 }
 
 fn strangers_are_refused(publisher: &Publisher) {
     let before = publisher.tags();
-    for login in [publisher.registry.login_with("not-the-one"), json!({"auths": {}}).to_string()] {
-        fs::write(publisher.project.login(), &login).unwrap();
-        let error = undecided(&mut publisher.assemble("stranger"));
+    for login in [publisher.registry.auth_json_with_password("not-the-one"), json!({"auths": {}}).to_string()]
+    {
+        fs::write(publisher.project.auth_file(), &login).unwrap();
+        let error = undecided_error(&mut publisher.assemble_command("stranger"));
         assert!(error["message"].as_str().unwrap().ends_with("(registry-denied)"), "{error:#}");
         assert_eq!(error["hint"], format!("docker login {}", publisher.registry.host()));
         assert!(!error.to_string().contains("not-the-one"), "the password is not shown: {error:#}");
     }
-    fs::write(publisher.project.login(), publisher.registry.login()).unwrap();
+    fs::write(publisher.project.auth_file(), publisher.registry.auth_json()).unwrap();
     assert_eq!(publisher.tags(), before, "nothing was written");
-    assert!(publisher.assemble("known").output().unwrap().status.success());
+    assert!(publisher.assemble_command("known").output().unwrap().status.success());
     assert_ne!(publisher.tags(), before);
 }
 
 fn only_a_trusted_certificate_is_believed(publisher: &Publisher) {
     let before = publisher.tags();
     let another = publisher.project.path("another.crt");
-    fs::write(&another, Authority::generate(publisher.registry.host()).root()).unwrap();
-    let [mut without, mut with_another] = [publisher.assemble("stranger"), publisher.assemble("stranger")];
+    fs::write(&another, TlsAuthority::generate(publisher.registry.host()).root_pem()).unwrap();
+    let [mut without, mut with_another] =
+        [publisher.assemble_command("stranger"), publisher.assemble_command("stranger")];
     without.env_remove("QUORATE_CA_FILE");
     with_another.env("QUORATE_CA_FILE", &another);
     for mut command in [without, with_another] {
-        let error = undecided(&mut command);
+        let error = undecided_error(&mut command);
         assert!(error["message"].as_str().unwrap().ends_with("(registry-unreachable)"), "{error:#}");
         assert!(error["causes"].to_string().contains("certificate"), "{error:#}");
     }
     assert_eq!(publisher.tags(), before, "nothing was written");
-    assert!(publisher.assemble("known").output().unwrap().status.success());
+    assert!(publisher.assemble_command("known").output().unwrap().status.success());
 }
 
 fn loopback_over_tls(publisher: &Publisher) {
     let before = publisher.tags();
-    let error = undecided(&mut publisher.assemble("plain"));
+    let error = undecided_error(&mut publisher.assemble_command("plain"));
     assert!(error["message"].as_str().unwrap().ends_with("(registry-refused)"), "{error:#}");
     assert_eq!(error["hint"], format!("the server requires TLS: --tls {}", publisher.registry.host()));
     assert_eq!(publisher.tags(), before, "nothing was written");
-    let mut wished = publisher.assemble("wished");
+    let mut wished = publisher.assemble_command("wished");
     wished.env("QUORATE_TLS", publisher.registry.host());
-    succeed(&mut wished);
+    run_successfully(&mut wished);
     assert!(publisher.tags().contains(&"wished".to_owned()));
 }
 
 /// A token is good for no more than two seconds, whatever is claimed, and the log takes longer:
 /// what `attest` asked for when it read the image is of no use when it attaches the bundle.
 fn a_token_may_run_out(registry: &Path, skopeo: &Path, claimed: u64) {
-    let service = tokens(2, claimed);
-    let registry = Registry::distribution(registry, &Access::Token(&service));
-    let publisher = Publisher::open(&registry, skopeo);
-    assert!(publisher.assemble("known").output().unwrap().status.success());
+    let service = start_token_service(2, claimed);
+    let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Token(&service));
+    let publisher = Publisher::start(&registry, skopeo);
+    assert!(publisher.assemble_command("known").output().unwrap().status.success());
     publisher
         .project
         .log
-        .fault(Fault::new(FaultAction::Delay(Duration::from_millis(2500))).method("POST").times(1));
+        .add_fault(Fault::new(FaultAction::Delay(Duration::from_millis(2500))).method("POST").times(1));
     service.clear_requests();
-    let candidate = format!("{}:known", publisher.project.image());
+    let candidate = format!("{}:known", publisher.project.repository());
     let (_, system) = ARCHITECTURES[0];
     let attested = publisher.project.attest(0, &candidate, "github", system, &publisher.builds[0], &[]);
     assert_eq!(attested["outcome"], "attested");

@@ -9,21 +9,27 @@ use std::time::{Duration, SystemTime};
 use libtest_mimic::Trial;
 use quorate_bed::image::minimal_elf;
 use quorate_support::TestEnv;
-use quorate_support::peers::project::succeed;
+use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/images.md");
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("reproducible::a_dockerfile_is_released_by_two_builders", [Peer::Buildah], released),
-        peers.trial("reproducible::two_users_build_one_image", [Peer::Buildah], two_users),
-        peers.trial("reproducible::a_program_in_go_is_built_alike", [Peer::Buildah, Peer::Go], |_| in_go()),
+        peers.trial(
+            "reproducible::a_dockerfile_is_released_by_two_builders",
+            [Peer::Buildah],
+            release_with_two_builders,
+        ),
+        peers.trial("reproducible::two_users_build_one_image", [Peer::Buildah], build_as_two_users),
+        peers.trial("reproducible::a_program_in_go_is_built_alike", [Peer::Buildah, Peer::Go], |_| {
+            build_go_recipe()
+        }),
     ]
 }
 
 /// A file that the page has, by the comment that it begins with.
-pub(crate) fn file(name: &str) -> String {
+pub(crate) fn file_from_page(name: &str) -> String {
     let page = fs::read_to_string(PAGE).unwrap();
     let begin = format!("\n# {name}\n");
     let (_, rest) = page.split_once(&begin).unwrap_or_else(|| panic!("the page has no file `{name}`"));
@@ -52,9 +58,9 @@ impl Checkout {
             fs::File::options().write(true).open(checkout.path(file)).unwrap().set_modified(time).unwrap();
         }
         for script in ["build", "build-go"] {
-            fs::write(checkout.path(script), self::file(script)).unwrap();
+            fs::write(checkout.path(script), self::file_from_page(script)).unwrap();
         }
-        fs::write(checkout.path("Dockerfile"), self::file("Dockerfile")).unwrap();
+        fs::write(checkout.path("Dockerfile"), self::file_from_page("Dockerfile")).unwrap();
         let storage = ["graphroot", "runroot"]
             .map(|root| format!("{root} = \"{}\"\n", checkout.path(&format!("../{name}.{root}")).display()));
         let storage = format!("[storage]\ndriver = \"vfs\"\n{}", storage.concat());
@@ -67,38 +73,38 @@ impl Checkout {
     }
 
     /// Runs a script of the page; the image is in `result` then.
-    pub(crate) fn runs(&self, script: &str) -> String {
+    pub(crate) fn run_script(&self, script: &str) -> String {
         let mut run = Command::new("sh");
         run.arg(script).current_dir(self.path("")).env("SOURCE_DATE_EPOCH", "1763700000");
         run.env("RESULT", self.path("result"));
-        succeed(self.stores(&mut run));
+        run_successfully(self.with_own_storage(&mut run));
         format!("{}/result", self.name)
     }
 
     /// Has containers and images of this builder alone.
-    fn stores<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+    fn with_own_storage<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         command.env("CONTAINERS_STORAGE_CONF", self.env_folder.join(format!("{}.conf", self.name)))
     }
 }
 
-fn released([buildah]: [&Path; 1]) {
-    let env = TestEnv::open();
+fn release_with_two_builders([buildah]: [&Path; 1]) {
+    let env = TestEnv::start();
     let (architecture, _) = architecture();
     let platforms = format!("platforms = [\"linux/{architecture}\"]\nagree = \"image\"");
-    let policy = env.policy(2).replace("platforms = [\"linux/amd64\", \"linux/arm64\"]", &platforms);
+    let policy = env.policy_text(2).replace("platforms = [\"linux/amd64\", \"linux/arm64\"]", &platforms);
     env.write("quorate.toml", policy);
     let program = minimal_elf(architecture);
     let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &[("app", &program)]));
-    let (first, second) = (one.runs("build"), two.runs("build"));
+    let (first, second) = (one.run_script("build"), two.run_script("build"));
     env.quorate(&["compare", &first, &second]).exits(0);
 
     // One packs what it built in another way, so that the archives differ.
     let pack = |checkout: &Checkout| {
         let archive = format!("docker-archive:{}", checkout.path("result.tar").display());
-        succeed(checkout.stores(Command::new(buildah).args(["push", "app", &archive])));
+        run_successfully(checkout.with_own_storage(Command::new(buildah).args(["push", "app", &archive])));
     };
     pack(&two);
-    let (candidate, single) = (env.at("git-1"), env.at(&format!("git-1-{architecture}")));
+    let (candidate, single) = (env.reference("git-1"), env.reference(&format!("git-1-{architecture}")));
     env.quorate(&["push", &first, &candidate, "--suffix", "arch"]).exits(0);
     env.quorate(&["assemble", &candidate, &single]).exits(0);
     let attest = |builder: &str, result: &str, more: &[&str]| {
@@ -115,45 +121,45 @@ fn released([buildah]: [&Path; 1]) {
     // A third got another program, and says so.
     let other = [&program[..], b"more"].concat();
     let three = Checkout::new(&env, "three", &[("app", &other)]);
-    let third = three.runs("build");
+    let third = three.run_script("build");
     let compared = env.quorate(&["compare", &first, &third]).exits(1).stdout;
     assert!(compared.contains("split-files") && compared.contains("layer 1 of 1: app"), "{compared}");
     assert!(attest("basement", &third, &[]).exits(1).stderr.contains("(config-differs)"));
     attest("basement", &third, &["--record-dissent"]).exits(0);
     // Its layers are found by what they hold, if they are not compressed.
     pack(&three);
-    env.quorate(&["push", "three/result.tar", &env.at("other"), "--compress", "none"]).exits(0);
-    let split = env.quorate(&["verify", &env.at("latest"), "--explain-split"]).exits(1).stdout;
+    env.quorate(&["push", "three/result.tar", &env.reference("other"), "--compress", "none"]).exits(0);
+    let split = env.quorate(&["verify", &env.reference("latest"), "--explain-split"]).exits(1).stdout;
     assert!(split.contains("basement: split-files") && split.contains("layer 1 of 1: app"), "{split}");
 }
 
 /// The files of a checkout belong to whoever made it, and have the permissions of that user's umask.
-fn two_users([buildah]: [&Path; 1]) {
-    let env = TestEnv::open();
+fn build_as_two_users([buildah]: [&Path; 1]) {
+    let env = TestEnv::start();
     let program = minimal_elf(architecture().0);
     let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &[("app", &program)]));
     let app = two.path("app");
     fs::set_permissions(&app, fs::Permissions::from_mode(0o775)).unwrap();
     // Root can give a file away. Any other user can do so within the users that buildah has for containers.
     let mut chown = Command::new("chown");
-    if !succeed(Command::new("id").arg("-u")).starts_with(b"0\n") {
+    if !run_successfully(Command::new("id").arg("-u")).starts_with(b"0\n") {
         chown = Command::new(buildah);
         chown.args(["unshare", "chown"]);
     }
-    succeed(two.stores(chown.arg("1001:1001").arg(&app)));
+    run_successfully(two.with_own_storage(chown.arg("1001:1001").arg(&app)));
     assert_ne!(fs::metadata(&app).unwrap().uid(), fs::metadata(one.path("app")).unwrap().uid());
-    let (first, second) = (one.runs("build"), two.runs("build"));
+    let (first, second) = (one.run_script("build"), two.run_script("build"));
     env.quorate(&["compare", &first, &second]).exits(0);
     let index = |checkout: &Checkout| fs::read(checkout.path("result/index.json")).unwrap();
     assert_eq!(index(&one), index(&two), "the manifests are the same, too");
 }
 
-fn in_go() {
-    let env = TestEnv::open();
+fn build_go_recipe() {
+    let env = TestEnv::start();
     let source = "package main\n\nfunc main() { println(\"hello\") }\n";
     let files: [(&str, &[u8]); 2] =
         [("main.go", source.as_bytes()), ("go.mod", b"module app.example\n\ngo 1.19\n")];
-    let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &files).runs("build-go"));
+    let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &files).run_script("build-go"));
     let compared = env.quorate(&["compare", &one, &two]).exits(0).stdout;
     assert!(compared.starts_with("= linux/"), "{compared}");
 }

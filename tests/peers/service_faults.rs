@@ -15,16 +15,16 @@ use std::{fs, mem};
 use libtest_mimic::Trial;
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, FaultAction, Gate, Registry as Front, client};
-use quorate_support::peers::process::{Process, free_address};
-use quorate_support::peers::project::{ARCHITECTURES, Build, Project, REPOSITORY, said};
+use quorate_support::peers::process::{ServerProcess, free_address};
+use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, PeerProject, REPOSITORY, combined_output};
 use quorate_support::peers::proxy;
-use quorate_support::peers::registries::Registry;
+use quorate_support::peers::registries::RealRegistry;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::{wait_until, with_rising_timeout};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::fulcio::{Keyless, SERVICES, job};
+use crate::fulcio::{KEYLESS_PEERS, KeylessServices, job_claims};
 
 const REKOR_URL: &str = "QUORATE_REKOR_URL";
 const FULCIO_URL: &str = "QUORATE_FULCIO_URL";
@@ -32,67 +32,70 @@ const FULCIO_URL: &str = "QUORATE_FULCIO_URL";
 const MIN_TOKEN_SECONDS: u64 = 5;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let [fulcio, ct_log, rekor, tsa, cosign] = SERVICES;
+    let [fulcio, ct_log, rekor, tsa, cosign] = KEYLESS_PEERS;
     let mut trials = vec![peers.trial(
         "service_faults::signing_services",
         [Peer::Olareg, fulcio, ct_log, rekor, tsa, cosign],
         |[registry, services @ ..]| {
-            signing_services(&Registry::olareg(registry), Keyless::start(services));
+            signing_services(&RealRegistry::start_olareg(registry), KeylessServices::start(services));
         },
     )];
-    let registries: [(Peer, Store); 2] =
-        [(Peer::Olareg, Mortal::olareg), (Peer::DockerRegistry, Mortal::docker_registry)];
+    let registries: [(Peer, RegistryCommand); 2] =
+        [(Peer::Olareg, KillableRegistry::olareg), (Peer::DockerRegistry, KillableRegistry::docker_registry)];
     for (registry, store) in registries {
         trials.push(peers.trial(
             &format!("service_faults::{}_fails_in_mid_push", registry.name()),
             [registry],
-            move |[program]| fails_in_mid_push(&Mortal::start(program, store)),
+            move |[program]| fails_in_mid_push(&KillableRegistry::start(program, store)),
         ));
         trials.push(peers.trial(
             &format!("service_faults::{}_is_far_and_the_network_loses", registry.name()),
             [registry],
-            move |[program]| far_and_lossy(&Mortal::start(program, store)),
+            move |[program]| release_over_lossy_network(&KillableRegistry::start(program, store)),
         ));
     }
     trials
 }
 
 /// Runs a command: its exit code, and its document.
-fn outcome(command: &mut Command) -> (i32, Value) {
+fn run_for_outcome(command: &mut Command) -> (i32, Value) {
     let output = command.output().unwrap();
     let document = serde_json::from_slice(&output.stdout);
-    (output.status.code().unwrap(), document.unwrap_or_else(|_| panic!("{command:?}\n{}", said(&output))))
+    (
+        output.status.code().unwrap(),
+        document.unwrap_or_else(|_| panic!("{command:?}\n{}", combined_output(&output))),
+    )
 }
 
 /// The reason code of an error.
 #[track_caller]
-fn reason(document: &Value) -> String {
+fn error_reason(document: &Value) -> String {
     let message = document["error"]["message"].as_str().unwrap_or_else(|| panic!("{document:#}"));
     message.rsplit_once('(').map_or(message, |(_, code)| code.trim_end_matches(')')).to_owned()
 }
 
 /// Asserts that a run fails with a hint and without a write. Returns its exit code and its reason code.
 #[track_caller]
-fn failure(front: &Front, command: &mut Command) -> (i32, String) {
-    front.clear_log();
-    let (code, document) = outcome(command);
+fn assert_fails(front: &Front, command: &mut Command) -> (i32, String) {
+    front.clear_requests();
+    let (code, document) = run_for_outcome(command);
     assert!(document["error"]["hint"].is_string(), "{document:#}");
     assert!(front.writes().is_empty(), "{:#?}", front.writes());
-    (code, reason(&document))
+    (code, error_reason(&document))
 }
 
 /// A proxy that holds the requests to a service until its gate opens.
-struct Gated {
+struct GatedProxy {
     /// The variable with the URL of the service.
     variable: &'static str,
     proxy: Front,
     gate: Gate,
 }
 
-impl Gated {
+impl GatedProxy {
     fn closed(variable: &'static str, service: SocketAddr) -> Self {
         let (proxy, gate) = (Front::proxy_to(&service.to_string()), Gate::default());
-        proxy.fault(gate.fault());
+        proxy.add_fault(gate.fault());
         Self { variable, proxy, gate }
     }
 
@@ -103,66 +106,68 @@ impl Gated {
     }
 
     /// Makes a command use this proxy.
-    fn used_by(&self, mut command: Command) -> Command {
+    fn route(&self, mut command: Command) -> Command {
         command.env(self.variable, format!("http://{}", self.proxy.host()));
         command
     }
 
     /// Asserts that a command reaches the service, and waits for it until the time is over.
     #[track_caller]
-    fn times_out(&self, front: &Front, command: impl Fn() -> Command) {
+    fn assert_times_out(&self, front: &Front, command: impl Fn() -> Command) {
         with_rising_timeout(|seconds| {
-            let failure = failure(front, self.used_by(command()).args(["--timeout", &seconds.to_string()]));
+            let failure =
+                assert_fails(front, self.route(command()).args(["--timeout", &seconds.to_string()]));
             self.gate.is_reached() && failure == (3, "service-timeout".to_owned())
         });
     }
 }
 
 /// Fulcio, Rekor and the authority are needed to sign, and for nothing else.
-fn signing_services(registry: &Registry, mut keyless: Keyless) {
+fn signing_services(registry: &RealRegistry, mut keyless: KeylessServices) {
     let front = Front::proxy_to(registry.host());
-    let project = keyless.settle(Project::new(&front.host()));
-    let image = format!("{}:one", project.image());
+    let project = keyless.make_keyless(PeerProject::new(&front.host()));
+    let image = format!("{}:one", project.repository());
     let builds = ARCHITECTURES.map(|(architecture, _)| {
-        let build = Build::new(&project.path(""), architecture, "one");
+        let build = BuiltImage::new(&project.path(""), architecture, "one");
         build.image.push(registry.host(), REPOSITORY, &format!("one-{architecture}")).unwrap();
         build
     });
     let sources = ARCHITECTURES.map(|(architecture, _)| format!("{image}-{architecture}"));
-    project.json(0, &["assemble", &image, &sources[0], &sources[1]]);
+    project.run_json(0, &["assemble", &image, &sources[0], &sources[1]]);
     let [amd64, arm64] = [0, 1];
-    let attest = |keyless: &Keyless, builder: &str, at: usize| {
-        keyless.attesting(&project, &image, builder, ARCHITECTURES[at].1, &builds[at])
+    let attest = |keyless: &KeylessServices, builder: &str, at: usize| {
+        keyless.attest_command(&project, &image, builder, ARCHITECTURES[at].1, &builds[at])
     };
     let attested = |mut command: Command| {
-        let (code, document) = outcome(&mut command);
+        let (code, document) = run_for_outcome(&mut command);
         assert_eq!((code, &document["outcome"]), (0, &json!("attested")), "{document:#}");
     };
 
-    keyless.services.log().signal("STOP");
-    Gated::open(REKOR_URL, keyless.services.rekor()).times_out(&front, || attest(&keyless, "github", amd64));
-    keyless.services.log().signal("CONT");
+    keyless.services.log_process().send_signal("STOP");
+    GatedProxy::open(REKOR_URL, keyless.services.rekor_address())
+        .assert_times_out(&front, || attest(&keyless, "github", amd64));
+    keyless.services.log_process().send_signal("CONT");
     attested(attest(&keyless, "github", amd64));
 
     // The log is too slow for one run, but not for the next. An entry without a vote does no harm.
-    let slow = Gated::closed(REKOR_URL, keyless.services.rekor());
-    slow.times_out(&front, || attest(&keyless, "github", arm64));
+    let slow = GatedProxy::closed(REKOR_URL, keyless.services.rekor_address());
+    slow.assert_times_out(&front, || attest(&keyless, "github", arm64));
     slow.gate.open();
     slow.proxy.clear_faults();
-    slow.proxy.fault(Fault::new(FaultAction::Delay(Duration::from_secs(6))).times(1));
-    attested(slow.used_by(attest(&keyless, "github", arm64)));
+    slow.proxy.add_fault(Fault::new(FaultAction::Delay(Duration::from_secs(6))).times(1));
+    attested(slow.route(attest(&keyless, "github", arm64)));
 
     // The token is valid when it is sent, and expired when it arrives.
     with_rising_timeout(|seconds| {
-        let far = Gated::closed(FULCIO_URL, keyless.fulcio());
-        let mut command = far.used_by(attest(&keyless, "garnix", amd64));
+        let far = GatedProxy::closed(FULCIO_URL, keyless.fulcio_address());
+        let mut command = far.route(attest(&keyless, "garnix", amd64));
         let now = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
         let expiry = now() + MIN_TOKEN_SECONDS + 1 + seconds;
-        let mut claims = job("garnix");
+        let mut claims = job_claims("garnix");
         claims["exp"] = expiry.into();
         fs::write(project.path("garnix.token"), keyless.issuer.token(&claims)).unwrap();
         let failure = scope(|threads| {
-            let run = threads.spawn(|| failure(&front, &mut command));
+            let run = threads.spawn(|| assert_fails(&front, &mut command));
             wait_until("the token expires", || now() > expiry);
             far.gate.open();
             run.join().unwrap()
@@ -174,20 +179,21 @@ fn signing_services(registry: &Registry, mut keyless: Keyless) {
     // Without a log nothing is signed; what was signed is judged all the same.
     keyless.services.stop_log();
     assert_eq!(
-        failure(&front, &mut attest(&keyless, "garnix", arm64)),
+        assert_fails(&front, &mut attest(&keyless, "garnix", arm64)),
         (3, "service-unreachable".to_owned())
     );
     let promote = ["promote", &image, "--tag", "1.0.0"];
-    let short = project.json(1, &promote);
+    let short = project.run_json(1, &promote);
     assert_eq!((&short["verdict"], &short["outcome"]), (&json!("short"), &json!("refused")));
     assert!(front.writes().is_empty(), "nothing was promoted");
     keyless.services.start_log();
     attested(attest(&keyless, "garnix", arm64));
     // Fulcio waits for the log of its certificates, and gives none without.
     keyless.stop_certificate_log();
-    Gated::open(FULCIO_URL, keyless.fulcio()).times_out(&front, || attest(&keyless, "basement", arm64));
+    GatedProxy::open(FULCIO_URL, keyless.fulcio_address())
+        .assert_times_out(&front, || attest(&keyless, "basement", arm64));
     keyless.services.stop_log();
-    let met = project.json(0, &promote);
+    let met = project.run_json(0, &promote);
     assert_eq!((&met["verdict"], &met["outcome"]), (&json!("met"), &json!("moved")));
     for row in met["platforms"].as_array().unwrap() {
         assert_eq!((&row["have"], &row["need"]), (&json!(2), &json!(2)), "no vote was lost or came twice");
@@ -195,23 +201,23 @@ fn signing_services(registry: &Registry, mut keyless: Keyless) {
 }
 
 /// The arguments with which a registry keeps what it is given in a folder, and listens.
-type Store = fn(&Path, &Path, SocketAddr) -> Command;
+type RegistryCommand = fn(&Path, &Path, SocketAddr) -> Command;
 
 /// A registry on disk that can be killed, and started again with what it has; a wire leads to it.
-struct Mortal {
+struct KillableRegistry {
     address: SocketAddr,
     folder: TempDir,
     command: Mutex<Command>,
-    process: Mutex<Option<Process>>,
+    process: Mutex<Option<ServerProcess>>,
 }
 
-impl Mortal {
-    fn start(program: &Path, store: Store) -> Arc<Self> {
+impl KillableRegistry {
+    fn start(program: &Path, store: RegistryCommand) -> Arc<Self> {
         let (folder, address) = (tempfile::tempdir().unwrap(), free_address());
         let command = Mutex::new(store(program, folder.path(), address));
-        let mortal = Arc::new(Self { address, folder, command, process: Mutex::default() });
-        mortal.rise();
-        mortal
+        let killable = Arc::new(Self { address, folder, command, process: Mutex::default() });
+        killable.restart();
+        killable
     }
 
     fn olareg(program: &Path, folder: &Path, address: SocketAddr) -> Command {
@@ -236,30 +242,30 @@ impl Mortal {
     }
 
     /// Runs it, with what it has.
-    fn rise(&self) {
+    fn restart(&self) {
         let (process, ()) =
-            Process::start(&mut self.command.lock().unwrap(), &self.folder.path().join("log"), |_| {
+            ServerProcess::start(&mut self.command.lock().unwrap(), &self.folder.path().join("log"), |_| {
                 TcpStream::connect(self.address).ok().map(drop)
             });
         *self.process.lock().unwrap() = Some(process);
     }
 
     /// Kills it, without a chance to finish anything.
-    fn die(&self) {
+    fn kill(&self) {
         *self.process.lock().unwrap() = None;
         repair_empty_links(self.folder.path());
     }
 
     /// Sends it a signal.
-    fn signal(&self, name: &str) {
-        self.process.lock().unwrap().as_ref().unwrap().signal(name);
+    fn send_signal(&self, name: &str) {
+        self.process.lock().unwrap().as_ref().unwrap().send_signal(name);
     }
 
     /// Asserts that the registry has every byte of the image, under its tag.
     #[track_caller]
-    fn has(&self, image: &Image, tag: &str) {
+    fn assert_has_image(&self, image: &Image, tag: &str) {
         let host = self.address.to_string();
-        let manifest = client::manifest(&host, REPOSITORY, tag).unwrap();
+        let manifest = client::get_manifest(&host, REPOSITORY, tag).unwrap();
         assert_eq!(image::digest(&manifest.body), image.manifest_digest);
         for blob in [&image.config, &image.layer] {
             let path = format!("/v2/{REPOSITORY}/blobs/{}", image::digest(blob));
@@ -268,8 +274,8 @@ impl Mortal {
     }
 
     /// The digest that a tag names.
-    fn named(&self, tag: &str) -> Option<String> {
-        let answer = client::manifest(&self.address.to_string(), REPOSITORY, tag).unwrap();
+    fn tag_digest(&self, tag: &str) -> Option<String> {
+        let answer = client::get_manifest(&self.address.to_string(), REPOSITORY, tag).unwrap();
         (answer.status == 200).then(|| image::digest(&answer.body))
     }
 }
@@ -291,12 +297,12 @@ fn repair_empty_links(folder: &Path) {
 
 /// A release of one platform that two builders vote for.
 struct Release<'a> {
-    project: &'a Project,
+    project: &'a PeerProject,
     /// The tag of the candidate.
     name: String,
     /// The tag that it is promoted to.
     tag: String,
-    build: Build,
+    build: BuiltImage,
 }
 
 /// The steps of a release, in their order.
@@ -304,28 +310,28 @@ const STEPS: [&str; 5] = ["push", "assemble", "github", "garnix", "promote"];
 
 impl<'a> Release<'a> {
     /// A new one, with this much in its layer.
-    fn new(project: &'a Project, name: &str, tag: &str, kilobytes: u32) -> Self {
-        let mut build = Build::new(&project.path(""), "amd64", name);
+    fn new(project: &'a PeerProject, name: &str, tag: &str, kilobytes: u32) -> Self {
+        let mut build = BuiltImage::new(&project.path(""), "amd64", name);
         // Each kilobyte is another.
         let parts: Vec<u8> = (0..kilobytes).flat_map(|part| part.to_be_bytes().repeat(256)).collect();
         build.image = Image::build("linux", "amd64", None, &[(name, &parts, 0o644)]);
-        build.layout(&project.path(name));
+        build.write_layout(&project.path(name));
         Self { project, name: name.to_owned(), tag: tag.to_owned(), build }
     }
 
-    fn at(&self, suffix: &str) -> String {
-        format!("{}:{}{suffix}", self.project.image(), self.name)
+    fn reference(&self, suffix: &str) -> String {
+        format!("{}:{}{suffix}", self.project.repository(), self.name)
     }
 
     /// The command of a step.
     fn command(&self, step: &str) -> Command {
-        let (pushed, index) = (self.at("-amd64"), self.at(""));
+        let (pushed, index) = (self.reference("-amd64"), self.reference(""));
         let mut command = match step {
             "push" => self.project.command(&["push", &self.name, &pushed]),
             "assemble" => self.project.command(&["assemble", &index, &pushed]),
             "verify" => self.project.command(&["verify", &index]),
             "promote" => self.project.command(&["promote", &index, "--tag", &self.tag]),
-            builder => self.project.attesting(&index, builder, ARCHITECTURES[0].1, &self.build),
+            builder => self.project.attest_command(&index, builder, ARCHITECTURES[0].1, &self.build),
         };
         command.args(["-o", "json"]);
         command
@@ -333,23 +339,23 @@ impl<'a> Release<'a> {
 
     /// Asserts that the step is done, and is not to be done again.
     #[track_caller]
-    fn done(&self, mortal: &Mortal, step: &str) {
-        let (code, document) = outcome(&mut self.command(step));
+    fn assert_done(&self, killable: &KillableRegistry, step: &str) {
+        let (code, document) = run_for_outcome(&mut self.command(step));
         assert_eq!(code, 0, "{step}: {document:#}");
         match step {
-            "push" => mortal.has(&self.build.image, &format!("{}-amd64", self.name)),
+            "push" => killable.assert_has_image(&self.build.image, &format!("{}-amd64", self.name)),
             "assemble" => {
-                assert_eq!(mortal.named(&self.name).as_deref(), document["image"]["digest"].as_str());
+                assert_eq!(killable.tag_digest(&self.name).as_deref(), document["image"]["digest"].as_str());
             }
-            "promote" => assert_eq!(mortal.named(&self.tag), mortal.named(&self.name)),
-            _ => assert_eq!(outcome(&mut self.command(step)).1["outcome"], "already", "{step}"),
+            "promote" => assert_eq!(killable.tag_digest(&self.tag), killable.tag_digest(&self.name)),
+            _ => assert_eq!(run_for_outcome(&mut self.command(step)).1["outcome"], "already", "{step}"),
         }
     }
 }
 
 /// A project on that registry with one platform.
-fn project(host: &str) -> Project {
-    let project = Project::new(host);
+fn new_project(host: &str) -> PeerProject {
+    let project = PeerProject::new(host);
     let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();
     fs::write(project.path("quorate.toml"), policy.replace(", \"linux/arm64\"", "")).unwrap();
     project
@@ -363,17 +369,17 @@ enum Outage {
 }
 
 impl Outage {
-    fn begin(self, mortal: &Mortal) {
+    fn begin(self, killable: &KillableRegistry) {
         match self {
-            Self::Killed => mortal.die(),
-            Self::Frozen => mortal.signal("STOP"),
+            Self::Killed => killable.kill(),
+            Self::Frozen => killable.send_signal("STOP"),
         }
     }
 
-    fn end(self, mortal: &Mortal) {
+    fn end(self, killable: &KillableRegistry) {
         match self {
-            Self::Killed => mortal.rise(),
-            Self::Frozen => mortal.signal("CONT"),
+            Self::Killed => killable.restart(),
+            Self::Frozen => killable.send_signal("CONT"),
         }
     }
 
@@ -382,7 +388,7 @@ impl Outage {
         if let Self::Frozen = self {
             command.args(["--timeout", &seconds.to_string()]);
         }
-        outcome(&mut command)
+        run_for_outcome(&mut command)
     }
 
     fn reason(self) -> &'static str {
@@ -402,34 +408,34 @@ struct Traffic {
 
 /// The registry is killed or frozen in the middle of each step. The run then reports whether it has finished, and
 /// the same command completes the step.
-fn fails_in_mid_push(mortal: &Arc<Mortal>) {
+fn fails_in_mid_push(killable: &Arc<KillableRegistry>) {
     let traffic = Arc::new(Mutex::new(Traffic::default()));
     // The wire lasts longer than the trial; the registry must not.
-    let (counted, registry) = (traffic.clone(), Arc::downgrade(mortal));
-    let host = proxy::wire(mortal.address, move || {
+    let (counted, registry) = (traffic.clone(), Arc::downgrade(killable));
+    let host = proxy::start_lossy_relay(killable.address, move || {
         let Traffic { pieces, outage } = &mut *counted.lock().unwrap();
         let due = outage.take_if(|(piece, _)| piece == pieces);
         *pieces += 1;
-        let Some(((_, outage), mortal)) = due.zip(registry.upgrade()) else { return true };
-        outage.begin(&mortal);
+        let Some(((_, outage), killable)) = due.zip(registry.upgrade()) else { return true };
+        outage.begin(&killable);
         matches!(outage, Outage::Frozen)
     });
     let restart = |outage| mem::replace(&mut *traffic.lock().unwrap(), Traffic { pieces: 0, outage });
-    let project = project(&host.to_string());
+    let project = new_project(&host.to_string());
     let first = Release::new(&project, "first", "0.0.1", 512);
     let mut undone = 0;
     for (number, step) in STEPS.iter().enumerate() {
         restart(None);
-        assert_eq!(outcome(&mut first.command(step)).0, 0, "{step}");
+        assert_eq!(run_for_outcome(&mut first.command(step)).0, 0, "{step}");
         let whole = restart(None).pieces;
-        first.done(mortal, step);
+        first.assert_done(killable, step);
         for (tenths, outage) in [(1, Outage::Killed), (4, Outage::Frozen), (8, Outage::Killed)] {
             with_rising_timeout(|seconds| {
                 let (name, tag) =
                     (format!("{step}-{tenths}-{seconds}"), format!("{tenths}.{number}.{seconds}"));
                 let release = Release::new(&project, &name, &tag, 512);
                 for before in &STEPS[..number] {
-                    release.done(mortal, before);
+                    release.assert_done(killable, before);
                 }
                 restart(Some((whole * tenths / 10, outage)));
                 let (code, document) = outage.outcome(release.command(step), seconds);
@@ -438,18 +444,18 @@ fn fails_in_mid_push(mortal: &Arc<Mortal>) {
                 }
                 let what = format!("{step}, {outage:?} at {tenths} of 10 of {whole}: {code}: {document:#}");
                 let (unknown, dead) = outage.outcome(release.command("verify"), 1);
-                assert_eq!((unknown, &*reason(&dead)), (3, outage.reason()), "{dead:#}");
-                outage.end(mortal);
+                assert_eq!((unknown, &*error_reason(&dead)), (3, outage.reason()), "{dead:#}");
+                outage.end(killable);
                 if code != 0 {
                     assert_eq!(code, 3, "{what}");
                     undone += 1;
-                    let named = mortal.named(&release.tag);
-                    assert!(named.is_none() || named == mortal.named(&release.name), "{what}");
+                    let named = killable.tag_digest(&release.tag);
+                    assert!(named.is_none() || named == killable.tag_digest(&release.name), "{what}");
                 }
                 for step in &STEPS[number..] {
-                    release.done(mortal, step);
+                    release.assert_done(killable, step);
                 }
-                let met = project.json(0, &["verify", &release.at("")]);
+                let met = project.run_json(0, &["verify", &release.reference("")]);
                 assert_eq!(
                     (&met["verdict"], &met["platforms"][0]["have"]),
                     (&json!("met"), &json!(2)),
@@ -465,16 +471,16 @@ fn fails_in_mid_push(mortal: &Arc<Mortal>) {
 /// Every piece takes 20 ms, and every twentieth is lost for good with its connection, on the way to
 /// the registry, the log and the authority. (A kernel could delay and drop packets, if it has netem;
 /// those of many CI machines do not.)
-fn far_and_lossy(mortal: &Arc<Mortal>) {
+fn release_over_lossy_network(killable: &Arc<KillableRegistry>) {
     let carried = Arc::new(AtomicUsize::new(0));
     let far = |server: SocketAddr| {
         let carried = carried.clone();
-        proxy::wire(server, move || {
+        proxy::start_lossy_relay(server, move || {
             sleep(Duration::from_millis(20));
             carried.fetch_add(1, Ordering::SeqCst) % 20 != 19
         })
     };
-    let mut project = project(&far(mortal.address).to_string());
+    let mut project = new_project(&far(killable.address).to_string());
     let by_wire = |url: String| {
         let server = url.split('/').nth(2).unwrap();
         url.replace(server, &far(server.parse().unwrap()).to_string()).into()
@@ -485,7 +491,7 @@ fn far_and_lossy(mortal: &Arc<Mortal>) {
     // A job that is run again until it has an answer.
     let decided = |step: &str| {
         for _ in 0..10 {
-            let (code, document) = outcome(&mut release.command(step));
+            let (code, document) = run_for_outcome(&mut release.command(step));
             if code != 3 {
                 return (code, document);
             }
@@ -499,13 +505,13 @@ fn far_and_lossy(mortal: &Arc<Mortal>) {
     }
     let (code, short) = decided("promote");
     assert_eq!((code, &short["verdict"], &short["outcome"]), (1, &json!("short"), &json!("refused")));
-    assert_eq!(mortal.named("1.0.0"), None, "nothing was promoted");
+    assert_eq!(killable.tag_digest("1.0.0"), None, "nothing was promoted");
     for step in &STEPS[3..] {
         let (code, document) = decided(step);
         assert_eq!(code, 0, "{step}: {document:#}");
     }
-    mortal.has(&release.build.image, "one-amd64");
-    assert_eq!(mortal.named("1.0.0"), mortal.named("one"));
-    assert!(mortal.named("1.0.0").is_some());
+    killable.assert_has_image(&release.build.image, "one-amd64");
+    assert_eq!(killable.tag_digest("1.0.0"), killable.tag_digest("one"));
+    assert!(killable.tag_digest("1.0.0").is_some());
     assert!(carried.load(Ordering::SeqCst) > 100, "much was carried, and some of it lost");
 }

@@ -9,17 +9,19 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, TestEnv};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![peers.trial("the_program_of_the_manual_votes_through_openssl", [Peer::Openssl], |_| votes())]
+    vec![peers.trial("the_program_of_the_manual_votes_through_openssl", [Peer::Openssl], |_| {
+        vote_through_openssl()
+    })]
 }
 
-fn votes() {
-    let env = TestEnv::open();
+fn vote_through_openssl() {
+    let env = TestEnv::start();
     let manual = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/attest.md")).unwrap();
     let program = manual.split("```sh\n").find(|block| block.starts_with("#!/bin/sh\n")).unwrap();
     env.write("sign", program.split("```").next().unwrap());
     fs::set_permissions(env.path("sign"), fs::Permissions::from_mode(0o755)).unwrap();
 
-    let release = env.release("git-1", "hello");
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["garnix"]);
     env.quorate(&["verify", &release.reference]).exits(1);
     for ((_, system), image) in [AMD64, ARM64].iter().zip(&release.images) {

@@ -77,7 +77,7 @@ impl VerifyBundle {
             };
         let bundle = Bundle::from_json(&std::fs::read_to_string(&self.bundle)?)?;
         let bytes;
-        let artifact = if let Some(digest) = digest(&self.artifact) {
+        let artifact = if let Some(digest) = parse_digest(&self.artifact) {
             Artifact::from_digest(digest)
         } else {
             bytes = std::fs::read(&self.artifact)?;
@@ -89,7 +89,7 @@ impl VerifyBundle {
 }
 
 /// A digest, unless it is the path of a file.
-fn digest(text: &str) -> Option<Sha256Hash> {
+fn parse_digest(text: &str) -> Option<Sha256Hash> {
     let hex = text.strip_prefix("sha256:").filter(|_| !Path::new(text).exists())?;
     Sha256Hash::from_hex(hex).ok()
 }

@@ -7,8 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 use libtest_mimic::Trial;
 use quorate_bed::{Fault, Tuf};
 use quorate_support::peers::Peers;
-use quorate_support::peers::api_server::{CLUSTER, Cluster, PEERS};
-use quorate_support::peers::project::said;
+use quorate_support::peers::api_server::{API_SERVER_PEERS, ApiServer, CLUSTER_TOML};
+use quorate_support::peers::project::combined_output;
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_replica::WebhookReplica;
@@ -19,21 +19,21 @@ const KEPT_IMAGES: &str = "quorate_kept_images";
 const STORE_IS_CURRENT: &str = "quorate_vote_store_current";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![peers.trial("kubernetes::replicas_keep_votes_in_the_api", PEERS, |peers| {
-        let cluster = Cluster::start(peers);
-        let world = World::new();
-        let store = VoteStore::install(&cluster, &world.env);
+    vec![peers.trial("kubernetes::replicas_keep_votes_in_the_api", API_SERVER_PEERS, |peers| {
+        let cluster = ApiServer::start(peers);
+        let fixture = StoreFixture::new();
+        let store = VoteStore::install(&cluster, &fixture.env);
         assert_account_only_has_its_entries(&cluster);
-        share_votes_and_restore_deleted_entries(&world, &cluster, &store);
-        replace_all_replicas_during_an_outage(&world);
-        distrust_entries_of_others(&world, &cluster, &store);
-        drop_unused_images(&world, &cluster, &store);
-        work_without_the_api(&world, cluster);
+        share_votes_and_restore_deleted_entries(&fixture, &cluster, &store);
+        replace_all_replicas_during_an_outage(&fixture);
+        distrust_entries_of_others(&fixture, &cluster, &store);
+        drop_unused_images(&fixture, &cluster, &store);
+        work_without_the_api(&fixture, cluster);
     })]
 }
 
 /// A project with two releases, and a TUF repository.
-struct World {
+struct StoreFixture {
     env: TestEnv,
     tuf: Tuf,
     good: Release,
@@ -41,10 +41,11 @@ struct World {
     disputed: Release,
 }
 
-impl World {
+impl StoreFixture {
     fn new() -> Self {
-        let env = TestEnv::open();
-        let [good, disputed] = ["1", "2"].map(|number| env.release(&format!("git-{number}"), number));
+        let env = TestEnv::start();
+        let [good, disputed] =
+            ["1", "2"].map(|number| env.assemble_candidate(&format!("git-{number}"), number));
         for release in [&good, &disputed] {
             env.attest_all(release, &["github", "garnix"]);
         }
@@ -77,10 +78,12 @@ fn by_digest(release: &Release) -> String {
     format!("{}@{}", release.reference, release.digest)
 }
 
-fn assert_account_only_has_its_entries(cluster: &Cluster) {
+fn assert_account_only_has_its_entries(cluster: &ApiServer) {
     let may = |verb: &str, resource: &str, namespace: &str| {
         let account = "--as=system:serviceaccount:quorate:quorate";
-        cluster.says(&["auth", "can-i", verb, resource, "--namespace", namespace, account]).starts_with("yes")
+        cluster
+            .kubectl_output(&["auth", "can-i", verb, resource, "--namespace", namespace, account])
+            .starts_with("yes")
     };
     assert!(may("update", "cacheentries", "quorate"));
     assert!(!may("update", "cacheentries", "shop"));
@@ -91,25 +94,29 @@ fn assert_account_only_has_its_entries(cluster: &Cluster) {
     }
 }
 
-fn share_votes_and_restore_deleted_entries(world: &World, cluster: &Cluster, store: &VoteStore<'_>) {
-    let World { env, good, disputed, .. } = world;
+fn share_votes_and_restore_deleted_entries(
+    fixture: &StoreFixture,
+    cluster: &ApiServer,
+    store: &VoteStore<'_>,
+) {
+    let StoreFixture { env, good, disputed, .. } = fixture;
     // This replica has approved the disputed image, and misses everything that follows.
     let mut offline = WebhookReplica::command(env, "late", "hook");
     assert_eq!(WebhookReplica::start(env, "hook", &mut offline).answer(&by_digest(disputed)), "met");
-    let second = world.start_replica("second");
+    let second = fixture.start_replica("second");
     assert_eq!(second.answer(&by_digest(disputed)), "met");
-    let first = world.start_replica("first");
+    let first = fixture.start_replica("first");
 
     env.attest(disputed, "basement", AMD64.1, &["--nar-hash", &NAR_HASH.replace("pQpa", "aaaa")]).exits(0);
     assert_eq!([first.answer(&good.reference), first.answer(&by_digest(disputed))], ["met", "refused"]);
-    env.bed.registry.fault(Fault::status(503));
+    env.bed.registry.add_fault(Fault::status(503));
     poll_until("the dissent", || second.answer(&by_digest(disputed)) == "refused");
     poll_until("the approved image", || second.metric(KEPT_IMAGES) == 2);
     assert_eq!(second.answer(&good.reference), "met");
     drop(first);
 
-    cluster.does(&["delete", "cacheentries", "--all", "--namespace=quorate", "--wait=false"]);
-    assert_eq!(world.answers(&second), ["met", "refused"]);
+    cluster.kubectl(&["delete", "cacheentries", "--all", "--namespace=quorate", "--wait=false"]);
+    assert_eq!(fixture.answers(&second), ["met", "refused"]);
     poll_until("both images and the trusted roots", || store.list_entries().len() == 3);
     assert_eq!(second.metric(STORE_IS_CURRENT), 1);
     drop(second);
@@ -117,48 +124,57 @@ fn share_votes_and_restore_deleted_entries(world: &World, cluster: &Cluster, sto
     // Older votes do not replace the dissent.
     let entry = store.find_entry(&disputed.digest).unwrap();
     assert_eq!(entry["spec"]["dissent"], true);
-    assert_eq!(world.answers(&world.start_replica("late")), ["met", "refused"]);
+    assert_eq!(fixture.answers(&fixture.start_replica("late")), ["met", "refused"]);
     assert_eq!(store.find_entry(&disputed.digest).unwrap(), entry);
 }
 
-fn replace_all_replicas_during_an_outage(world: &World) {
-    world.tuf.fault(Fault::status(503));
-    world.env.quorate(&["webhook", "certificate", "hook"]).exits(0);
-    let replica = world.start_replica("new");
-    assert_eq!(world.answers(&replica), ["met", "refused"]);
-    assert_eq!(replica.answer(&world.good.reference), "met");
-    world.tuf.clear_faults();
+fn replace_all_replicas_during_an_outage(fixture: &StoreFixture) {
+    fixture.tuf.add_fault(Fault::status(503));
+    fixture.env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    let replica = fixture.start_replica("new");
+    assert_eq!(fixture.answers(&replica), ["met", "refused"]);
+    assert_eq!(replica.answer(&fixture.good.reference), "met");
+    fixture.tuf.clear_faults();
 }
 
-fn distrust_entries_of_others(world: &World, cluster: &Cluster, store: &VoteStore<'_>) {
+fn distrust_entries_of_others(fixture: &StoreFixture, cluster: &ApiServer, store: &VoteStore<'_>) {
     // An entry that was changed in the API approves nothing.
-    let name = store.find_entry(&world.good.digest).unwrap()["metadata"]["name"].as_str().unwrap().to_owned();
+    let name =
+        store.find_entry(&fixture.good.digest).unwrap()["metadata"]["name"].as_str().unwrap().to_owned();
     let patch = json!({ "spec": { "dissent": true } }).to_string();
-    cluster.does(&["patch", "cacheentry", &name, "--namespace=quorate", "--type=merge", "--patch", &patch]);
+    cluster.kubectl(&[
+        "patch",
+        "cacheentry",
+        &name,
+        "--namespace=quorate",
+        "--type=merge",
+        "--patch",
+        &patch,
+    ]);
     let malformed = json!({
         "apiVersion": "quorate.dev/v1", "kind": "CacheEntry", "spec": { "subject": "", "data": "?" },
         "metadata": { "name": format!("image-{}", "0".repeat(64)), "namespace": "quorate" },
     });
-    let created = cluster.given(&["create", "--filename=-"], malformed.to_string().as_bytes());
-    assert!(created.status.success(), "{}", said(&created));
-    assert_eq!(world.answers(&world.start_replica("misled")), ["undecided", "refused"]);
+    let created = cluster.kubectl_with_stdin(&["create", "--filename=-"], malformed.to_string().as_bytes());
+    assert!(created.status.success(), "{}", combined_output(&created));
+    assert_eq!(fixture.answers(&fixture.start_replica("misled")), ["undecided", "refused"]);
 
     // A replica that has the votes repairs the entry.
-    let replica = world.start_replica("new");
-    poll_until("the repair", || store.find_entry(&world.good.digest).unwrap()["spec"]["dissent"] == false);
+    let replica = fixture.start_replica("new");
+    poll_until("the repair", || store.find_entry(&fixture.good.digest).unwrap()["spec"]["dissent"] == false);
     drop(replica);
 
     // The entries of another authority approve nothing either, but their dissent counts.
-    world.env.quorate(&["webhook", "certificate", "stranger"]).exits(0);
-    let stranger = world.start_with_certificate("other", "stranger");
+    fixture.env.quorate(&["webhook", "certificate", "stranger"]).exits(0);
+    let stranger = fixture.start_with_certificate("other", "stranger");
     assert_eq!(
-        (stranger.answer(&by_digest(&world.good)), stranger.metric(KEPT_IMAGES)),
+        (stranger.answer(&by_digest(&fixture.good)), stranger.metric(KEPT_IMAGES)),
         ("undecided".into(), 1)
     );
 }
 
-fn drop_unused_images(world: &World, cluster: &Cluster, store: &VoteStore<'_>) {
-    let World { env, good, disputed, .. } = world;
+fn drop_unused_images(fixture: &StoreFixture, cluster: &ApiServer, store: &VoteStore<'_>) {
+    let StoreFixture { env, good, disputed, .. } = fixture;
     let long_ago = (Timestamp::now() - SignedDuration::from_hours(40 * 24)).to_string();
     for file in fs::read_dir(env.path("new")).unwrap().map(|entry| entry.unwrap().path()) {
         if let Some((header, votes)) = fs::read_to_string(&file).unwrap().split_once('\n') {
@@ -167,25 +183,25 @@ fn drop_unused_images(world: &World, cluster: &Cluster, store: &VoteStore<'_>) {
             fs::write(&file, format!("{header}\n{votes}")).unwrap();
         }
     }
-    cluster.does(&["delete", "cacheentries", "--all", "--namespace=quorate", "--wait=false"]);
-    env.write("cluster.toml", format!("stale = \"50d\"\n{CLUSTER}"));
-    let replica = world.start_replica("new");
+    cluster.kubectl(&["delete", "cacheentries", "--all", "--namespace=quorate", "--wait=false"]);
+    env.write("cluster.toml", format!("stale = \"50d\"\n{CLUSTER_TOML}"));
+    let replica = fixture.start_replica("new");
     poll_until("both images and the trusted roots", || store.list_entries().len() == 3);
     drop(replica);
 
-    env.write("cluster.toml", CLUSTER);
-    let _replica = world.start_replica("last");
+    env.write("cluster.toml", CLUSTER_TOML);
+    let _replica = fixture.start_replica("last");
     poll_until("the deletion", || store.find_entry(&good.digest).is_none());
     assert!(store.find_entry(&disputed.digest).is_some());
 }
 
-fn work_without_the_api(world: &World, cluster: Cluster) {
-    world.env.bed.registry.clear_faults();
-    let running = world.start_replica("running");
+fn work_without_the_api(fixture: &StoreFixture, cluster: ApiServer) {
+    fixture.env.bed.registry.clear_faults();
+    let running = fixture.start_replica("running");
     drop(cluster);
     poll_until("the metric", || running.metric(STORE_IS_CURRENT) == 0);
-    for replica in [running, world.start_replica("without")] {
-        assert_eq!(world.answers(&replica), ["met", "refused"]);
+    for replica in [running, fixture.start_replica("without")] {
+        assert_eq!(fixture.answers(&replica), ["met", "refused"]);
         assert_eq!(replica.metric(STORE_IS_CURRENT), 0);
     }
 }

@@ -46,9 +46,9 @@ pub struct Case {
     pub statement: Vec<Statement>,
     /// What was found and proves nothing.
     #[serde(default)]
-    pub rejected: Vec<Rejected>,
+    pub rejected: Vec<RejectedBundle>,
     /// What must come out.
-    pub expect: Expect,
+    pub expect: ExpectedResult,
 }
 
 /// What a verdict is for.
@@ -77,13 +77,13 @@ pub struct Child {
     /// The media type that the index states.
     pub media_type: Option<String>,
     /// What the registry does not have.
-    pub absent: Option<Absent>,
+    pub absent: Option<MissingPart>,
 }
 
 /// A part of an image that the registry does not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Absent {
+pub enum MissingPart {
     Manifest,
     Config,
 }
@@ -96,7 +96,7 @@ pub struct Statement {
     pub signer: String,
     /// The predicate type, where it is not one of ours.
     #[serde(rename = "type")]
-    pub kind: Option<Kind>,
+    pub kind: Option<ForeignPredicate>,
     /// Whether the image is approved or disputed.
     #[serde(default)]
     pub claim: Claim,
@@ -143,7 +143,7 @@ pub struct Statement {
 
 impl Statement {
     /// A value for a field, if it is stated.
-    pub fn says(&self, field: &str) -> Option<String> {
+    pub fn stated_value(&self, field: &str) -> Option<String> {
         self.says.iter().any(|said| said == field).then(|| format!("a {field}"))
     }
 }
@@ -151,14 +151,14 @@ impl Statement {
 /// A predicate type that is not one of ours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kind {
+pub enum ForeignPredicate {
     /// Provenance of GitHub's build type: it names no system, and no content.
     Slsa,
     /// The predicate of nix-seed: it names a system and a narHash.
     NixSeed,
 }
 
-impl Kind {
+impl ForeignPredicate {
     /// The predicate type.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -169,7 +169,7 @@ impl Kind {
 }
 
 /// A statement of one of those types.
-pub struct Foreign<'a> {
+pub struct ForeignStatement<'a> {
     pub kind: &'a str,
     pub name: &'a str,
     /// SHA-256 in hex.
@@ -183,10 +183,10 @@ pub struct Foreign<'a> {
     pub builder: &'a str,
 }
 
-impl Foreign<'_> {
+impl ForeignStatement<'_> {
     /// The statement as JSON.
     pub fn payload(&self) -> String {
-        let predicate = if self.kind == Kind::Slsa.as_str() {
+        let predicate = if self.kind == ForeignPredicate::Slsa.as_str() {
             json!({
                 "buildDefinition": {
                     "buildType": "https://actions.github.io/buildtypes/workflow/v1",
@@ -229,7 +229,7 @@ pub enum Claim {
 /// Evidence that proves nothing.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Rejected {
+pub struct RejectedBundle {
     /// Whose signature it bears, if that much holds.
     pub signer: Option<String>,
     /// The image that it is about, if that could be read.
@@ -241,7 +241,7 @@ pub struct Rejected {
 /// What must come out, all of it.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Expect {
+pub struct ExpectedResult {
     /// The verdict in one word.
     pub verdict: String,
     /// What refuses the image, as reason codes.
@@ -253,7 +253,7 @@ pub struct Expect {
     pub sequence: Option<u64>,
     /// The rows of the matrix.
     #[serde(default)]
-    pub platform: BTreeMap<String, Row>,
+    pub platform: BTreeMap<String, ExpectedRow>,
     /// Whose statements were waived.
     #[serde(default)]
     pub waived: Vec<String>,
@@ -267,7 +267,7 @@ pub struct Expect {
 /// A row of the matrix.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Row {
+pub struct ExpectedRow {
     /// How many operators agree, of how many that must: `"1 of 2"`.
     pub votes: String,
     /// By builder: the status, and the reason code if there is one.

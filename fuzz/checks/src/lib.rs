@@ -39,24 +39,25 @@ pub use diagnosis::{dockerfile, file_formats, image_causes};
 const KEY: &str = include_str!("../../data/builder.pub");
 const TRUSTED_ROOT: &[u8] = include_bytes!("../../data/trusted_root.json");
 /// Whose log of releases is believed.
-const LOG: &str = "log log.example/app+60b23fbf+AXfGyOYo4mUTIrs8Fp5UAOrxfFWOatKQhFMPUKNjlB6q\nquorum none";
+const LOG_POLICY: &str =
+    "log log.example/app+60b23fbf+AXfGyOYo4mUTIrs8Fp5UAOrxfFWOatKQhFMPUKNjlB6q\nquorum none";
 /// The statement of the seed `bundle/genuine.json`, as it was signed.
-const SIGNED: &[u8] = include_bytes!("../../data/statement.json");
+const SIGNED_STATEMENT: &[u8] = include_bytes!("../../data/statement.json");
 
-fn believed() -> &'static (AcceptedSigner, SigstoreTrust) {
-    static BELIEVED: OnceLock<(AcceptedSigner, SigstoreTrust)> = OnceLock::new();
-    BELIEVED.get_or_init(|| {
+fn trusted_signer() -> &'static (AcceptedSigner, SigstoreTrust) {
+    static TRUSTED: OnceLock<(AcceptedSigner, SigstoreTrust)> = OnceLock::new();
+    TRUSTED.get_or_init(|| {
         (PublicKey::from_pem(KEY).unwrap().into(), SigstoreTrust::from_json(TRUSTED_ROOT).unwrap())
     })
 }
 
 /// A bundle. Whatever is done to a genuine one, nothing is proven but what was signed.
 pub fn bundle(bytes: &[u8]) -> bool {
-    let (signer, trust) = believed();
+    let (signer, trust) = trusted_signer();
     let Ok(bundle) = Bundle::parse(bytes) else { return false };
     let Ok(attestation) = verify_attestation(&bundle, [(signer, trust)]) else { return false };
-    assert_eq!(attestation.payload_digest(), Digest::of(SIGNED), "another statement is proven");
-    assert_eq!(attestation.statement(), &Statement::parse(SIGNED).unwrap());
+    assert_eq!(attestation.payload_digest(), Digest::of(SIGNED_STATEMENT), "another statement is proven");
+    assert_eq!(attestation.statement(), &Statement::parse(SIGNED_STATEMENT).unwrap());
     true
 }
 
@@ -97,7 +98,7 @@ pub fn monitor(bytes: &[u8]) -> bool {
         SignedCheckpoint::parse(&text),
     );
     if let Ok(manifest) = Manifest::parse(bytes.to_vec()) {
-        let log: LogPolicy = LOG.parse().unwrap();
+        let log: LogPolicy = LOG_POLICY.parse().unwrap();
         let _ = ReleaseLog::parse(&manifest, &BTreeMap::new(), &log);
     }
     let entries = tiles::split_tile_entries(bytes, 2).unwrap_or_default();
@@ -132,7 +133,7 @@ pub fn handover(bytes: &[u8]) -> bool {
 
 /// A docker archive. It is the same in whatever pieces it comes.
 pub fn docker_archive(bytes: &[u8]) -> bool {
-    in_pieces(bytes, |pieces| {
+    reads_same_in_pieces(bytes, |pieces| {
         let mut reader = ArchiveReader::default();
         pieces.iter().try_for_each(|piece| reader.feed(piece)).ok()?;
         reader.finish().ok().map(|archived| archived.config.digest)
@@ -141,14 +142,17 @@ pub fn docker_archive(bytes: &[u8]) -> bool {
 
 /// A layer. It is the same in whatever pieces it comes.
 pub fn layer(bytes: &[u8]) -> bool {
-    in_pieces(bytes, |pieces| {
+    reads_same_in_pieces(bytes, |pieces| {
         let mut programs = ElfMachineScanner::default();
         pieces.iter().try_for_each(|piece| programs.feed(piece)).ok()?;
         programs.finish().ok()
     })
 }
 
-fn in_pieces<T: PartialEq + std::fmt::Debug>(bytes: &[u8], read: impl Fn(&[&[u8]]) -> Option<T>) -> bool {
+fn reads_same_in_pieces<T: PartialEq + std::fmt::Debug>(
+    bytes: &[u8],
+    read: impl Fn(&[&[u8]]) -> Option<T>,
+) -> bool {
     let whole = read(&[bytes]);
     let (one, other) = bytes.split_at(bytes.len() / 3);
     assert_eq!(read(&[one, other]), whole);

@@ -181,7 +181,7 @@ async fn a_dissent_counts_for_the_first_request_after_ten_minutes() {
     age_cached_images(&rules, APPROVAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
     // From now on, also while the registry is down and for a new process.
-    fixture.registry.fault(Fault::status(503));
+    fixture.registry.add_fault(Fault::status(503));
     age_cached_images(&rules, APPROVAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
     assert_eq!(
@@ -202,16 +202,16 @@ async fn old_votes_decide_only_while_the_registry_is_down() {
     let referrers = format!("/referrers/{}", fixture.child.digest);
     for (path, action, is_outage) in [
         ("", FaultAction::Reset, true),
-        (&*referrers, FaultAction::Status(quorate_bed::Answer::status(429)), true),
-        (&referrers, FaultAction::Status(quorate_bed::Answer::status(503)), true),
-        ("", FaultAction::Status(quorate_bed::Answer::status(403)), false),
-        ("", FaultAction::Status(quorate_bed::Answer::status(404)), false),
+        (&*referrers, FaultAction::Status(quorate_bed::CannedResponse::status(429)), true),
+        (&referrers, FaultAction::Status(quorate_bed::CannedResponse::status(503)), true),
+        ("", FaultAction::Status(quorate_bed::CannedResponse::status(403)), false),
+        ("", FaultAction::Status(quorate_bed::CannedResponse::status(404)), false),
         ("", FaultAction::Html, false),
         (&referrers, FaultAction::Replace(b"[]".to_vec()), false),
         (&manifest, FaultAction::Truncate, false),
         (&manifest, FaultAction::Replace(vec![b' '; 5 << 20]), false),
     ] {
-        fixture.registry.fault(Fault::new(action.clone()).path(path));
+        fixture.registry.add_fault(Fault::new(action.clone()).path(path));
         let answer = fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await;
         assert_eq!(answer.ok(), is_outage.then_some(ApprovedInOutage), "{path} {action:?}");
         fixture.registry.clear_faults();
@@ -238,7 +238,7 @@ async fn new_rules_verify_old_votes_again() {
     let fixture = VotedImageFixture::start().await;
     let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1]));
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
-    fixture.registry.fault(Fault::status(503));
+    fixture.registry.add_fault(Fault::status(503));
     // A request that began before finds the old rules, and leaves nothing to the new ones.
     let revoked = fixture.generation_with(&[0, 2]);
     assert_eq!(fixture.decide(&cache, &revoked).await.unwrap(), RefusedInOutage);
@@ -364,7 +364,7 @@ async fn foreign_votes_and_future_times_approve_nothing() {
     let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
     let approved = fixture.votes_of_other_replica([]).await;
     let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1), b"junk".to_vec()]).await;
-    fixture.registry.fault(Fault::status(503));
+    fixture.registry.add_fault(Fault::status(503));
 
     import_foreign_dissent(&cache.folder, &rules.rules, &approved.kept).unwrap();
     assert_eq!(cache.folder.count_images(), 0);

@@ -29,62 +29,64 @@ const LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A certificate authority, and the certificate that it issued to one server. Both are valid for one day.
 #[derive(Clone)]
-pub struct Authority {
+pub struct TlsAuthority {
     root: Certificate,
     leaf: Certificate,
     key: SigningKey,
 }
 
-impl Authority {
+impl TlsAuthority {
     /// Generates an authority and a certificate for the host name `server`.
-    pub fn generate(server: &str) -> Authority {
+    pub fn generate(server: &str) -> TlsAuthority {
         let (root_key, key) = (SigningKey::generate(), SigningKey::generate());
-        let root = issue(&root_key, &root_key, Role::Root).expect("the root has all a certificate needs");
-        let leaf =
-            issue(&root_key, &key, Role::Server(server)).expect("the leaf has all a certificate needs");
-        Authority { root, leaf, key }
+        let root = issue_certificate(&root_key, &root_key, Role::Root)
+            .expect("the root has all a certificate needs");
+        let leaf = issue_certificate(&root_key, &key, Role::Server(server))
+            .expect("the leaf has all a certificate needs");
+        TlsAuthority { root, leaf, key }
     }
 
     /// Generates a self-signed certificate like that of `openssl req -x509`, with `CA:TRUE` and without key
     /// usage.
-    pub fn self_signed(server: &str) -> Authority {
+    pub fn self_signed(server: &str) -> TlsAuthority {
         Self::self_signed_until(server, SystemTime::now() + LIFETIME)
     }
 
     /// Generates a self-signed certificate that is valid for the two days before `end`.
-    pub fn self_signed_until(server: &str, end: SystemTime) -> Authority {
+    pub fn self_signed_until(server: &str, end: SystemTime) -> TlsAuthority {
         let key = SigningKey::generate();
         let time = |time: SystemTime| Time::try_from(time).expect("a time of our days");
         let validity = Validity::new(time(end - 2 * LIFETIME), time(end));
         let leaf = issue_for(validity, &key, &key, Role::SelfSigned(server)).expect("it has all it needs");
-        Authority { root: leaf.clone(), leaf, key }
+        TlsAuthority { root: leaf.clone(), leaf, key }
     }
 
     /// Issues a certificate with the key of this server, as if the server were an authority.
-    pub fn sign_another(&self, server: &str) -> Authority {
+    pub fn sign_another(&self, server: &str) -> TlsAuthority {
         let key = SigningKey::generate();
-        let leaf = issue(&self.key, &key, Role::IssuedByServer(server)).expect("it has all it needs");
-        Authority { root: self.leaf.clone(), leaf, key }
+        let leaf =
+            issue_certificate(&self.key, &key, Role::IssuedByServer(server)).expect("it has all it needs");
+        TlsAuthority { root: self.leaf.clone(), leaf, key }
     }
 
     /// Combines the certificates with the private key of another server, so that TLS handshakes fail.
-    pub fn with_key_of(self, other: &Authority) -> Authority {
-        Authority { key: other.key.clone(), ..self }
+    pub fn with_key_of(self, other: &TlsAuthority) -> TlsAuthority {
+        TlsAuthority { key: other.key.clone(), ..self }
     }
 
     /// The certificate of the authority (PEM), which clients must trust.
-    pub fn root(&self) -> String {
-        pem("CERTIFICATE", &der(&self.root))
+    pub fn root_pem(&self) -> String {
+        to_pem("CERTIFICATE", &to_der(&self.root))
     }
 
     /// The certificate of the server (PEM).
-    pub fn certificate(&self) -> String {
-        pem("CERTIFICATE", &self.der())
+    pub fn certificate_pem(&self) -> String {
+        to_pem("CERTIFICATE", &self.certificate_der())
     }
 
     /// The private key of the server (PKCS #8, PEM).
-    pub fn key(&self) -> String {
-        pem("PRIVATE KEY", &self.key_der())
+    pub fn key_pem(&self) -> String {
+        to_pem("PRIVATE KEY", &self.key_der())
     }
 
     /// The private key of the server (PKCS #8, DER).
@@ -94,12 +96,12 @@ impl Authority {
 
     /// The certificate of the authority (DER).
     pub(crate) fn root_der(&self) -> Vec<u8> {
-        der(&self.root)
+        to_der(&self.root)
     }
 
     /// The certificate of the server (DER).
-    pub(crate) fn der(&self) -> Vec<u8> {
-        der(&self.leaf)
+    pub(crate) fn certificate_der(&self) -> Vec<u8> {
+        to_der(&self.leaf)
     }
 
     /// An ES256 signature (RFC 7518, section 3.4) with the server's key.
@@ -109,18 +111,18 @@ impl Authority {
     }
 }
 
-fn der(certificate: &Certificate) -> Vec<u8> {
+fn to_der(certificate: &Certificate) -> Vec<u8> {
     certificate.to_der().expect("a certificate has a DER form")
 }
 
 /// A PEM block (RFC 7468).
-pub(crate) fn pem(label: &str, der: &[u8]) -> String {
+pub(crate) fn to_pem(label: &str, der: &[u8]) -> String {
     let text = base64(der);
     let lines: Vec<_> = text.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
 }
 
-fn issue(issuer: &SigningKey, subject: &SigningKey, role: Role<'_>) -> Result<Certificate> {
+fn issue_certificate(issuer: &SigningKey, subject: &SigningKey, role: Role<'_>) -> Result<Certificate> {
     issue_for(Validity::from_now(LIFETIME)?, issuer, subject, role)
 }
 
@@ -153,7 +155,7 @@ enum Role<'a> {
     IssuedByServer(&'a str),
 }
 
-fn named(common_name: &str) -> Name {
+fn distinguished_name(common_name: &str) -> Name {
     Name::from_str(&format!("CN={common_name}")).expect("a name without commas")
 }
 
@@ -161,15 +163,15 @@ impl BuilderProfile for Role<'_> {
     fn get_issuer(&self, _: &Name) -> Name {
         match self {
             Role::Root | Role::Server(_) => Role::Root.get_subject(),
-            Role::SelfSigned(name) | Role::IssuedByServer(name) => named(name),
+            Role::SelfSigned(name) | Role::IssuedByServer(name) => distinguished_name(name),
         }
     }
 
     fn get_subject(&self) -> Name {
         match self {
-            Role::Root => named("quorate-bed root"),
-            Role::Server(name) | Role::SelfSigned(name) => named(name),
-            Role::IssuedByServer(_) => named("quorate-bed server"),
+            Role::Root => distinguished_name("quorate-bed root"),
+            Role::Server(name) | Role::SelfSigned(name) => distinguished_name(name),
+            Role::IssuedByServer(_) => distinguished_name("quorate-bed server"),
         }
     }
 

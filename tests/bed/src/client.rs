@@ -45,7 +45,7 @@ pub fn send(
     stream.write_all(&[head.as_bytes(), body].concat())?;
     let mut received = Vec::new();
     stream.read_to_end(&mut received)?;
-    parse(&received, method == "HEAD")
+    parse_response(&received, method == "HEAD")
 }
 
 /// Sends a GET request, optionally with an `Accept` header.
@@ -55,7 +55,7 @@ pub fn get(host: &str, path: &str, accept: Option<&str>) -> io::Result<Response>
 }
 
 /// Gets a manifest or index by tag or digest.
-pub fn manifest(host: &str, repository: &str, reference: &str) -> io::Result<Response> {
+pub fn get_manifest(host: &str, repository: &str, reference: &str) -> io::Result<Response> {
     let accept = "application/vnd.oci.image.index.v1+json, \
                   application/vnd.oci.image.manifest.v1+json";
     let path = format!("/v2/{repository}/manifests/{reference}");
@@ -75,7 +75,7 @@ pub fn put_manifest(
     Ok(send(host, "PUT", &path, &headers, bytes)?.status)
 }
 
-fn parse(received: &[u8], head_only: bool) -> io::Result<Response> {
+fn parse_response(received: &[u8], head_only: bool) -> io::Result<Response> {
     let cut = || Error::new(ErrorKind::UnexpectedEof, "the answer ends too early");
     let end = received.windows(4).position(|window| window == b"\r\n\r\n").ok_or_else(cut)?;
     let head = String::from_utf8_lossy(&received[..end]);
@@ -94,7 +94,7 @@ fn parse(received: &[u8], head_only: bool) -> io::Result<Response> {
         return Ok(response);
     }
     if response.header("transfer-encoding") == Some("chunked") {
-        response.body = unchunk(&response.body).ok_or_else(cut)?;
+        response.body = decode_chunked(&response.body).ok_or_else(cut)?;
     } else if let Some(length) = response.header("content-length") {
         let length =
             length.parse().map_err(|_| Error::new(ErrorKind::InvalidData, "the length is no number"))?;
@@ -106,7 +106,7 @@ fn parse(received: &[u8], head_only: bool) -> io::Result<Response> {
     Ok(response)
 }
 
-fn unchunk(mut bytes: &[u8]) -> Option<Vec<u8>> {
+fn decode_chunked(mut bytes: &[u8]) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     loop {
         let end = bytes.windows(2).position(|window| window == b"\r\n")?;
@@ -128,9 +128,9 @@ mod tests {
     fn chunked_bodies_are_joined() {
         let answer = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n\
                        4\r\nWiki\r\n6;name=value\r\npedia \r\n0\r\n\r\n";
-        assert_eq!(parse(answer, false).expect("whole").body, b"Wikipedia ");
+        assert_eq!(parse_response(answer, false).expect("whole").body, b"Wikipedia ");
         for end in [answer.len() - 6, answer.len() - 12] {
-            let error = parse(&answer[..end], false).expect_err("cut off");
+            let error = parse_response(&answer[..end], false).expect_err("cut off");
             assert_eq!(error.kind(), ErrorKind::UnexpectedEof);
         }
     }
@@ -139,14 +139,14 @@ mod tests {
     fn a_body_shorter_than_its_content_length_is_an_error() {
         let answer = |body: &str| {
             let text = format!("HTTP/1.1 201 Created\r\nX-A: b\r\nContent-Length: 4\r\n\r\n{body}");
-            parse(text.as_bytes(), false)
+            parse_response(text.as_bytes(), false)
         };
         let whole = answer("1234").expect("whole");
         assert_eq!((whole.status, &*whole.body), (201, &b"1234"[..]));
         assert_eq!(whole.header("x-a"), Some("b"));
         let error = answer("123").expect_err("too short");
         assert_eq!(error.kind(), ErrorKind::UnexpectedEof);
-        let head = parse(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n", true);
+        let head = parse_response(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n", true);
         assert_eq!(head.expect("a head is enough").body, b"");
     }
 }

@@ -27,7 +27,7 @@ pub struct Fault {
 #[derive(Clone, Debug)]
 pub enum FaultAction {
     /// Return this response, and do not process the request.
-    Status(Answer),
+    Status(CannedResponse),
     /// Close the connection in the middle of the body. `Content-Length` has the full length.
     HalfBody,
     /// Return only the first half of the body, with the matching `Content-Length`. Clients can detect this
@@ -44,7 +44,7 @@ pub enum FaultAction {
     /// Process the request when the gate is open.
     Hold(Gate),
     /// Process the request, but return this response: a write that succeeded and looks failed.
-    AfterWriteStatus(Answer),
+    AfterWriteStatus(CannedResponse),
     /// Process the request, but never respond.
     AfterWriteHang,
     /// Return an HTML page with status 200, like a captive portal or a misconfigured proxy.
@@ -74,7 +74,7 @@ impl Gate {
         self.is_open.send_replace(true);
     }
 
-    pub(crate) async fn pass(&self) {
+    pub(crate) async fn wait_until_open(&self) {
         self.is_reached.store(true, Ordering::SeqCst);
         // This cannot fail, because `self` holds the sender.
         let _ = self.is_open.subscribe().wait_for(|is_open| *is_open).await;
@@ -83,7 +83,7 @@ impl Gate {
 
 /// A response that a [`Fault`] returns.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct CannedResponse {
     /// The HTTP status.
     pub code: u16,
     /// Additional headers, such as `Retry-After`.
@@ -94,20 +94,20 @@ pub struct Answer {
     pub content_type: Option<String>,
 }
 
-impl Answer {
+impl CannedResponse {
     /// A response without a body.
-    pub fn status(code: u16) -> Answer {
-        Answer { code, headers: Vec::new(), body: Vec::new(), content_type: None }
+    pub fn status(code: u16) -> CannedResponse {
+        CannedResponse { code, headers: Vec::new(), body: Vec::new(), content_type: None }
     }
 
     /// Adds a header.
-    pub fn header(mut self, name: &str, value: &str) -> Answer {
+    pub fn header(mut self, name: &str, value: &str) -> CannedResponse {
         self.headers.push((name.to_owned(), value.to_owned()));
         self
     }
 
     /// Sets the body and its `Content-Type`.
-    pub fn body(mut self, content_type: &str, body: impl Into<Vec<u8>>) -> Answer {
+    pub fn body(mut self, content_type: &str, body: impl Into<Vec<u8>>) -> CannedResponse {
         self.content_type = Some(content_type.to_owned());
         self.body = body.into();
         self
@@ -122,7 +122,7 @@ impl Fault {
 
     /// Returns this status without a body for all requests.
     pub fn status(code: u16) -> Fault {
-        Fault::new(FaultAction::Status(Answer::status(code)))
+        Fault::new(FaultAction::Status(CannedResponse::status(code)))
     }
 
     /// Limits the rule to requests with this method.
@@ -167,7 +167,7 @@ impl Faults {
         self.0.lock().expect("no rule panics").clear();
     }
 
-    pub(crate) fn next(&self, method: &str, path_and_query: &str) -> Option<FaultAction> {
+    pub(crate) fn next_action(&self, method: &str, path_and_query: &str) -> Option<FaultAction> {
         for fault in self.0.lock().expect("no rule panics").iter_mut() {
             if fault.times == Some(0) || !fault.matches(method, path_and_query) {
                 continue;

@@ -18,12 +18,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use x509_cert::request::CertReq;
 
-use crate::authority::pem;
+use crate::authority::to_pem;
 use crate::issuer::{self, Issuer};
-use crate::server::answer;
+use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
 
-pub(crate) use certificate::Authority;
+pub(crate) use certificate::FulcioAuthority;
 use identity::Identity;
 
 /// The lifetime of Fulcio's certificates.
@@ -32,19 +32,19 @@ const LIFETIME: Duration = Duration::from_secs(600);
 /// A certificate authority that behaves like Fulcio 1.8, with a certificate transparency log. It checks the
 /// token and the proof of possession. Certificates contain the identity, the claims, and a timestamp of the
 /// log.
-pub type Fulcio = Service<State>;
+pub type Fulcio = Service<FulcioState>;
 
-pub struct State {
+pub struct FulcioState {
     name: String,
-    authority: Authority,
-    issuers: Vec<Arc<issuer::State>>,
-    misissue: Mutex<Option<Misissue>>,
+    authority: FulcioAuthority,
+    issuers: Vec<Arc<issuer::IssuerState>>,
+    misissue: Mutex<Option<CertificateFault>>,
     lifetime: Mutex<Duration>,
 }
 
 /// A fault in the certificates that a [`Fulcio`] issues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Misissue {
+pub enum CertificateFault {
     /// The certificate has another key than the request.
     OtherKey,
     /// The certificate names another identity than the token.
@@ -69,8 +69,8 @@ impl Fulcio {
     /// Starts an authority that accepts tokens of these issuers.
     pub fn start(issuers: &[&Issuer]) -> Fulcio {
         let name = service::unique_name("fulcio");
-        Service::run(State {
-            authority: Authority::generate(&name),
+        Service::spawn(FulcioState {
+            authority: FulcioAuthority::generate(&name),
             name,
             issuers: issuers.iter().map(|issuer| issuer.state.clone()).collect(),
             misissue: Mutex::default(),
@@ -79,7 +79,7 @@ impl Fulcio {
     }
 
     /// Sets the fault of further certificates.
-    pub fn misissue(&self, fault: Option<Misissue>) {
+    pub fn set_certificate_fault(&self, fault: Option<CertificateFault>) {
         *self.state.misissue.lock().expect("no certificate panics") = fault;
     }
 
@@ -92,7 +92,7 @@ impl Fulcio {
         &self.state.name
     }
 
-    pub(crate) fn authority(&self) -> &Authority {
+    pub(crate) fn authority(&self) -> &FulcioAuthority {
         &self.state.authority
     }
 }
@@ -100,9 +100,9 @@ impl Fulcio {
 /// Generates an authority for a real Fulcio server, in PEM: the intermediate certificate, the root
 /// certificate, and the private key (PKCS #8).
 pub fn fulcio_authority(name: &str) -> [String; 3] {
-    let authority = Authority::generate(name);
-    let [certificate, root] = authority.chain().map(|der| pem("CERTIFICATE", &der));
-    [certificate, root, pem("PRIVATE KEY", &authority.key())]
+    let authority = FulcioAuthority::generate(name);
+    let [certificate, root] = authority.chain().map(|der| to_pem("CERTIFICATE", &der));
+    [certificate, root, to_pem("PRIVATE KEY", &authority.key())]
 }
 
 #[derive(Deserialize)]
@@ -134,8 +134,8 @@ struct PublicKey {
 
 impl PublicKeyRequest {
     /// The requested key, if the proof of possession is valid.
-    fn key(&self, challenge: &str) -> Result<VerifyingKey, String> {
-        let key = key_of(&self.public_key.content)
+    fn verify_possession(&self, challenge: &str) -> Result<VerifyingKey, String> {
+        let key = parse_public_key(&self.public_key.content)
             .ok_or("The public key supplied in the request could not be parsed")?;
         STANDARD
             .decode(&self.proof_of_possession)
@@ -157,25 +157,25 @@ fn key_of_request(base64: &str) -> Option<VerifyingKey> {
     Some(key)
 }
 
-impl Serve for State {
+impl Serve for FulcioState {
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
-        let ok = |value: Value| answer(StatusCode::OK, "application/json", value.to_string());
+        let ok = |value: Value| typed_response(StatusCode::OK, "application/json", value.to_string());
         match (request.method(), request.uri().path()) {
             (&Method::POST, "/api/v2/signingCert") => match self.issue(request) {
                 Ok(chain) => {
-                    let has_log =
-                        *self.misissue.lock().expect("no certificate panics") != Some(Misissue::NoLog);
+                    let has_log = *self.misissue.lock().expect("no certificate panics")
+                        != Some(CertificateFault::NoLog);
                     let name =
                         if has_log { "signedCertificateEmbeddedSct" } else { "signedCertificateDetachedSct" };
                     ok(json!({ name: {"chain": {"certificates": chain}} }))
                 }
                 Err(message) => {
                     let body = json!({"code": 3, "message": message, "details": []});
-                    answer(StatusCode::BAD_REQUEST, "application/json", body.to_string())
+                    typed_response(StatusCode::BAD_REQUEST, "application/json", body.to_string())
                 }
             },
             (&Method::GET, "/api/v2/trustBundle") => ok(
-                json!({"chains": [{"certificates": self.authority.chain().map(|der| pem("CERTIFICATE", &der))}]}),
+                json!({"chains": [{"certificates": self.authority.chain().map(|der| to_pem("CERTIFICATE", &der))}]}),
             ),
             (&Method::GET, "/api/v2/configuration") => ok(json!({
                 "issuers": self.issuers.iter().map(|issuer| json!({
@@ -185,12 +185,16 @@ impl Serve for State {
                     "issuerType": "ci-provider",
                 })).collect::<Vec<_>>(),
             })),
-            _ => answer(StatusCode::NOT_FOUND, "application/json", "{\"code\":5,\"message\":\"Not Found\"}"),
+            _ => typed_response(
+                StatusCode::NOT_FOUND,
+                "application/json",
+                "{\"code\":5,\"message\":\"Not Found\"}",
+            ),
         }
     }
 }
 
-impl State {
+impl FulcioState {
     /// Issues a certificate. Returns it with its chain, in PEM.
     fn issue(&self, http: &http::Request<Bytes>) -> Result<Vec<String>, String> {
         let request: CertificateRequest =
@@ -198,27 +202,31 @@ impl State {
         let bearer = || http.headers().get("authorization")?.to_str().ok()?.strip_prefix("Bearer ");
         let token = request.credentials.as_ref().map(|credentials| &*credentials.oidc_identity_token);
         let token = token.or_else(bearer).ok_or("There is no identity token")?;
-        let issuer = self.issuer(token)?;
+        let issuer = self.find_issuer(token)?;
         let claims = issuer
-            .check(token)
+            .verify_token(token)
             .map_err(|why| format!("There was an error processing the identity token: {why}"))?;
-        let mut identity = Identity::of(&claims)?;
+        let mut identity = Identity::from_claims(&claims)?;
 
         let mut key = match (&request.public_key_request, &request.certificate_signing_request) {
-            (Some(request), None) => request.key(&identity.challenge)?,
+            (Some(request), None) => request.verify_possession(&identity.challenge)?,
             (None, Some(request)) => key_of_request(request)
                 .ok_or("The certificate signing request could not be parsed or verified")?,
             _ => return Err("There must be one of public key and certificate signing request".to_owned()),
         };
         let misissue = *self.misissue.lock().expect("no certificate panics");
         match misissue {
-            Some(Misissue::OtherKey) => key = *certificate::new_key().verifying_key(),
-            Some(Misissue::OtherIdentity) => {
-                identity =
-                    Identity::of(&issuer::github_job("evil/app", "build.yml", "refs/heads/main", "00"))?
-                        .issued_by(issuer.name());
+            Some(CertificateFault::OtherKey) => key = *certificate::new_key().verifying_key(),
+            Some(CertificateFault::OtherIdentity) => {
+                identity = Identity::from_claims(&issuer::github_job(
+                    "evil/app",
+                    "build.yml",
+                    "refs/heads/main",
+                    "00",
+                ))?
+                .issued_by(issuer.name());
             }
-            Some(Misissue::OtherIssuer) => identity = identity.issued_by("https://issuer.evil.test"),
+            Some(CertificateFault::OtherIssuer) => identity = identity.issued_by("https://issuer.evil.test"),
             _ => {}
         }
         let key = key.to_public_key_der().expect("a P-256 key has a DER form");
@@ -226,11 +234,11 @@ impl State {
         let leaf = self.authority.issue(key.as_bytes(), &identity, lifetime, misissue);
         let leaf = leaf.to_der().expect("a certificate has a DER form");
         let chain = self.authority.chain();
-        Ok([leaf].iter().chain(&chain).map(|der| pem("CERTIFICATE", der)).collect())
+        Ok([leaf].iter().chain(&chain).map(|der| to_pem("CERTIFICATE", der)).collect())
     }
 
     /// The accepted issuer that a token names.
-    fn issuer(&self, token: &str) -> Result<&issuer::State, String> {
+    fn find_issuer(&self, token: &str) -> Result<&issuer::IssuerState, String> {
         let claims = token.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
         let claims: Option<Value> = claims.and_then(|json| serde_json::from_slice(&json).ok());
         let named = claims.as_ref().and_then(|claims| claims["iss"].as_str()).unwrap_or_default();
@@ -249,7 +257,7 @@ pub(crate) fn from_pem(text: &str) -> Option<(&str, Vec<u8>)> {
 }
 
 /// The public key in a PEM block with a certificate or a public key.
-pub(crate) fn key_of(pem: &str) -> Option<VerifyingKey> {
+pub(crate) fn parse_public_key(pem: &str) -> Option<VerifyingKey> {
     let der = match from_pem(pem)? {
         ("CERTIFICATE", der) => x509_cert::Certificate::from_der(&der)
             .ok()?

@@ -13,7 +13,7 @@ use crate::client::send;
 use crate::sha256;
 
 pub use elf::minimal_elf;
-pub use tar::archive;
+pub use tar::build_archive;
 
 /// The media type of the manifests made here.
 pub const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
@@ -46,7 +46,7 @@ impl Image {
     /// Makes an image of files, given as path, content and mode. The first executable file is the entrypoint.
     /// The platform is named as in the image specification, such as `linux` and `arm64`.
     pub fn build(os: &str, architecture: &str, variant: Option<&str>, files: &[(&str, &[u8], u32)]) -> Image {
-        let layer = tar::archive(files);
+        let layer = tar::build_archive(files);
         let diff_id = digest(&layer);
         let entrypoint: Vec<String> = files
             .iter()
@@ -65,7 +65,7 @@ impl Image {
         if let Some(variant) = variant {
             config["variant"] = variant.into();
         }
-        Image::assemble(layer, LAYER, diff_id, config.to_string().into_bytes())
+        Image::from_parts(layer, LAYER, diff_id, config.to_string().into_bytes())
     }
 
     /// Compresses the layer. The manifest changes, and the config does not.
@@ -77,17 +77,17 @@ impl Image {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::new(level));
         encoder.write_all(&self.layer).expect("memory takes it all");
         let layer = encoder.finish().expect("memory takes it all");
-        Image::assemble(layer, LAYER_GZIP, self.diff_id.clone(), self.config.clone())
+        Image::from_parts(layer, LAYER_GZIP, self.diff_id.clone(), self.config.clone())
     }
 
     /// Replaces the layer blob, but keeps the config with its `diff_id`.
     pub fn with_layer(&self, layer: Vec<u8>, media_type: &'static str) -> Image {
-        Image::assemble(layer, media_type, self.diff_id.clone(), self.config.clone())
+        Image::from_parts(layer, media_type, self.diff_id.clone(), self.config.clone())
     }
 
     /// Replaces the config, but keeps the layer.
     pub fn with_config(&self, config: Vec<u8>) -> Image {
-        Image::assemble(self.layer.clone(), self.layer_media_type, self.diff_id.clone(), config)
+        Image::from_parts(self.layer.clone(), self.layer_media_type, self.diff_id.clone(), config)
     }
 
     /// The image as a docker-archive, the format of dockerTools and `docker load`.
@@ -100,14 +100,14 @@ impl Image {
         let config = format!("{}.json", hex(&self.config_digest));
         let layer = format!("{}/layer.tar", hex(&self.diff_id));
         let manifest = json!([{"Config": config, "RepoTags": ["app:latest"], "Layers": [layer]}]).to_string();
-        tar::archive(&[
+        tar::build_archive(&[
             (&layer, &self.layer, 0o644),
             (&config, &self.config, 0o644),
             ("manifest.json", manifest.as_bytes(), 0o644),
         ])
     }
 
-    fn assemble(layer: Vec<u8>, layer_media_type: &'static str, diff_id: String, config: Vec<u8>) -> Image {
+    fn from_parts(layer: Vec<u8>, layer_media_type: &'static str, diff_id: String, config: Vec<u8>) -> Image {
         let (layer_digest, config_digest) = (digest(&layer), digest(&config));
         let manifest = json!({
             "schemaVersion": 2,
@@ -139,11 +139,11 @@ impl Image {
 
     /// Pushes the image to a registry without credentials, and returns the digest of its manifest.
     pub fn push(&self, host: &str, repository: &str, reference: &str) -> io::Result<String> {
-        self.push_as(None, host, repository, reference)
+        self.push_with_authorization(None, host, repository, reference)
     }
 
     /// Pushes the image with this `Authorization` header, and returns the digest of its manifest.
-    pub fn push_as(
+    pub fn push_with_authorization(
         &self,
         authorization: Option<&str>,
         host: &str,
@@ -191,7 +191,7 @@ pub fn layered_archive(layers: &[Vec<u8>]) -> (Vec<u8>, String) {
     let mut files: Vec<(&str, &[u8], u32)> =
         names.iter().zip(layers).map(|(name, layer)| (&**name, &**layer, 0o444)).collect();
     files.extend([("config.json", config.as_bytes(), 0o444), ("manifest.json", manifest.as_bytes(), 0o444)]);
-    (archive(&files), digest(config.as_bytes()))
+    (build_archive(&files), digest(config.as_bytes()))
 }
 
 /// A layer with one file of so many MB. gzip makes it about a third smaller. Each seed gives another content.
@@ -200,7 +200,7 @@ pub fn numbers_layer(seed: u64, megabytes: u64) -> Vec<u8> {
     for at in 0..125_000 * megabytes {
         content.extend_from_slice(&(at * (at + seed)).to_be_bytes());
     }
-    archive(&[("data", &content, 0o644)])
+    build_archive(&[("data", &content, 0o644)])
 }
 
 /// The SHA-256 digest of some bytes, in the form `sha256:HEX`.

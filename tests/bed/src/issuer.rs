@@ -13,7 +13,7 @@ use p256::ecdsa::{Signature, SigningKey};
 use p256::elliptic_curve::Generate;
 use serde_json::{Value, json};
 
-use crate::server::answer;
+use crate::server::typed_response;
 use crate::service::{Serve, Service};
 
 const KEY_ID: &str = "bed";
@@ -22,9 +22,9 @@ const LIFETIME_SECONDS: u64 = 300;
 
 /// An issuer with a new key. It serves its discovery document, its keys, and like GitHub, tokens for requests
 /// with [`Issuer::REQUEST_TOKEN`].
-pub type Issuer = Service<State>;
+pub type Issuer = Service<IssuerState>;
 
-pub struct State {
+pub struct IssuerState {
     name: String,
     address: SocketAddr,
     key: SigningKey,
@@ -39,17 +39,17 @@ impl Issuer {
 
     /// Starts an issuer with this name in its tokens, instead of its URL.
     pub fn start(name: &str) -> Issuer {
-        Self::named(|_| name.to_owned())
+        Self::start_with_name(|_| name.to_owned())
     }
 
     /// Starts an issuer whose name is its URL, so that clients find its discovery document (OpenID Connect
     /// Discovery, section 4).
-    pub fn local() -> Issuer {
-        Self::named(|address| format!("http://{address}"))
+    pub fn start_discoverable() -> Issuer {
+        Self::start_with_name(|address| format!("http://{address}"))
     }
 
-    fn named(name: impl FnOnce(SocketAddr) -> String) -> Issuer {
-        Service::run_at(|address| State {
+    fn start_with_name(name: impl FnOnce(SocketAddr) -> String) -> Issuer {
+        Service::spawn_with_address(|address| IssuerState {
             name: name(address),
             address,
             key: SigningKey::generate(),
@@ -69,7 +69,7 @@ impl Issuer {
     }
 
     /// Sets the claims in further tokens that jobs request.
-    pub fn set_job(&self, claims: Value) {
+    pub fn set_job_claims(&self, claims: Value) {
         *self.state.job.lock().expect("no token panics") = Some(claims);
     }
 
@@ -85,11 +85,11 @@ impl Issuer {
     }
 }
 
-impl Serve for State {
+impl Serve for IssuerState {
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
-        let json = |value: Value| answer(StatusCode::OK, "application/json", value.to_string());
+        let json = |value: Value| typed_response(StatusCode::OK, "application/json", value.to_string());
         if request.method() != Method::GET {
-            return answer(StatusCode::METHOD_NOT_ALLOWED, "text/plain", "");
+            return typed_response(StatusCode::METHOD_NOT_ALLOWED, "text/plain", "");
         }
         match request.uri().path() {
             "/.well-known/openid-configuration" => json(json!({
@@ -122,23 +122,25 @@ impl Serve for State {
                         let token = self.token(claims, &audience);
                         json(json!({"count": token.len(), "value": token}))
                     }
-                    _ => {
-                        answer(StatusCode::UNAUTHORIZED, "application/json", "{\"message\":\"unauthorized\"}")
-                    }
+                    _ => typed_response(
+                        StatusCode::UNAUTHORIZED,
+                        "application/json",
+                        "{\"message\":\"unauthorized\"}",
+                    ),
                 }
             }
-            _ => answer(StatusCode::NOT_FOUND, "text/plain", "404 page not found\n"),
+            _ => typed_response(StatusCode::NOT_FOUND, "text/plain", "404 page not found\n"),
         }
     }
 }
 
-impl State {
+impl IssuerState {
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
     fn token(&self, mut claims: Value, audience: &str) -> String {
-        let now = seconds();
+        let now = unix_seconds();
         let given = claims.as_object_mut().expect("claims are an object");
         for (name, value) in [
             ("iss", json!(self.name)),
@@ -156,7 +158,7 @@ impl State {
     }
 
     /// Verifies a token of this issuer, and returns its claims.
-    pub(crate) fn check(&self, token: &str) -> Result<Value, String> {
+    pub(crate) fn verify_token(&self, token: &str) -> Result<Value, String> {
         let (signed, signature) = token.rsplit_once('.').ok_or("not a token")?;
         let (_, claims) = signed.split_once('.').ok_or("not a token")?;
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| "not base64url".to_owned());
@@ -173,14 +175,14 @@ impl State {
         if claims["aud"] != **audience {
             return Err(format!("expected audience {audience:?} got {}", claims["aud"]));
         }
-        if claims["exp"].as_u64().is_none_or(|end| end <= seconds()) {
+        if claims["exp"].as_u64().is_none_or(|end| end <= unix_seconds()) {
             return Err("token is expired".to_owned());
         }
         Ok(claims)
     }
 }
 
-fn seconds() -> u64 {
+fn unix_seconds() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("it is past 1970").as_secs()
 }
 

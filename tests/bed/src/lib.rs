@@ -3,7 +3,7 @@
 //! | server | replaces |
 //! |---|---|
 //! | [`Registry`] | an OCI 1.1 registry, with or without the referrers API and credentials |
-//! | [`Log`] | a Rekor v2 transparency log |
+//! | [`RekorV2`] | a Rekor v2 transparency log |
 //! | [`RekorV1`] | a Rekor v1 transparency log |
 //! | [`Tsa`] | an RFC 3161 timestamp authority |
 //! | [`Witness`] | a witness of transparency logs |
@@ -30,7 +30,7 @@ mod fulcio;
 pub mod image;
 pub mod issuer;
 mod log;
-mod manual;
+mod manual_server;
 mod registry;
 mod rekor_v1;
 mod runtime;
@@ -45,20 +45,20 @@ mod tsa;
 mod tuf;
 mod witness;
 
-pub use authority::Authority;
+pub use authority::TlsAuthority;
 pub use bed::Bed;
-pub use fault::{Answer, Fault, FaultAction, Gate};
-pub use fulcio::{Fulcio, Misissue, fulcio_authority};
+pub use fault::{CannedResponse, Fault, FaultAction, Gate};
+pub use fulcio::{CertificateFault, Fulcio, fulcio_authority};
 pub use issuer::Issuer;
-pub use log::Log;
+pub use log::RekorV2;
 pub use log::merkle::{Hash, Tree, leaf_hash};
-pub use manual::{Exchange, ManualServer};
+pub use manual_server::{Exchange, ManualServer};
 pub use registry::{Auth, Registry, RegistryOptions};
 pub use rekor_v1::RekorV1;
 pub use service::{Serve, Service};
 pub use store::{Resource, Store, StoreKind, StoredManifest, StoredRepository};
 pub use token_service::{TokenOptions, TokenService};
-pub use traffic::{Request, depth};
+pub use traffic::{RecordedRequest, round_trip_depth};
 pub use trusted_root::{keyless_root, trusted_root};
 pub use tsa::Tsa;
 pub use tuf::{Files, Tuf};
@@ -73,7 +73,7 @@ fn base64(bytes: impl AsRef<[u8]>) -> String {
 }
 
 /// The value of the `Authorization` header for basic authentication.
-fn basic(user: &str, password: &str) -> String {
+fn basic_auth(user: &str, password: &str) -> String {
     format!("Basic {}", base64(format!("{user}:{password}")))
 }
 

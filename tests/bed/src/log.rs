@@ -14,10 +14,10 @@ use http::{HeaderValue, Method, Response, StatusCode};
 use serde_json::json;
 
 use crate::base64;
-use crate::server::answer;
+use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
 
-use checkpoint::Signer;
+use checkpoint::NoteSigner;
 use merkle::Tree;
 
 /// A transparency log in memory that behaves like `rekor-tiles` 2.3. It signs a checkpoint for each entry,
@@ -26,31 +26,31 @@ use merkle::Tree;
 /// It accepts only `hashedrekord` entries with a valid P-256 signature. For a duplicate entry, it returns 409
 /// and the header `x-log-index`. Unlike `rekor-tiles`, it also serves its checkpoint and tiles, below
 /// `/api/v2`.
-pub type Log = Service<State>;
+pub type RekorV2 = Service<LogState>;
 
-pub struct State {
-    signer: Signer,
+pub struct LogState {
+    signer: NoteSigner,
     tree: Mutex<Tree>,
     /// The entries of the tree. Lock `tree` first.
     entries: Mutex<Vec<String>>,
     skips_validation: AtomicBool,
     frozen: AtomicBool,
-    witnesses: Mutex<Vec<Signer>>,
+    witnesses: Mutex<Vec<NoteSigner>>,
 }
 
-impl Log {
+impl RekorV2 {
     /// Starts an empty log with a new key and name.
-    pub fn start() -> Log {
-        Self::with(Signer::generate(service::unique_name("log")))
+    pub fn start() -> RekorV2 {
+        Self::start_with_signer(NoteSigner::generate(service::unique_name("log")))
     }
 
     /// Starts an empty log with an ECDSA key, like some private logs. Its ID has the form of a Rekor v1.
-    pub fn start_ecdsa() -> Log {
-        Self::with(Signer::generate_ecdsa(service::unique_name("log")))
+    pub fn start_ecdsa() -> RekorV2 {
+        Self::start_with_signer(NoteSigner::generate_ecdsa(service::unique_name("log")))
     }
 
-    fn with(signer: Signer) -> Log {
-        Service::run(State {
+    fn start_with_signer(signer: NoteSigner) -> RekorV2 {
+        Service::spawn(LogState {
             signer,
             tree: Mutex::default(),
             entries: Mutex::default(),
@@ -119,7 +119,7 @@ impl Log {
 
     /// Adds a witness that cosigns all further checkpoints. Returns its verifier key.
     pub fn add_witness(&self, name: &str) -> String {
-        let witness = Signer::generate(name.to_owned());
+        let witness = NoteSigner::generate(name.to_owned());
         let key = witness.witness_key();
         self.state.witnesses.lock().expect("no witness panics").push(witness);
         key
@@ -135,32 +135,32 @@ impl Log {
         self.state.signer.witness_key()
     }
 
-    pub(crate) fn signer(&self) -> &Signer {
+    pub(crate) fn signer(&self) -> &NoteSigner {
         &self.state.signer
     }
 }
 
-impl Serve for State {
+impl Serve for LogState {
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
         match (request.method(), request.uri().path()) {
             (&Method::POST, "/api/v2/log/entries") => self.create_entry(request.body()),
             (&Method::GET, "/api/v2/checkpoint") => {
                 let tree = self.tree();
-                answer(StatusCode::OK, "text/plain; charset=utf-8", self.checkpoint(&tree))
+                typed_response(StatusCode::OK, "text/plain; charset=utf-8", self.checkpoint(&tree))
             }
             (&Method::GET, path) => {
                 let tile = path.strip_prefix("/api/v2/tile/").and_then(|path| self.tile(path));
                 match tile {
-                    Some(bytes) => answer(StatusCode::OK, "application/octet-stream", bytes),
-                    None => error(StatusCode::NOT_FOUND, 5, "Not Found"),
+                    Some(bytes) => typed_response(StatusCode::OK, "application/octet-stream", bytes),
+                    None => grpc_error(StatusCode::NOT_FOUND, 5, "Not Found"),
                 }
             }
-            _ => error(StatusCode::NOT_FOUND, 5, "Not Found"),
+            _ => grpc_error(StatusCode::NOT_FOUND, 5, "Not Found"),
         }
     }
 }
 
-impl State {
+impl LogState {
     fn tree(&self) -> std::sync::MutexGuard<'_, Tree> {
         self.tree.lock().expect("no entry panics")
     }
@@ -184,18 +184,18 @@ impl State {
     fn create_entry(&self, request: &[u8]) -> Response<Bytes> {
         if self.frozen.load(Ordering::Relaxed) {
             let why = "This log has been frozen, please switch to the latest log.";
-            return error(StatusCode::METHOD_NOT_ALLOWED, 12, why);
+            return grpc_error(StatusCode::METHOD_NOT_ALLOWED, 12, why);
         }
         let body = match entry::canonical_body(request, self.skips_validation.load(Ordering::Relaxed)) {
             Ok(body) => body,
-            Err(message) => return error(StatusCode::BAD_REQUEST, 3, &message),
+            Err(message) => return grpc_error(StatusCode::BAD_REQUEST, 3, &message),
         };
         let leaf = merkle::leaf_hash(body.as_bytes());
         let mut tree = self.tree();
         if let Some(index) = tree.find(&leaf) {
             let message =
                 format!("an equivalent entry already exists in the transparency log with index {index}");
-            let mut response = error(StatusCode::CONFLICT, 6, &message);
+            let mut response = grpc_error(StatusCode::CONFLICT, 6, &message);
             response.headers_mut().insert("x-log-index", HeaderValue::from(index));
             return response;
         }
@@ -219,12 +219,12 @@ impl State {
             },
             "canonicalizedBody": base64(body),
         });
-        answer(StatusCode::CREATED, "application/json", entry.to_string())
+        typed_response(StatusCode::CREATED, "application/json", entry.to_string())
     }
 }
 
 /// An error in the form of a gRPC gateway.
-fn error(status: StatusCode, code: u8, message: &str) -> Response<Bytes> {
+fn grpc_error(status: StatusCode, code: u8, message: &str) -> Response<Bytes> {
     let body = json!({"code": code, "message": message, "details": []});
-    answer(status, "application/json", body.to_string())
+    typed_response(status, "application/json", body.to_string())
 }

@@ -15,19 +15,19 @@ use ferro_blob_store::InMemoryBlobStore;
 use ferro_oci_server::{AppState, InMemoryRegistryMeta, router};
 use http::Response;
 
-use crate::authority::Authority;
+use crate::authority::TlsAuthority;
 use crate::fault::Fault;
 use crate::server::Server;
-use crate::traffic::Request;
+use crate::traffic::RecordedRequest;
 
-use access::Access;
+use access::AccessControl;
 pub use access::Auth;
-use extras::Extras;
+use extras::OptionalFeatures;
 
 /// A registry in memory.
 pub struct Registry {
     server: Server,
-    access: Arc<Access>,
+    access: Arc<AccessControl>,
 }
 
 /// The behaviour of a [`Registry`]. By default, it follows the specification and needs no credentials.
@@ -95,10 +95,10 @@ impl Registry {
         let state = AppState::new(Arc::new(InMemoryBlobStore::new()), Arc::new(InMemoryRegistryMeta::new()));
         let router = router(state);
         let latency = options.latency;
-        let access = Arc::new(Access::new(options.auth.clone()));
+        let access = Arc::new(AccessControl::new(options.auth.clone()));
         let handler_access = access.clone();
         let server = Server::start(latency, move |address| {
-            let extras = Extras::default();
+            let extras = OptionalFeatures::default();
             let context = Arc::new((router, options, handler_access, extras, address.to_string()));
             move |request: http::Request<Bytes>| {
                 let context = context.clone();
@@ -114,7 +114,7 @@ impl Registry {
     /// Starts a proxy for another registry at `host`, over plain HTTP. It records requests and has faults
     /// like other registries here.
     pub fn proxy_to(host: &str) -> Registry {
-        let access = Arc::new(Access::new(Auth::None));
+        let access = Arc::new(AccessControl::new(Auth::None));
         let upstream = Arc::new(host.to_owned());
         let server = Server::start(Duration::ZERO, move |address| {
             let own_host = Arc::new(address.to_string());
@@ -140,28 +140,28 @@ impl Registry {
     }
 
     /// Also listens on a new port with TLS and the given certificate.
-    pub fn listen_as(&self, authority: &Authority, http2: bool) -> SocketAddr {
-        self.server.listen_as(authority, http2, None)
+    pub fn listen_tls_with(&self, authority: &TlsAuthority, http2: bool) -> SocketAddr {
+        self.server.listen_tls_with(authority, http2, None)
     }
 
     /// Also listens on a new port with TLS, and requires client certificates of the authority `clients`.
-    pub fn listen_with_client_auth(&self, clients: &Authority, authority: &Authority) -> SocketAddr {
-        self.server.listen_as(authority, true, Some(clients))
+    pub fn listen_with_client_auth(&self, clients: &TlsAuthority, authority: &TlsAuthority) -> SocketAddr {
+        self.server.listen_tls_with(authority, true, Some(clients))
     }
 
     /// All recorded requests, in order of arrival.
-    pub fn log(&self) -> Vec<Request> {
+    pub fn requests(&self) -> Vec<RecordedRequest> {
         self.server.requests()
     }
 
     /// Deletes the recorded requests.
-    pub fn clear_log(&self) {
+    pub fn clear_requests(&self) {
         self.server.clear_requests();
     }
 
     /// The recorded requests that could change data, including failed ones.
-    pub fn writes(&self) -> Vec<Request> {
-        self.log().into_iter().filter(Request::is_write).collect()
+    pub fn writes(&self) -> Vec<RecordedRequest> {
+        self.requests().into_iter().filter(RecordedRequest::is_write).collect()
     }
 
     /// The length of the longest chain of requests that did not overlap: the number of round trips for which
@@ -176,8 +176,8 @@ impl Registry {
     }
 
     /// Makes matching requests fail.
-    pub fn fault(&self, fault: Fault) {
-        self.server.fault(fault);
+    pub fn add_fault(&self, fault: Fault) {
+        self.server.add_fault(fault);
     }
 
     /// Removes all faults.
@@ -188,41 +188,41 @@ impl Registry {
     /// An `Authorization` header with full access, for the setup of tests. `None` if the registry needs no
     /// credentials.
     pub fn authorization(&self) -> Option<String> {
-        self.access.full()
+        self.access.full_authorization()
     }
 
     /// The identity (refresh) token, which `/token` accepts by POST instead of the user's password.
     pub fn identity_token(&self) -> &str {
-        self.access.identity()
+        self.access.identity_token()
     }
 
     /// Revokes all bearer tokens.
     pub fn expire_tokens(&self) {
-        self.access.expire();
+        self.access.expire_tokens();
     }
 }
 
 async fn serve(
     router: &axum::Router,
     options: &RegistryOptions,
-    access: &Access,
-    extras: &Extras,
+    access: &AccessControl,
+    extras: &OptionalFeatures,
     host: &str,
     request: http::Request<Bytes>,
 ) -> Response<Bytes> {
     if request.uri().path() == "/token" {
-        return access.token(&request);
+        return access.serve_token(&request);
     }
-    if let Some(refusal) = access.refuse(&request, host) {
+    if let Some(refusal) = access.challenge_if_needed(&request, host) {
         return refusal;
     }
-    if let Some(response) = quirks::before(&request, options) {
+    if let Some(response) = quirks::intercept_request(&request, options) {
         return response;
     }
     let head = request.clone().map(|_| ());
-    let response = extras.answer(router, options, request).await;
+    let response = extras.serve(router, options, request).await;
     if options.drops_untagged_manifests {
         extras.copies.update(router, &head, &response).await;
     }
-    quirks::after(&head, response, options)
+    quirks::adjust_response(&head, response, options)
 }

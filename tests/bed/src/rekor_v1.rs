@@ -15,9 +15,9 @@ use p256::elliptic_curve::Generate;
 use p256::pkcs8::{DecodePublicKey, EncodePublicKey};
 use serde_json::{Value, json};
 
-use crate::fulcio::key_of;
+use crate::fulcio::parse_public_key;
 use crate::log::merkle::{Hash, Tree, leaf_hash};
-use crate::server::answer;
+use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
 use crate::{base64, sha256};
 
@@ -30,9 +30,9 @@ const TREE_ID: u64 = 0x0123_4567_89ab_cdef;
 /// A transparency log in memory that behaves like `rekor` 1.5. It accepts entries `dsse` 0.0.1 and `intoto`
 /// 0.0.2, signed with P-256 or Ed25519. Responses have a signed checkpoint, and a signed inclusion promise
 /// with the time.
-pub type RekorV1 = Service<State>;
+pub type RekorV1 = Service<RekorV1State>;
 
-pub struct State {
+pub struct RekorV1State {
     name: String,
     key: SigningKey,
     time: Mutex<Option<SystemTime>>,
@@ -55,7 +55,7 @@ struct Shard {
 impl RekorV1 {
     /// Starts an empty log with a new key and name.
     pub fn start() -> RekorV1 {
-        Service::run(State {
+        Service::spawn(RekorV1State {
             name: service::unique_name("rekor"),
             key: SigningKey::generate(),
             time: Mutex::default(),
@@ -71,7 +71,7 @@ impl RekorV1 {
     }
 
     /// Stops finding certificates by URI, like versions before 2026.
-    pub fn find_no_uris(&self) {
+    pub fn disable_uri_search(&self) {
         self.state.finds_uris.store(false, Ordering::Relaxed);
     }
 
@@ -83,7 +83,7 @@ impl RekorV1 {
     }
 
     /// Adds `count` entries of other users.
-    pub fn add_others(&self, count: u64) {
+    pub fn add_foreign_entries(&self, count: u64) {
         let mut shard = self.state.active.lock().expect("no entry panics");
         for _ in 0..count {
             let body = format!("{{\"kind\":\"of another\",\"number\":{}}}", shard.tree.size());
@@ -103,7 +103,7 @@ impl RekorV1 {
     }
 
     /// Begins a new shard, as Rekor does once or twice a year.
-    pub fn rotate(&self) {
+    pub fn rotate_shard(&self) {
         let mut active = self.state.active.lock().expect("no entry panics");
         let (tree_id, first_index) = (active.tree_id + 1, active.first_index + active.tree.size());
         let next = Shard { tree_id, first_index, tree: Tree::default(), entries: Vec::new() };
@@ -127,11 +127,11 @@ impl RekorV1 {
     }
 }
 
-impl Serve for State {
+impl Serve for RekorV1State {
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
         let path = request.uri().path();
         match (request.method(), path.strip_prefix(ENTRIES_PATH)) {
-            (&Method::GET, None) if path == "/api/v1/log" => self.log(),
+            (&Method::GET, None) if path == "/api/v1/log" => self.log_info_response(),
             (&Method::GET, None) if path == "/api/v1/log/proof" => {
                 self.consistency_proof(request.uri().query().unwrap_or_default())
             }
@@ -141,38 +141,38 @@ impl Serve for State {
             (&Method::GET, Some("")) => {
                 let query = request.uri().query().unwrap_or_default();
                 let index = query.strip_prefix("logIndex=").and_then(|index| index.parse::<u64>().ok());
-                self.found(index)
+                self.entry_response(index)
             }
             (&Method::GET, Some(uuid)) => {
                 // The leaf hash, with or without the tree ID before it.
                 let leaf = uuid.trim_start_matches('/');
                 let leaf = leaf.get(leaf.len().saturating_sub(64)..).unwrap_or_default();
                 let shard = self.active.lock().expect("no entry panics");
-                let is_leaf = |(body, _): &(String, u64)| hex(&leaf_hash(body.as_bytes())) == leaf;
+                let is_leaf = |(body, _): &(String, u64)| to_hex(&leaf_hash(body.as_bytes())) == leaf;
                 let index = shard.entries.iter().position(is_leaf);
                 let index = index.map(|index| index as u64 + shard.first_index);
                 drop(shard);
-                self.found(index)
+                self.entry_response(index)
             }
-            _ => error(StatusCode::NOT_FOUND, "path was not found"),
+            _ => error_response(StatusCode::NOT_FOUND, "path was not found"),
         }
     }
 }
 
-impl State {
+impl RekorV1State {
     fn public_key(&self) -> Vec<u8> {
         self.key.verifying_key().to_public_key_der().expect("a P-256 key has a DER form").into_vec()
     }
 
-    fn found(&self, index: Option<u64>) -> Response<Bytes> {
-        match index.and_then(|index| self.at(index)) {
-            Some(entry) => answer(StatusCode::OK, "application/json", entry.to_string()),
-            None => error(StatusCode::NOT_FOUND, "no such entry"),
+    fn entry_response(&self, index: Option<u64>) -> Response<Bytes> {
+        match index.and_then(|index| self.entry_at(index)) {
+            Some(entry) => typed_response(StatusCode::OK, "application/json", entry.to_string()),
+            None => error_response(StatusCode::NOT_FOUND, "no such entry"),
         }
     }
 
     /// The entry with this index in the log, from any shard.
-    fn at(&self, index: u64) -> Option<Value> {
+    fn entry_at(&self, index: u64) -> Option<Value> {
         let active = self.active.lock().expect("no entry panics");
         let inactive = self.inactive.lock().expect("no entry panics");
         inactive.iter().chain([&*active]).find_map(|shard| {
@@ -182,12 +182,12 @@ impl State {
     }
 
     /// The response with the log's shards.
-    fn log(&self) -> Response<Bytes> {
+    fn log_info_response(&self) -> Response<Bytes> {
         let active = self.active.lock().expect("no entry panics");
         let inactive = self.inactive.lock().expect("no entry panics");
         let tree_info = |tree_id: u64, size: u64, root: &Hash| {
             json!({
-                "rootHash": hex(root),
+                "rootHash": to_hex(root),
                 "signedTreeHead": self.checkpoint(tree_id, size, root),
                 "treeID": tree_id.to_string(),
                 "treeSize": size,
@@ -198,7 +198,7 @@ impl State {
         let first = tree_info(1, FIRST_SHARD_SIZE, &[0; 32]);
         let inactive: Vec<Value> = [first].into_iter().chain(inactive.iter().map(shard_info)).collect();
         log["inactiveShards"] = inactive.into();
-        answer(StatusCode::OK, "application/json", log.to_string())
+        typed_response(StatusCode::OK, "application/json", log.to_string())
     }
 
     /// The response with the consistency proof between two sizes of a shard.
@@ -217,11 +217,11 @@ impl State {
                 let mut tree = tree.clone();
                 tree.truncate(last);
                 let hashes: Vec<String> =
-                    tree.consistency_proof(first).iter().map(|hash| hex(hash)).collect();
-                let proof = json!({"rootHash": hex(&tree.root()), "hashes": hashes});
-                answer(StatusCode::OK, "application/json", proof.to_string())
+                    tree.consistency_proof(first).iter().map(|hash| to_hex(hash)).collect();
+                let proof = json!({"rootHash": to_hex(&tree.root()), "hashes": hashes});
+                typed_response(StatusCode::OK, "application/json", proof.to_string())
             }
-            None => error(StatusCode::BAD_REQUEST, "lastSize is less than or equal to firstSize"),
+            None => error_response(StatusCode::BAD_REQUEST, "lastSize is less than or equal to firstSize"),
         }
     }
 
@@ -235,7 +235,7 @@ impl State {
             let body: Value = serde_json::from_str(body).unwrap_or_default();
             let signatures = body["spec"]["signatures"].as_array().into_iter().flatten();
             signatures.filter_map(|signature| signature["verifier"].as_str()).any(|verifier| {
-                let pem = decode(&verifier.into()).ok().and_then(|pem| String::from_utf8(pem).ok());
+                let pem = decode_base64(&verifier.into()).ok().and_then(|pem| String::from_utf8(pem).ok());
                 let der =
                     pem.as_deref().and_then(crate::fulcio::from_pem).map(|(_, der)| der).unwrap_or_default();
                 key == Some(verifier)
@@ -247,9 +247,9 @@ impl State {
         let entries = inactive.iter().chain([&*active]).flat_map(|shard| &shard.entries);
         let found: Vec<String> = entries
             .filter(|(body, _)| matches(body))
-            .map(|(body, _)| uuid(&leaf_hash(body.as_bytes())))
+            .map(|(body, _)| entry_uuid(&leaf_hash(body.as_bytes())))
             .collect();
-        answer(StatusCode::OK, "application/json", Value::from(found).to_string())
+        typed_response(StatusCode::OK, "application/json", Value::from(found).to_string())
     }
 
     /// The index of an entry in the log, by its UUID.
@@ -258,7 +258,7 @@ impl State {
         let active = self.active.lock().expect("no entry panics");
         let inactive = self.inactive.lock().expect("no entry panics");
         inactive.iter().chain([&*active]).find_map(|shard| {
-            let is_leaf = |(body, _): &(String, u64)| hex(&leaf_hash(body.as_bytes())) == leaf;
+            let is_leaf = |(body, _): &(String, u64)| to_hex(&leaf_hash(body.as_bytes())) == leaf;
             let index = shard.entries.iter().position(is_leaf)?;
             Some(index as u64 + shard.first_index)
         })
@@ -271,22 +271,27 @@ impl State {
         let ids = listed("entryUUIDs").filter_map(|id| self.index_of(id.as_str()?));
         let wanted: Vec<u64> = listed("logIndexes").filter_map(Value::as_u64).chain(ids).collect();
         if wanted.is_empty() || wanted.len() > 10 {
-            return error(StatusCode::UNPROCESSABLE_ENTITY, "logIndexes in body should have 1 to 10 items");
+            return error_response(
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "logIndexes in body should have 1 to 10 items",
+            );
         }
-        let found: Vec<Value> = wanted.into_iter().rev().filter_map(|index| self.at(index)).collect();
-        answer(StatusCode::OK, "application/json", Value::from(found).to_string())
+        let found: Vec<Value> = wanted.into_iter().rev().filter_map(|index| self.entry_at(index)).collect();
+        typed_response(StatusCode::OK, "application/json", Value::from(found).to_string())
     }
 
     fn create_entry(&self, request: &[u8]) -> Response<Bytes> {
-        let body = match body(request) {
+        let body = match entry_body(request) {
             Ok(body) => body,
-            Err(why) => return error(StatusCode::BAD_REQUEST, &format!("error processing entry: {why}")),
+            Err(why) => {
+                return error_response(StatusCode::BAD_REQUEST, &format!("error processing entry: {why}"));
+            }
         };
         let leaf = leaf_hash(body.as_bytes());
         let mut shard = self.active.lock().expect("no entry panics");
         if shard.tree.find(&leaf).is_some() {
-            let uuid = uuid(&leaf);
-            let mut response = error(
+            let uuid = entry_uuid(&leaf);
+            let mut response = error_response(
                 StatusCode::CONFLICT,
                 &format!("an equivalent entry already exists in the transparency log with UUID {uuid}"),
             );
@@ -299,7 +304,7 @@ impl State {
         let index = shard.tree.add(leaf);
         shard.entries.push((body, time));
         let (uuid, entry) = self.entry(&shard, index);
-        let mut response = answer(StatusCode::CREATED, "application/json", entry.to_string());
+        let mut response = typed_response(StatusCode::CREATED, "application/json", entry.to_string());
         let location = HeaderValue::try_from(format!("{ENTRIES_PATH}/{uuid}")).expect("hex in a path");
         response.headers_mut().insert(http::header::LOCATION, location);
         response
@@ -308,11 +313,11 @@ impl State {
     /// The UUID of an entry, and the JSON with its proofs. `index` is the index in the shard.
     fn entry(&self, shard: &Shard, index: u64) -> (String, Value) {
         let (body, time) = &shard.entries[usize::try_from(index).expect("entries in memory")];
-        let uuid = uuid(&leaf_hash(body.as_bytes()));
+        let uuid = entry_uuid(&leaf_hash(body.as_bytes()));
         let body = base64(body);
-        let log_id = hex(&sha256(&self.public_key()));
+        let log_id = to_hex(&sha256(&self.public_key()));
         let root = shard.tree.root();
-        let hashes: Vec<String> = shard.tree.inclusion_proof(index).iter().map(|hash| hex(hash)).collect();
+        let hashes: Vec<String> = shard.tree.inclusion_proof(index).iter().map(|hash| to_hex(hash)).collect();
         let log_index = index + shard.first_index;
         // Canonical JSON (RFC 8785): the fields are sorted by name.
         let promised = format!(
@@ -329,7 +334,7 @@ impl State {
                     "checkpoint": self.checkpoint(shard.tree_id, shard.tree.size(), &root),
                     "hashes": hashes,
                     "logIndex": index,
-                    "rootHash": hex(&root),
+                    "rootHash": to_hex(&root),
                     "treeSize": shard.tree.size(),
                 },
                 "signedEntryTimestamp": base64(promise.as_bytes()),
@@ -348,64 +353,64 @@ impl State {
 }
 
 /// The body of the entry for a request, or the reason why the request is refused.
-fn body(request: &[u8]) -> Result<String, String> {
+fn entry_body(request: &[u8]) -> Result<String, String> {
     let request: Value = serde_json::from_slice(request).map_err(|error| error.to_string())?;
     let (kind, version, spec) = (&request["kind"], &request["apiVersion"], &request["spec"]);
     let spec = match (kind.as_str(), version.as_str()) {
-        (Some("dsse"), Some("0.0.1")) => dsse(&spec["proposedContent"])?,
-        (Some("intoto"), Some("0.0.2")) => intoto(&spec["content"])?,
+        (Some("dsse"), Some("0.0.1")) => dsse_spec(&spec["proposedContent"])?,
+        (Some("intoto"), Some("0.0.2")) => intoto_spec(&spec["content"])?,
         _ => return Err("only dsse 0.0.1 and intoto 0.0.2 are supported".to_owned()),
     };
     // `serde_json` without `preserve_order` sorts fields by name.
     Ok(json!({"apiVersion": version, "kind": kind, "spec": spec}).to_string())
 }
 
-fn dsse(proposed: &Value) -> Result<Value, String> {
+fn dsse_spec(proposed: &Value) -> Result<Value, String> {
     let envelope_text = proposed["envelope"].as_str().ok_or("no envelope")?;
     let envelope: Value = serde_json::from_str(envelope_text).map_err(|error| error.to_string())?;
-    let payload = decode(&envelope["payload"])?;
+    let payload = decode_base64(&envelope["payload"])?;
     let pae = pae(&envelope["payloadType"], &payload);
     let verifiers = proposed["verifiers"].as_array().ok_or("no verifiers")?;
     let signatures = envelope["signatures"].as_array().ok_or("no signatures")?;
     let mut kept = Vec::new();
     for signature in signatures {
-        let bytes = decode(&signature["sig"])?;
-        let verifier = verifiers.iter().find(|verifier| verifies(verifier, &pae, &bytes));
+        let bytes = decode_base64(&signature["sig"])?;
+        let verifier = verifiers.iter().find(|verifier| is_valid_signature(verifier, &pae, &bytes));
         let verifier = verifier.ok_or("a signature matches no verifier")?;
         kept.push(json!({"signature": signature["sig"], "verifier": verifier}));
     }
     Ok(json!({
-        "envelopeHash": {"algorithm": "sha256", "value": hex(&sha256(envelope_text.as_bytes()))},
-        "payloadHash": {"algorithm": "sha256", "value": hex(&sha256(&payload))},
+        "envelopeHash": {"algorithm": "sha256", "value": to_hex(&sha256(envelope_text.as_bytes()))},
+        "payloadHash": {"algorithm": "sha256", "value": to_hex(&sha256(&payload))},
         "signatures": kept,
     }))
 }
 
 /// In the request, payload and signatures have one more layer of base64 than in a DSSE envelope. The entry
 /// does not contain the payload.
-fn intoto(content: &Value) -> Result<Value, String> {
+fn intoto_spec(content: &Value) -> Result<Value, String> {
     let envelope = &content["envelope"];
     let decode_twice = |text: &Value| {
-        let once = decode(text)?;
+        let once = decode_base64(text)?;
         STANDARD.decode(once).map_err(|_| "not base64".to_owned())
     };
     let payload = decode_twice(&envelope["payload"])?;
     let pae = pae(&envelope["payloadType"], &payload);
     let mut kept = Vec::new();
     for signature in envelope["signatures"].as_array().ok_or("no signatures")? {
-        if !verifies(&signature["publicKey"], &pae, &decode_twice(&signature["sig"])?) {
+        if !is_valid_signature(&signature["publicKey"], &pae, &decode_twice(&signature["sig"])?) {
             return Err("a signature is invalid".to_owned());
         }
         kept.push(json!({"publicKey": signature["publicKey"], "sig": signature["sig"]}));
     }
     Ok(json!({"content": {
         "envelope": {"payloadType": envelope["payloadType"], "signatures": kept},
-        "hash": {"algorithm": "sha256", "value": hex(&sha256(envelope.to_string().as_bytes()))},
-        "payloadHash": {"algorithm": "sha256", "value": hex(&sha256(&payload))},
+        "hash": {"algorithm": "sha256", "value": to_hex(&sha256(envelope.to_string().as_bytes()))},
+        "payloadHash": {"algorithm": "sha256", "value": to_hex(&sha256(&payload))},
     }}))
 }
 
-fn decode(text: &Value) -> Result<Vec<u8>, String> {
+fn decode_base64(text: &Value) -> Result<Vec<u8>, String> {
     STANDARD.decode(text.as_str().unwrap_or_default()).map_err(|_| "not base64".to_owned())
 }
 
@@ -415,26 +420,26 @@ fn pae(payload_type: &Value, payload: &[u8]) -> Vec<u8> {
 }
 
 /// Whether a signature is valid. `verifier` is base64 of a key or certificate in PEM.
-fn verifies(verifier: &Value, message: &[u8], signature: &[u8]) -> bool {
-    let pem = decode(verifier).ok().and_then(|pem| String::from_utf8(pem).ok()).unwrap_or_default();
+fn is_valid_signature(verifier: &Value, message: &[u8], signature: &[u8]) -> bool {
+    let pem = decode_base64(verifier).ok().and_then(|pem| String::from_utf8(pem).ok()).unwrap_or_default();
     if let (Ok(key), Ok(signature)) =
         (Ed25519Key::from_public_key_pem(&pem), ed25519_dalek::Signature::from_slice(signature))
     {
         return key.verify(message, &signature).is_ok();
     }
-    let key = key_of(&pem).zip(Signature::from_der(signature).ok());
+    let key = parse_public_key(&pem).zip(Signature::from_der(signature).ok());
     key.is_some_and(|(key, signature)| key.verify(message, &signature).is_ok())
 }
 
-fn uuid(leaf: &Hash) -> String {
-    format!("{TREE_ID:016x}{}", hex(leaf))
+fn entry_uuid(leaf: &Hash) -> String {
+    format!("{TREE_ID:016x}{}", to_hex(leaf))
 }
 
-fn hex(bytes: &[u8]) -> String {
+fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn error(status: StatusCode, message: &str) -> Response<Bytes> {
+fn error_response(status: StatusCode, message: &str) -> Response<Bytes> {
     let body = json!({"code": status.as_u16(), "message": message});
-    answer(status, "application/json", body.to_string())
+    typed_response(status, "application/json", body.to_string())
 }

@@ -23,19 +23,19 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Sleep, sleep};
 use tokio_rustls::{Accept, TlsAcceptor};
 
-use crate::authority::Authority;
-use crate::fault::{Answer, Fault, FaultAction, Faults};
+use crate::authority::TlsAuthority;
+use crate::fault::{CannedResponse, Fault, FaultAction, Faults};
 use crate::runtime;
 use crate::tls;
-use crate::traffic::{Request, Traffic, depth};
+use crate::traffic::{RecordedRequest, Traffic, round_trip_depth};
 
-type Handled = Pin<Box<dyn Future<Output = Response<Bytes>> + Send>>;
-type Handler = dyn Fn(http::Request<Bytes>) -> Handled + Send + Sync;
+type ResponseFuture = Pin<Box<dyn Future<Output = Response<Bytes>> + Send>>;
+type Handler = dyn Fn(http::Request<Bytes>) -> ResponseFuture + Send + Sync;
 
 /// A server on its own loopback port. It stops and closes its connections when dropped.
 pub(crate) struct Server {
     address: SocketAddr,
-    shared: Arc<Shared>,
+    shared: Arc<ServerState>,
     accepting: Mutex<Vec<AbortHandle>>,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct OverTls;
 #[derive(Clone, Copy)]
 pub(crate) struct ResetConnection;
 
-struct Shared {
+struct ServerState {
     handler: Box<Handler>,
     latency: Mutex<Duration>,
     traffic: Arc<Traffic>,
@@ -62,9 +62,9 @@ impl Server {
         H: Fn(http::Request<Bytes>) -> F + Send + Sync + 'static,
         F: Future<Output = Response<Bytes>> + Send + 'static,
     {
-        let (listener, address) = bind();
+        let (listener, address) = bind_loopback();
         let handler = handler(address);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ServerState {
             handler: Box::new(move |request| Box::pin(handler(request))),
             latency: Mutex::new(latency),
             traffic: Arc::default(),
@@ -79,27 +79,32 @@ impl Server {
     /// Also listens on a new port with TLS. Returns its address, and the root certificate in PEM. Without
     /// `http2`, only HTTP/1.1 is offered.
     pub(crate) fn listen_tls(&self, name: &str, http2: bool) -> (SocketAddr, String) {
-        let authority = Authority::generate(name);
-        (self.listen_as(&authority, http2, None), authority.root())
+        let authority = TlsAuthority::generate(name);
+        (self.listen_tls_with(&authority, http2, None), authority.root_pem())
     }
 
     /// Also listens on a new port with TLS and the given certificate. With `clients`, requires client
     /// certificates of that authority.
-    pub(crate) fn listen_as(
+    pub(crate) fn listen_tls_with(
         &self,
-        authority: &Authority,
+        authority: &TlsAuthority,
         http2: bool,
-        clients: Option<&Authority>,
+        clients: Option<&TlsAuthority>,
     ) -> SocketAddr {
-        let (listener, address) = bind();
-        self.listen(listener, Some(TlsAcceptor::from(Arc::new(tls::server(authority, http2, clients)))));
+        let (listener, address) = bind_loopback();
+        self.listen(
+            listener,
+            Some(TlsAcceptor::from(Arc::new(tls::server_config(authority, http2, clients)))),
+        );
         address
     }
 
     fn listen(&self, listener: std::net::TcpListener, tls: Option<TlsAcceptor>) {
-        let _context = runtime::handle().enter();
+        let _context = runtime::runtime_handle().enter();
         let listener = TcpListener::from_std(listener).expect("the socket is non-blocking");
-        let accepting = runtime::handle().spawn(accept(listener, self.shared.clone(), tls)).abort_handle();
+        let accepting = runtime::runtime_handle()
+            .spawn(accept_connections(listener, self.shared.clone(), tls))
+            .abort_handle();
         self.accepting.lock().expect("no handle panics").push(accepting);
     }
 
@@ -111,12 +116,12 @@ impl Server {
         self.address
     }
 
-    pub(crate) fn requests(&self) -> Vec<Request> {
+    pub(crate) fn requests(&self) -> Vec<RecordedRequest> {
         self.shared.traffic.requests()
     }
 
     pub(crate) fn depth(&self) -> usize {
-        depth(&self.requests())
+        round_trip_depth(&self.requests())
     }
 
     /// The number of accepted connections.
@@ -128,7 +133,7 @@ impl Server {
         self.shared.traffic.clear();
     }
 
-    pub(crate) fn fault(&self, fault: Fault) {
+    pub(crate) fn add_fault(&self, fault: Fault) {
         self.shared.faults.add(fault);
     }
 
@@ -145,14 +150,14 @@ impl Drop for Server {
     }
 }
 
-fn bind() -> (std::net::TcpListener, SocketAddr) {
+fn bind_loopback() -> (std::net::TcpListener, SocketAddr) {
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
     listener.set_nonblocking(true).expect("a fresh socket can be made non-blocking");
     let address = listener.local_addr().expect("a bound socket has an address");
     (listener, address)
 }
 
-async fn accept(listener: TcpListener, shared: Arc<Shared>, tls: Option<TlsAcceptor>) {
+async fn accept_connections(listener: TcpListener, shared: Arc<ServerState>, tls: Option<TlsAcceptor>) {
     // Dropping this future also drops the set, which closes all connections.
     let mut connections = JoinSet::new();
     loop {
@@ -169,12 +174,12 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>, tls: Option<TlsAccep
     }
 }
 
-async fn serve_plain(stream: TcpStream, shared: Arc<Shared>) {
+async fn serve_plain(stream: TcpStream, shared: Arc<ServerState>) {
     let reset = Arc::new(AtomicBool::new(false));
     let service = service_fn(|request| {
         let (shared, reset) = (shared.clone(), reset.clone());
         async move {
-            shared.answer(request).await.inspect_err(|outcome| {
+            shared.respond(request).await.inspect_err(|outcome| {
                 reset.store(matches!(outcome, NoResponse::Reset), Ordering::Relaxed);
             })
         }
@@ -188,7 +193,7 @@ async fn serve_plain(stream: TcpStream, shared: Arc<Shared>) {
     }
 }
 
-async fn serve_tls(handshake: Accept<TcpStream>, shared: Arc<Shared>) {
+async fn serve_tls(handshake: Accept<TcpStream>, shared: Arc<ServerState>) {
     // The handshake fails if the client does not trust the certificate.
     let Ok(stream) = handshake.await else { return };
     let http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
@@ -198,7 +203,7 @@ async fn serve_tls(handshake: Accept<TcpStream>, shared: Arc<Shared>) {
         // `hyper` removes the body of HEAD responses only for HTTP/1.1 (RFC 9110, section 9.3.2).
         let without_body = http2 && request.method() == http::Method::HEAD;
         async move {
-            let response = shared.answer(request).await?;
+            let response = shared.respond(request).await?;
             Ok::<_, NoResponse>(if without_body {
                 response.map(|_| ResponseBody::new(Bytes::new(), false))
             } else {
@@ -228,12 +233,12 @@ impl std::fmt::Display for NoResponse {
 
 impl std::error::Error for NoResponse {}
 
-impl Shared {
-    async fn answer(&self, request: http::Request<Incoming>) -> Result<Response<ResponseBody>, NoResponse> {
+impl ServerState {
+    async fn respond(&self, request: http::Request<Incoming>) -> Result<Response<ResponseBody>, NoResponse> {
         let (head, body) = request.into_parts();
-        let pending_request = self.traffic.open(&head);
+        let pending_request = self.traffic.begin_request(&head);
         let target = head.uri.path_and_query().map_or_else(String::new, |p| p.to_string());
-        let action = self.faults.next(head.method.as_str(), &target);
+        let action = self.faults.next_action(head.method.as_str(), &target);
         let body = body.collect().await.map_err(|_| NoResponse::ClientLeft)?.to_bytes();
         let latency = *self.latency.lock().expect("nothing panics with it");
         sleep(latency).await;
@@ -243,7 +248,7 @@ impl Shared {
         let response = match action {
             None => real.await,
             Some(FaultAction::Status(answer)) => to_response(&answer),
-            Some(FaultAction::Html) => to_response(&Answer::status(200).body(
+            Some(FaultAction::Html) => to_response(&CannedResponse::status(200).body(
                 "text/html; charset=utf-8",
                 "<!DOCTYPE html><title>Sign in</title><p>Sign in to continue.</p>\n",
             )),
@@ -254,7 +259,7 @@ impl Shared {
                 real.await
             }
             Some(FaultAction::Hold(gate)) => {
-                gate.pass().await;
+                gate.wait_until_open().await;
                 real.await
             }
             Some(FaultAction::AfterWriteStatus(answer)) => {
@@ -279,12 +284,12 @@ impl Shared {
         if response.extensions().get::<ResetConnection>().is_some() {
             return Err(NoResponse::Reset);
         }
-        pending_request.answered(response.status().as_u16());
+        pending_request.record_status(response.status().as_u16());
         Ok(response.map(|bytes| ResponseBody::new(bytes, cut)))
     }
 }
 
-pub(crate) fn to_response(answer: &Answer) -> Response<Bytes> {
+pub(crate) fn to_response(answer: &CannedResponse) -> Response<Bytes> {
     let mut response = Response::new(Bytes::from(answer.body.clone()));
     *response.status_mut() = StatusCode::from_u16(answer.code).expect("a fault has a real status");
     let headers = response.headers_mut();
@@ -351,7 +356,7 @@ impl http_body::Body for ResponseBody {
 }
 
 /// A response with a body of the given type.
-pub(crate) fn answer(
+pub(crate) fn typed_response(
     status: StatusCode,
     content_type: &'static str,
     body: impl Into<Bytes>,
@@ -363,7 +368,7 @@ pub(crate) fn answer(
 }
 
 /// Calls an infallible service, and reads its whole response.
-pub(crate) async fn call<S, B>(service: S, request: http::Request<Bytes>) -> Response<Bytes>
+pub(crate) async fn call_service<S, B>(service: S, request: http::Request<Bytes>) -> Response<Bytes>
 where
     S: tower::Service<http::Request<axum::body::Body>, Response = Response<B>, Error = Infallible>,
     B: http_body::Body,

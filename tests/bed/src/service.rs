@@ -10,7 +10,7 @@ use http::Response;
 
 use crate::fault::Fault;
 use crate::server::Server;
-use crate::traffic::Request;
+use crate::traffic::RecordedRequest;
 
 /// A server on its own loopback port. It stops when dropped.
 pub struct Service<S> {
@@ -28,12 +28,12 @@ pub trait Serve: Send + Sync + 'static {
 }
 
 impl<S: Serve> Service<S> {
-    pub(crate) fn run(state: S) -> Self {
-        Self::run_at(|_| state)
+    pub(crate) fn spawn(state: S) -> Self {
+        Self::spawn_with_address(|_| state)
     }
 
     /// Starts a service whose state depends on its address.
-    pub(crate) fn run_at(state: impl FnOnce(SocketAddr) -> S) -> Self {
+    pub(crate) fn spawn_with_address(state: impl FnOnce(SocketAddr) -> S) -> Self {
         let mut shared = None;
         let server = Server::start(Duration::ZERO, |address| {
             let state = shared.insert(Arc::new(state(address))).clone();
@@ -52,8 +52,8 @@ impl<S: Serve> Service<S> {
     }
 
     /// Makes matching requests fail.
-    pub fn fault(&self, fault: Fault) {
-        self.server.fault(fault);
+    pub fn add_fault(&self, fault: Fault) {
+        self.server.add_fault(fault);
     }
 
     /// Removes all faults.
@@ -62,7 +62,7 @@ impl<S: Serve> Service<S> {
     }
 
     /// All recorded requests, in order of arrival.
-    pub fn requests(&self) -> Vec<Request> {
+    pub fn requests(&self) -> Vec<RecordedRequest> {
         self.server.requests()
     }
 

@@ -10,15 +10,19 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
-use crate::authority::Authority;
+use crate::authority::TlsAuthority;
 
 /// The configuration of a server with this certificate. The key may not match the certificate. With
 /// `clients`, requires client certificates of that authority.
-pub(crate) fn server(authority: &Authority, http2: bool, clients: Option<&Authority>) -> ServerConfig {
+pub(crate) fn server_config(
+    authority: &TlsAuthority,
+    http2: bool,
+    clients: Option<&TlsAuthority>,
+) -> ServerConfig {
     let provider = Arc::new(default_provider());
     let key = PrivatePkcs8KeyDer::from(authority.key_der());
     let key = provider.key_provider.load_private_key(key.into()).expect("a P-256 key is known to ring");
-    let certified = CertifiedKey::new(vec![CertificateDer::from(authority.der())], key);
+    let certified = CertifiedKey::new(vec![CertificateDer::from(authority.certificate_der())], key);
     let client_verifier = match clients {
         None => WebPkiClientVerifier::no_client_auth(),
         Some(clients) => {

@@ -8,20 +8,20 @@ use bytes::Bytes;
 use http::{Response, StatusCode};
 use serde_json::{Value, json};
 
-use crate::authority::Authority;
-use crate::server::answer;
+use crate::authority::TlsAuthority;
+use crate::server::typed_response;
 use crate::service::{Serve, Service};
-use crate::{base64, basic};
+use crate::{base64, basic_auth};
 
 /// Registries of the distribution project accept a token for this many seconds after its `exp`, because
 /// clocks differ.
-const LEEWAY: u64 = 60;
+const LEEWAY_SECONDS: u64 = 60;
 
 /// A service that issues JSON web tokens (distribution specification `token/jwt`). One user gets full access.
-pub type TokenService = Service<State>;
+pub type TokenService = Service<TokenServiceState>;
 
-pub struct State {
-    authority: Authority,
+pub struct TokenServiceState {
+    authority: TlsAuthority,
     options: TokenOptions,
 }
 
@@ -44,23 +44,23 @@ impl TokenService {
 
     /// Starts a service with a new key.
     pub fn start(options: TokenOptions) -> TokenService {
-        Service::run(State { authority: Authority::generate(Self::NAME), options })
+        Service::spawn(TokenServiceState { authority: TlsAuthority::generate(Self::NAME), options })
     }
 
     /// The root certificate (PEM) for the verification of tokens.
-    pub fn root(&self) -> String {
-        self.state.authority.root()
+    pub fn root_pem(&self) -> String {
+        self.state.authority.root_pem()
     }
 }
 
-impl Serve for State {
+impl Serve for TokenServiceState {
     const PATH: &'static str = "/token";
 
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
-        let State { authority, options } = self;
+        let TokenServiceState { authority, options } = self;
         let sent = request.headers().get(http::header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-        if sent != Some(&basic(&options.user, &options.password)) {
-            return answer(StatusCode::UNAUTHORIZED, "text/plain", "wrong user name or password");
+        if sent != Some(&basic_auth(&options.user, &options.password)) {
+            return typed_response(StatusCode::UNAUTHORIZED, "text/plain", "wrong user name or password");
         }
         let query = request.uri().query().unwrap_or_default();
         let access: Vec<Value> = form_urlencoded::parse(query.as_bytes())
@@ -68,21 +68,21 @@ impl Serve for State {
             .flat_map(|(_, scopes)| scopes.split(' ').filter_map(access_entry).collect::<Vec<_>>())
             .collect();
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is past 1970").as_secs();
-        let header = json!({"typ": "JWT", "alg": "ES256", "x5c": [base64(authority.der())]});
+        let header = json!({"typ": "JWT", "alg": "ES256", "x5c": [base64(authority.certificate_der())]});
         let claims = json!({
             "iss": TokenService::NAME,
             "aud": TokenService::NAME,
             "sub": options.user,
             "jti": "1",
-            "iat": now - LEEWAY,
-            "nbf": now - LEEWAY,
-            "exp": now - LEEWAY + options.lifetime.as_secs(),
+            "iat": now - LEEWAY_SECONDS,
+            "nbf": now - LEEWAY_SECONDS,
+            "exp": now - LEEWAY_SECONDS + options.lifetime.as_secs(),
             "access": access,
         });
         let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         let signature = URL_SAFE_NO_PAD.encode(authority.sign(signed.as_bytes()));
         let body = json!({"token": format!("{signed}.{signature}"), "expires_in": options.claimed_lifetime.as_secs()});
-        answer(StatusCode::OK, "application/json", body.to_string())
+        typed_response(StatusCode::OK, "application/json", body.to_string())
     }
 }
 

@@ -7,7 +7,7 @@ use http::header::{ACCEPT, AUTHORIZATION};
 
 /// A request that a server received.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct RecordedRequest {
     /// The HTTP method.
     pub method: String,
     /// The path, without the query.
@@ -28,7 +28,7 @@ pub struct Request {
     pub ended: Option<Instant>,
 }
 
-impl Request {
+impl RecordedRequest {
     /// Whether the method can change data.
     pub fn is_write(&self) -> bool {
         matches!(self.method.as_str(), "PUT" | "POST" | "PATCH" | "DELETE")
@@ -41,13 +41,13 @@ pub(crate) struct Traffic(Mutex<Requests>);
 
 #[derive(Default)]
 struct Requests {
-    seen: Vec<(u64, Request)>,
+    seen: Vec<(u64, RecordedRequest)>,
     next: u64,
 }
 
 impl Traffic {
-    pub(crate) fn open(self: &Arc<Self>, head: &http::request::Parts) -> Pending {
-        let request = Request {
+    pub(crate) fn begin_request(self: &Arc<Self>, head: &http::request::Parts) -> PendingRequest {
+        let request = RecordedRequest {
             method: head.method.to_string(),
             path: head.uri.path().to_owned(),
             query: head.uri.query().map(str::to_owned),
@@ -67,10 +67,10 @@ impl Traffic {
         let id = requests.next;
         requests.next += 1;
         requests.seen.push((id, request));
-        Pending { traffic: self.clone(), id, status: None }
+        PendingRequest { traffic: self.clone(), id, status: None }
     }
 
-    pub(crate) fn requests(&self) -> Vec<Request> {
+    pub(crate) fn requests(&self) -> Vec<RecordedRequest> {
         let requests = self.0.lock().expect("recording never panics");
         requests.seen.iter().map(|(_, r)| r.clone()).collect()
     }
@@ -81,19 +81,19 @@ impl Traffic {
 }
 
 /// A request in progress. It ends when this is dropped, which also happens if the client disconnects.
-pub(crate) struct Pending {
+pub(crate) struct PendingRequest {
     traffic: Arc<Traffic>,
     id: u64,
     status: Option<u16>,
 }
 
-impl Pending {
-    pub(crate) fn answered(mut self, status: u16) {
+impl PendingRequest {
+    pub(crate) fn record_status(mut self, status: u16) {
         self.status = Some(status);
     }
 }
 
-impl Drop for Pending {
+impl Drop for PendingRequest {
     fn drop(&mut self) {
         let mut requests = self.traffic.0.lock().expect("recording never panics");
         if let Some((_, request)) = requests.seen.iter_mut().find(|(id, _)| *id == self.id) {
@@ -105,7 +105,7 @@ impl Drop for Pending {
 
 /// The length of the longest chain of requests that did not overlap: the number of round trips for which a
 /// user has to wait.
-pub fn depth(requests: &[Request]) -> usize {
+pub fn round_trip_depth(requests: &[RecordedRequest]) -> usize {
     let mut spans: Vec<_> = requests.iter().filter_map(|r| Some((r.ended?, r.started))).collect();
     spans.sort();
     let mut depth = 0;

@@ -1,15 +1,15 @@
 use serde_json::{Value, json};
 
 use crate::tsa::VALID_FROM;
-use crate::{Fulcio, Log, RekorV1, Tsa, base64, sha256};
+use crate::{Fulcio, RekorV1, RekorV2, Tsa, base64, sha256};
 
 /// The Sigstore trusted root for these logs and timestamp authorities, without a certificate authority.
-pub fn trusted_root(logs: &[&Log], tsas: &[&Tsa]) -> Value {
+pub fn trusted_root(logs: &[&RekorV2], tsas: &[&Tsa]) -> Value {
     keyless_root(logs, &[], tsas, &[])
 }
 
 /// The Sigstore trusted root for these logs, timestamp authorities and certificate authorities.
-pub fn keyless_root(logs: &[&Log], v1_logs: &[&RekorV1], tsas: &[&Tsa], fulcios: &[&Fulcio]) -> Value {
+pub fn keyless_root(logs: &[&RekorV2], v1_logs: &[&RekorV1], tsas: &[&Tsa], fulcios: &[&Fulcio]) -> Value {
     let logs: Vec<Value> = logs
         .iter()
         .map(|log| transparency_log(log))
@@ -30,7 +30,7 @@ pub fn keyless_root(logs: &[&Log], v1_logs: &[&RekorV1], tsas: &[&Tsa], fulcios:
     })
 }
 
-fn transparency_log(log: &Log) -> Value {
+fn transparency_log(log: &RekorV2) -> Value {
     json!({
         // For Rekor v2, this is the log's name and not its address.
         "baseUrl": format!("http://{}", log.origin()),
@@ -59,14 +59,14 @@ fn ecdsa_log(url: &str, key: &[u8]) -> Value {
 }
 
 fn timestamp_authority(tsa: &Tsa) -> Value {
-    authority(tsa.name(), &tsa.url(), &tsa.chain())
+    authority_json(tsa.name(), &tsa.url(), &tsa.chain())
 }
 
 fn certificate_authority(fulcio: &Fulcio) -> Value {
-    authority(fulcio.name(), &fulcio.url(), &fulcio.authority().chain())
+    authority_json(fulcio.name(), &fulcio.url(), &fulcio.authority().chain())
 }
 
-fn authority(name: &str, url: &str, chain: &[Vec<u8>]) -> Value {
+fn authority_json(name: &str, url: &str, chain: &[Vec<u8>]) -> Value {
     let chain: Vec<Value> =
         chain.iter().map(|certificate| json!({"rawBytes": base64(certificate)})).collect();
     json!({

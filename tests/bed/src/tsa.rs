@@ -10,16 +10,16 @@ use std::time::SystemTime;
 use bytes::Bytes;
 use http::{Method, Response, StatusCode};
 
-use crate::server::answer;
+use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
 
 use certificate::Chain;
 pub(crate) use certificate::{VALID_FROM, VALID_UNTIL, distinguished_name, key_identifier};
 
 /// A timestamp authority with a new root certificate.
-pub type Tsa = Service<State>;
+pub type Tsa = Service<TsaState>;
 
-pub struct State {
+pub struct TsaState {
     name: String,
     chain: Chain,
     time: Mutex<Option<SystemTime>>,
@@ -30,7 +30,7 @@ impl Tsa {
     /// Starts an authority with new keys and a new name.
     pub fn start() -> Tsa {
         let name = service::unique_name("tsa");
-        Service::run(State {
+        Service::spawn(TsaState {
             chain: Chain::generate(&name),
             name,
             time: Mutex::default(),
@@ -53,23 +53,23 @@ impl Tsa {
     }
 }
 
-impl Serve for State {
+impl Serve for TsaState {
     const PATH: &'static str = "/api/v1/timestamp";
 
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
         if (request.method(), request.uri().path()) != (&Method::POST, Self::PATH) {
-            return plain(StatusCode::NOT_FOUND, "404 page not found\n".to_owned());
+            return text_response(StatusCode::NOT_FOUND, "404 page not found\n".to_owned());
         }
         let time = *self.time.lock().expect("no token panics");
         let serial = self.serial.fetch_add(1, Ordering::Relaxed);
         let time = time.unwrap_or_else(SystemTime::now);
         match token::respond(request.body(), &self.chain, serial, time) {
-            Ok(reply) => answer(StatusCode::CREATED, "application/timestamp-reply", reply),
-            Err(reason) => plain(StatusCode::BAD_REQUEST, format!("{reason}\n")),
+            Ok(reply) => typed_response(StatusCode::CREATED, "application/timestamp-reply", reply),
+            Err(reason) => text_response(StatusCode::BAD_REQUEST, format!("{reason}\n")),
         }
     }
 }
 
-fn plain(status: StatusCode, text: String) -> Response<Bytes> {
-    answer(status, "text/plain; charset=utf-8", text)
+fn text_response(status: StatusCode, text: String) -> Response<Bytes> {
+    typed_response(status, "text/plain; charset=utf-8", text)
 }

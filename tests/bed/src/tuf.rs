@@ -12,7 +12,7 @@ use p256::elliptic_curve::Generate;
 use p256::pkcs8::EncodePublicKey;
 use serde_json::{Value, json};
 
-use crate::server::answer;
+use crate::server::typed_response;
 use crate::service::{Serve, Service};
 use crate::{base64, sha256};
 
@@ -24,9 +24,9 @@ const DEFAULT_EXPIRY: &str = "2049-12-31T23:59:59Z";
 
 /// A TUF repository with consistent snapshots. One key signs the root role, and another key signs the other
 /// roles.
-pub type Tuf = Service<State>;
+pub type Tuf = Service<TufState>;
 
-pub struct State {
+pub struct TufState {
     files: Mutex<Files>,
     publisher: Mutex<Publisher>,
 }
@@ -56,10 +56,10 @@ impl Tuf {
             expires: expires.into(),
             targets: BTreeMap::new(),
         };
-        let tuf = Service::run(State { files: Mutex::default(), publisher: Mutex::new(publisher) });
+        let tuf = Service::spawn(TufState { files: Mutex::default(), publisher: Mutex::new(publisher) });
         tuf.change(|publisher, files| {
             let root = publisher.root();
-            files.insert("1.root.json".to_owned(), signed(&root, &[&publisher.root_key]));
+            files.insert("1.root.json".to_owned(), sign_role(&root, &[&publisher.root_key]));
         });
         tuf.publish(trusted_root);
         tuf
@@ -79,7 +79,7 @@ impl Tuf {
     }
 
     /// Publishes a `SigningConfig` in addition to the trusted root.
-    pub fn publish_services(&self, signing_config: &Value) {
+    pub fn publish_signing_config(&self, signing_config: &Value) {
         self.publish_target("signing_config.v0.2.json", signing_config);
     }
 
@@ -98,7 +98,7 @@ impl Tuf {
 
     /// Publishes the files again with a new expiry (RFC 3339) of one role. For the root role, it applies from
     /// the next version.
-    pub fn expire(&self, role: &'static str, time: &str) {
+    pub fn set_expiry(&self, role: &'static str, time: &str) {
         self.change(|publisher, files| {
             publisher.expires.insert(role, time.to_owned());
             publisher.publish(files);
@@ -106,7 +106,7 @@ impl Tuf {
     }
 
     /// Replaces all keys. The next root is signed with the old and the new root key.
-    pub fn rotate(&self) {
+    pub fn rotate_keys(&self) {
         self.next_root(true);
     }
 
@@ -121,7 +121,7 @@ impl Tuf {
             publisher.online_key = SigningKey::generate();
             publisher.root_version += 1;
             let (root, new) = (publisher.root(), &publisher.root_key);
-            let bytes = if with_old { signed(&root, &[&old, new]) } else { signed(&root, &[new]) };
+            let bytes = if with_old { sign_role(&root, &[&old, new]) } else { sign_role(&root, &[new]) };
             files.insert(format!("{}.root.json", publisher.root_version), bytes);
             publisher.publish(files);
         });
@@ -133,7 +133,7 @@ impl Tuf {
     }
 
     /// Replaces the served files until the next change of the repository.
-    pub fn serve(&self, files: Files) {
+    pub fn replace_files(&self, files: Files) {
         *self.state.files() = files;
     }
 
@@ -143,26 +143,26 @@ impl Tuf {
     }
 }
 
-impl State {
+impl TufState {
     fn files(&self) -> MutexGuard<'_, Files> {
         self.files.lock().expect("serving never panics")
     }
 }
 
-impl Serve for State {
+impl Serve for TufState {
     const PATH: &'static str = "/";
 
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
         match self.files().get(request.uri().path().trim_start_matches('/')) {
-            Some(bytes) => answer(StatusCode::OK, "application/json", bytes.clone()),
-            None => answer(StatusCode::NOT_FOUND, "text/plain", "404 page not found\n"),
+            Some(bytes) => typed_response(StatusCode::OK, "application/json", bytes.clone()),
+            None => typed_response(StatusCode::NOT_FOUND, "text/plain", "404 page not found\n"),
         }
     }
 }
 
 impl Publisher {
     fn root(&self) -> Value {
-        let role = |key: &SigningKey| json!({"keyids": [id(key)], "threshold": 1});
+        let role = |key: &SigningKey| json!({"keyids": [key_id(key)], "threshold": 1});
         let mut roles: BTreeMap<_, _> = ONLINE_ROLES.map(|name| (name, role(&self.online_key))).into();
         roles.insert("root", role(&self.root_key));
         json!({
@@ -172,8 +172,8 @@ impl Publisher {
             "expires": self.expires["root"],
             "consistent_snapshot": true,
             "keys": {
-                id(&self.root_key): public(&self.root_key),
-                id(&self.online_key): public(&self.online_key),
+                key_id(&self.root_key): public_key_json(&self.root_key),
+                key_id(&self.online_key): public_key_json(&self.online_key),
             },
             "roles": roles,
         })
@@ -188,9 +188,10 @@ impl Publisher {
             role["spec_version"] = "1.0.31".into();
             role["version"] = version.into();
             role["expires"] = self.expires[name].clone().into();
-            signed(&role, &[&self.online_key])
+            sign_role(&role, &[&self.online_key])
         };
-        let described = |bytes: &[u8]| json!({"length": bytes.len(), "hashes": {"sha256": hex(bytes)}});
+        let described =
+            |bytes: &[u8]| json!({"length": bytes.len(), "hashes": {"sha256": sha256_hex(bytes)}});
         let versioned = |bytes: &[u8]| {
             let mut described = described(bytes);
             described["version"] = version.into();
@@ -202,7 +203,7 @@ impl Publisher {
         let snapshot = role("snapshot", json!({"meta": {"targets.json": versioned(&targets)}}));
         let timestamp = role("timestamp", json!({"meta": {"snapshot.json": versioned(&snapshot)}}));
         for (name, bytes) in &self.targets {
-            files.insert(format!("targets/{}.{name}", hex(bytes)), bytes.clone());
+            files.insert(format!("targets/{}.{name}", sha256_hex(bytes)), bytes.clone());
         }
         files.insert(format!("{version}.targets.json"), targets);
         files.insert(format!("{version}.snapshot.json"), snapshot);
@@ -210,23 +211,23 @@ impl Publisher {
     }
 }
 
-fn public(key: &SigningKey) -> Value {
+fn public_key_json(key: &SigningKey) -> Value {
     let der = key.verifying_key().to_public_key_der().expect("a public key has an encoding");
     let pem = format!("-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n", base64(&der));
     json!({"keytype": "ecdsa", "scheme": "ecdsa-sha2-nistp256", "keyval": {"public": pem}})
 }
 
-fn id(key: &SigningKey) -> String {
-    hex(canonical(&public(key)).as_bytes())
+fn key_id(key: &SigningKey) -> String {
+    sha256_hex(canonical_json(&public_key_json(key)).as_bytes())
 }
 
-fn signed(role: &Value, keys: &[&SigningKey]) -> Vec<u8> {
-    let message = canonical(role);
+fn sign_role(role: &Value, keys: &[&SigningKey]) -> Vec<u8> {
+    let message = canonical_json(role);
     let signatures: Vec<Value> = keys
         .iter()
         .map(|key| {
             let signature: Signature = key.sign(message.as_bytes());
-            json!({"keyid": id(key), "sig": digits(signature.to_der().as_bytes())})
+            json!({"keyid": key_id(key), "sig": to_hex(signature.to_der().as_bytes())})
         })
         .collect();
     json!({"signed": role, "signatures": signatures}).to_string().into_bytes()
@@ -234,28 +235,30 @@ fn signed(role: &Value, keys: &[&SigningKey]) -> Vec<u8> {
 
 /// Canonical JSON for TUF signatures (OLPC): sorted keys, no white space, and only quotes and backslashes
 /// escaped.
-fn canonical(value: &Value) -> String {
+fn canonical_json(value: &Value) -> String {
     let text = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
     match value {
         Value::String(string) => text(string),
         Value::Array(items) => {
-            let items: Vec<_> = items.iter().map(canonical).collect();
+            let items: Vec<_> = items.iter().map(canonical_json).collect();
             format!("[{}]", items.join(","))
         }
         Value::Object(members) => {
             let sorted: BTreeMap<_, _> = members.iter().collect();
-            let members: Vec<_> =
-                sorted.iter().map(|(name, value)| format!("{}:{}", text(name), canonical(value))).collect();
+            let members: Vec<_> = sorted
+                .iter()
+                .map(|(name, value)| format!("{}:{}", text(name), canonical_json(value)))
+                .collect();
             format!("{{{}}}", members.join(","))
         }
         other => other.to_string(),
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    digits(&sha256(bytes))
+fn sha256_hex(bytes: &[u8]) -> String {
+    to_hex(&sha256(bytes))
 }
 
-fn digits(bytes: &[u8]) -> String {
+fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

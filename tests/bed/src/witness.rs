@@ -10,17 +10,17 @@ use bytes::Bytes;
 use ed25519_dalek::{Signature, VerifyingKey};
 use http::{Method, Response, StatusCode};
 
-use crate::log::checkpoint::Signer;
-use crate::log::merkle::{Hash, has_grown};
-use crate::server::answer;
+use crate::log::checkpoint::NoteSigner;
+use crate::log::merkle::{Hash, is_consistent};
+use crate::server::typed_response;
 use crate::service::{Serve, Service};
 
 /// A witness with a new key. It cosigns the checkpoints of known logs, if they are consistent with the
 /// earlier ones.
-pub type Witness = Service<State>;
+pub type Witness = Service<WitnessState>;
 
-pub struct State {
-    signer: Signer,
+pub struct WitnessState {
+    signer: NoteSigner,
     time: Mutex<Option<u64>>,
     /// The known logs by name.
     logs: Mutex<BTreeMap<String, KnownLog>>,
@@ -42,8 +42,8 @@ pub struct WitnessMemory(BTreeMap<String, KnownLog>);
 impl Witness {
     /// Starts a witness without known logs.
     pub fn start(name: &str) -> Witness {
-        let signer = Signer::generate(name.to_owned());
-        Service::run(State { signer, time: Mutex::default(), logs: Mutex::default() })
+        let signer = NoteSigner::generate(name.to_owned());
+        Service::spawn(WitnessState { signer, time: Mutex::default(), logs: Mutex::default() })
     }
 
     /// The witness's verifier key.
@@ -52,7 +52,7 @@ impl Witness {
     }
 
     /// Adds a known log, given by its verifier key.
-    pub fn know(&self, log: &str) {
+    pub fn add_log(&self, log: &str) {
         let mut parts = log.splitn(3, '+');
         let mut next = || parts.next().expect("NAME+ID+KEY");
         let (name, id, key) = (next(), next(), next());
@@ -70,7 +70,7 @@ impl Witness {
     }
 
     /// The size of the latest cosigned tree of a log.
-    pub fn seen(&self, log: &str) -> u64 {
+    pub fn cosigned_size(&self, log: &str) -> u64 {
         self.logs().get(log).map_or(0, |seen| seen.size)
     }
 
@@ -89,14 +89,14 @@ impl Witness {
     }
 }
 
-impl Serve for State {
+impl Serve for WitnessState {
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
         if (request.method(), request.uri().path()) != (&Method::POST, "/add-checkpoint") {
-            return plain(StatusCode::NOT_FOUND, "not found\n");
+            return text_response(StatusCode::NOT_FOUND, "not found\n");
         }
         match std::str::from_utf8(request.body()).ok().and_then(AddCheckpoint::parse) {
-            Some(submitted) => self.add(&submitted),
-            None => plain(StatusCode::BAD_REQUEST, "malformed\n"),
+            Some(submitted) => self.add_checkpoint(&submitted),
+            None => text_response(StatusCode::BAD_REQUEST, "malformed\n"),
         }
     }
 }
@@ -116,9 +116,9 @@ impl<'a> AddCheckpoint<'a> {
         let (head, note) = text.split_once("\n\n")?;
         let mut lines = head.lines();
         let old = lines.next()?.strip_prefix("old ")?.parse().ok()?;
-        let proof = lines.map(hash).collect::<Option<Vec<_>>>()?;
+        let proof = lines.map(parse_hash).collect::<Option<Vec<_>>>()?;
         let mut lines = note.lines();
-        let (origin, size, root) = (lines.next()?, lines.next()?.parse().ok()?, hash(lines.next()?)?);
+        let (origin, size, root) = (lines.next()?, lines.next()?.parse().ok()?, parse_hash(lines.next()?)?);
         Some(Self { old, proof, note, origin, size, root })
     }
 
@@ -137,37 +137,37 @@ impl<'a> AddCheckpoint<'a> {
     }
 }
 
-impl State {
-    fn add(&self, new: &AddCheckpoint<'_>) -> Response<Bytes> {
+impl WitnessState {
+    fn add_checkpoint(&self, new: &AddCheckpoint<'_>) -> Response<Bytes> {
         let mut logs = self.logs.lock().expect("no cosignature panics");
         let Some(seen) = logs.get_mut(new.origin) else {
-            return plain(StatusCode::NOT_FOUND, "unknown log\n");
+            return text_response(StatusCode::NOT_FOUND, "unknown log\n");
         };
         if !new.is_signed(seen) {
-            return plain(StatusCode::FORBIDDEN, "not signed by the log\n");
+            return text_response(StatusCode::FORBIDDEN, "not signed by the log\n");
         }
         if new.old > new.size {
-            return plain(StatusCode::BAD_REQUEST, "the old size is larger than the new one\n");
+            return text_response(StatusCode::BAD_REQUEST, "the old size is larger than the new one\n");
         }
         if new.old != seen.size || new.size == seen.size && new.size > 0 && new.root != seen.root {
-            return answer(StatusCode::CONFLICT, "text/x.tlog.size", format!("{}\n", seen.size));
+            return typed_response(StatusCode::CONFLICT, "text/x.tlog.size", format!("{}\n", seen.size));
         }
-        if !has_grown((seen.size, &seen.root), (new.size, &new.root), &new.proof) {
-            return plain(StatusCode::UNPROCESSABLE_ENTITY, "the consistency proof is invalid\n");
+        if !is_consistent((seen.size, &seen.root), (new.size, &new.root), &new.proof) {
+            return text_response(StatusCode::UNPROCESSABLE_ENTITY, "the consistency proof is invalid\n");
         }
         (seen.size, seen.root) = (new.size, new.root);
         let now = || SystemTime::now().duration_since(UNIX_EPOCH).expect("it is after 1970").as_secs();
         let time = self.time.lock().expect("no cosignature panics").unwrap_or_else(now);
         let cosigned = self.signer.cosign(new.note, time);
         let line = cosigned.lines().last().expect("it has lines");
-        plain(StatusCode::OK, &format!("{line}\n"))
+        text_response(StatusCode::OK, &format!("{line}\n"))
     }
 }
 
-fn hash(line: &str) -> Option<Hash> {
+fn parse_hash(line: &str) -> Option<Hash> {
     STANDARD.decode(line).ok()?.try_into().ok()
 }
 
-fn plain(status: StatusCode, text: &str) -> Response<Bytes> {
-    answer(status, "text/plain; charset=utf-8", text.to_owned())
+fn text_response(status: StatusCode, text: &str) -> Response<Bytes> {
+    typed_response(status, "text/plain; charset=utf-8", text.to_owned())
 }

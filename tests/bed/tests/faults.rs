@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 
 use quorate_bed::client::{get, put_manifest, send};
 use quorate_bed::image::{Image, MANIFEST, minimal_elf};
-use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions};
+use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions};
 
 const PATH: &str = "/v2/app/manifests/v1";
 
-fn registry() -> (Registry, Image) {
+fn start_registry() -> (Registry, Image) {
     let registry = Registry::start(RegistryOptions::default());
     let app = minimal_elf("amd64");
     let image = Image::build("linux", "amd64", None, &[("app", &app, 0o755)]);
     image.push(&registry.host(), "app", "v1").expect("pushed");
-    registry.clear_log();
+    registry.clear_requests();
     (registry, image)
 }
 
-fn raw(host: &str, patience: Duration) -> (Vec<u8>, Option<ErrorKind>) {
+fn read_raw_response(host: &str, patience: Duration) -> (Vec<u8>, Option<ErrorKind>) {
     let mut stream = TcpStream::connect(host).expect("connected");
     stream.set_read_timeout(Some(patience)).expect("an option");
     let head = format!("GET {PATH} HTTP/1.1\r\nHost: {host}\r\n\r\n");
@@ -31,12 +31,12 @@ fn raw(host: &str, patience: Duration) -> (Vec<u8>, Option<ErrorKind>) {
 
 #[test]
 fn a_status_is_answered_with_its_headers_and_nothing_is_done() {
-    let (registry, image) = registry();
+    let (registry, image) = start_registry();
     let host = registry.host();
-    let answer = Answer::status(429)
+    let answer = CannedResponse::status(429)
         .header("Retry-After", "3")
         .body("application/json", r#"{"errors":[{"code":"TOOMANYREQUESTS"}]}"#);
-    registry.fault(Fault::new(FaultAction::Status(answer)).method("PUT"));
+    registry.add_fault(Fault::new(FaultAction::Status(answer)).method("PUT"));
     let headers = [("Content-Type", MANIFEST)];
     let path = "/v2/app/manifests/v2";
     let response = send(&host, "PUT", path, &headers, &image.manifest).expect("an answer");
@@ -50,9 +50,9 @@ fn a_status_is_answered_with_its_headers_and_nothing_is_done() {
 
 #[test]
 fn rules_count_what_they_match() {
-    let (registry, _) = registry();
+    let (registry, _) = start_registry();
     let host = registry.host();
-    registry.fault(Fault::status(500).method("GET").path("/manifests/v1").skip(1).times(2));
+    registry.add_fault(Fault::status(500).method("GET").path("/manifests/v1").skip(1).times(2));
     let status = |path| get(&host, path, None).expect("an answer").status;
     assert_eq!(status("/v2/"), 200);
     assert_eq!(status(PATH), 200);
@@ -63,8 +63,8 @@ fn rules_count_what_they_match() {
     assert_eq!(status(PATH), 500);
     assert_eq!(status(PATH), 200);
 
-    registry.fault(Fault::status(502));
-    registry.fault(Fault::status(503));
+    registry.add_fault(Fault::status(502));
+    registry.add_fault(Fault::status(503));
     assert_eq!(status(PATH), 502, "the first rule counts");
     registry.clear_faults();
     assert_eq!(status(PATH), 200);
@@ -72,9 +72,9 @@ fn rules_count_what_they_match() {
 
 #[test]
 fn half_a_body_breaks_off() {
-    let (registry, image) = registry();
-    registry.fault(Fault::new(FaultAction::HalfBody));
-    let (received, _) = raw(&registry.host(), Duration::from_secs(5));
+    let (registry, image) = start_registry();
+    registry.add_fault(Fault::new(FaultAction::HalfBody));
+    let (received, _) = read_raw_response(&registry.host(), Duration::from_secs(5));
     let text = String::from_utf8(received).expect("text");
     let (head, body) = text.split_once("\r\n\r\n").expect("a head");
     assert!(head.starts_with("HTTP/1.1 200"));
@@ -87,8 +87,8 @@ fn half_a_body_breaks_off() {
 
 #[test]
 fn a_truncated_body_looks_whole() {
-    let (registry, image) = registry();
-    registry.fault(Fault::new(FaultAction::Truncate).path("/manifests/"));
+    let (registry, image) = start_registry();
+    registry.add_fault(Fault::new(FaultAction::Truncate).path("/manifests/"));
     let response = get(&registry.host(), PATH, None).expect("an answer");
     assert_eq!(response.status, 200);
     assert_eq!(response.body, &image.manifest[..image.manifest.len() / 2]);
@@ -99,8 +99,8 @@ fn a_truncated_body_looks_whole() {
 
 #[test]
 fn a_replaced_body_keeps_its_headers() {
-    let (registry, image) = registry();
-    registry.fault(Fault::new(FaultAction::Replace(b"{}".to_vec())));
+    let (registry, image) = start_registry();
+    registry.add_fault(Fault::new(FaultAction::Replace(b"{}".to_vec())));
     let response = get(&registry.host(), PATH, None).expect("an answer");
     assert_eq!(response.status, 200);
     assert_eq!(response.body, b"{}");
@@ -110,39 +110,39 @@ fn a_replaced_body_keeps_its_headers() {
 
 #[test]
 fn a_hanging_request_ends_with_its_client() {
-    let (registry, _) = registry();
-    registry.fault(Fault::new(FaultAction::Hang).times(1));
-    let (received, error) = raw(&registry.host(), Duration::from_millis(200));
+    let (registry, _) = start_registry();
+    registry.add_fault(Fault::new(FaultAction::Hang).times(1));
+    let (received, error) = read_raw_response(&registry.host(), Duration::from_millis(200));
     assert!(received.is_empty());
     assert!(matches!(error, Some(ErrorKind::WouldBlock | ErrorKind::TimedOut)));
     let response = get(&registry.host(), PATH, None).expect("an answer");
     assert_eq!(response.status, 200);
     let deadline = Instant::now() + Duration::from_secs(5);
-    while registry.log()[0].ended.is_none() && Instant::now() < deadline {
+    while registry.requests()[0].ended.is_none() && Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(5));
     }
-    let hung = &registry.log()[0];
+    let hung = &registry.requests()[0];
     assert_eq!(hung.status, None);
     assert!(hung.ended.is_some(), "the client is gone");
 }
 
 #[test]
 fn a_reset_is_a_reset() {
-    let (registry, _) = registry();
-    registry.fault(Fault::new(FaultAction::Reset).times(1));
-    let (received, error) = raw(&registry.host(), Duration::from_secs(5));
+    let (registry, _) = start_registry();
+    registry.add_fault(Fault::new(FaultAction::Reset).times(1));
+    let (received, error) = read_raw_response(&registry.host(), Duration::from_secs(5));
     assert!(received.is_empty());
     assert_eq!(error, Some(ErrorKind::ConnectionReset));
-    assert_eq!(registry.log()[0].status, None);
+    assert_eq!(registry.requests()[0].status, None);
     let response = get(&registry.host(), PATH, None).expect("an answer");
     assert_eq!(response.status, 200);
 }
 
 #[test]
 fn a_delay_only_delays() {
-    let (registry, image) = registry();
+    let (registry, image) = start_registry();
     let delay = Duration::from_millis(150);
-    registry.fault(Fault::new(FaultAction::Delay(delay)));
+    registry.add_fault(Fault::new(FaultAction::Delay(delay)));
     let start = Instant::now();
     let response = get(&registry.host(), PATH, None).expect("an answer");
     assert!(start.elapsed() >= delay);
@@ -151,9 +151,11 @@ fn a_delay_only_delays() {
 
 #[test]
 fn a_write_can_succeed_and_look_failed() {
-    let (registry, image) = registry();
+    let (registry, image) = start_registry();
     let host = registry.host();
-    registry.fault(Fault::new(FaultAction::AfterWriteStatus(Answer::status(500))).method("PUT").times(1));
+    registry.add_fault(
+        Fault::new(FaultAction::AfterWriteStatus(CannedResponse::status(500))).method("PUT").times(1),
+    );
     let status = put_manifest(&host, "app", "v2", MANIFEST, &image.manifest);
     assert_eq!(status.expect("an answer"), 500);
     let response = get(&host, "/v2/app/manifests/v2", None).expect("an answer");
@@ -162,8 +164,8 @@ fn a_write_can_succeed_and_look_failed() {
 
 #[test]
 fn a_page_of_html_says_all_is_well() {
-    let (registry, _) = registry();
-    registry.fault(Fault::new(FaultAction::Html));
+    let (registry, _) = start_registry();
+    registry.add_fault(Fault::new(FaultAction::Html));
     let response = get(&registry.host(), PATH, None).expect("an answer");
     assert_eq!(response.status, 200);
     assert_eq!(response.header("content-type"), Some("text/html; charset=utf-8"));

@@ -13,7 +13,7 @@ use p256::ecdsa::{DerSignature, SigningKey};
 use p256::elliptic_curve::Generate;
 use p256::pkcs8::EncodePublicKey;
 use quorate_bed::client::{Response, get, send};
-use quorate_bed::{Answer, Fault, FaultAction, Log, trusted_root};
+use quorate_bed::{CannedResponse, Fault, FaultAction, RekorV2, trusted_root};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use x509_cert::builder::profile::cabf::Root;
@@ -23,7 +23,7 @@ use x509_cert::serial_number::SerialNumber;
 use x509_cert::spki::SubjectPublicKeyInfoOwned as SubjectPublicKeyInfo;
 use x509_cert::time::Validity;
 
-fn host(log: &Log) -> String {
+fn host(log: &RekorV2) -> String {
     log.url().strip_prefix("http://").expect("plain HTTP").to_owned()
 }
 
@@ -31,7 +31,7 @@ fn base64(bytes: impl AsRef<[u8]>) -> String {
     STANDARD.encode(bytes)
 }
 
-fn bytes(value: &Value) -> Vec<u8> {
+fn decode_base64(value: &Value) -> Vec<u8> {
     STANDARD.decode(value.as_str().expect("a string")).expect("base64")
 }
 
@@ -51,7 +51,7 @@ fn hashed_rekord(key: &SigningKey, message: &[u8]) -> Value {
     }})
 }
 
-fn post(log: &Log, request: &Value) -> Response {
+fn post(log: &RekorV2, request: &Value) -> Response {
     send(
         &host(log),
         "POST",
@@ -67,10 +67,10 @@ fn body(response: &Response) -> Value {
 }
 
 /// Checks a checkpoint against the trusted root, and returns size and root hash.
-fn open_checkpoint(log: &Log, note: &str) -> (u64, Vec<u8>) {
+fn verify_checkpoint(log: &RekorV2, note: &str) -> (u64, Vec<u8>) {
     let trusted = trusted_root(&[log], &[]);
     let trusted = &trusted["tlogs"][0];
-    let key = bytes(&trusted["publicKey"]["rawBytes"]);
+    let key = decode_base64(&trusted["publicKey"]["rawBytes"]);
     let key = VerifyingKey::from_public_key_der(&key).expect("an Ed25519 key");
 
     let (text, signatures) = note.split_once("\n\n").expect("a blank line");
@@ -88,7 +88,7 @@ fn open_checkpoint(log: &Log, note: &str) -> (u64, Vec<u8>) {
     named.update(key.as_bytes());
     let id = named.finalize();
     assert_eq!(signature[..4], id[..4], "the note names the key");
-    assert_eq!(bytes(&trusted["logId"]["keyId"]), id[..], "so does the root");
+    assert_eq!(decode_base64(&trusted["logId"]["keyId"]), id[..], "so does the root");
     key.verify(text.as_bytes(), &Signature::from_slice(&signature[4..]).expect("64 bytes"))
         .expect("the checkpoint is signed by the log");
 
@@ -101,7 +101,7 @@ fn open_checkpoint(log: &Log, note: &str) -> (u64, Vec<u8>) {
 
 /// Verifies an inclusion proof by rebuilding the root from the top: which half of the tree the
 /// leaf lies in decides on which side the last hash of the proof stands.
-fn climb(index: u64, size: u64, leaf: Vec<u8>, proof: &[Vec<u8>]) -> Vec<u8> {
+fn root_from_proof(index: u64, size: u64, leaf: Vec<u8>, proof: &[Vec<u8>]) -> Vec<u8> {
     if size == 1 {
         assert!(proof.is_empty(), "no hash is left over");
         return leaf;
@@ -110,18 +110,18 @@ fn climb(index: u64, size: u64, leaf: Vec<u8>, proof: &[Vec<u8>]) -> Vec<u8> {
     let (sibling, rest) = proof.split_last().expect("a hash for each level");
     let mut node = vec![1];
     if index < split {
-        node.extend(climb(index, split, leaf, rest));
+        node.extend(root_from_proof(index, split, leaf, rest));
         node.extend(sibling);
     } else {
         node.extend(sibling);
-        node.extend(climb(index - split, size - split, leaf, rest));
+        node.extend(root_from_proof(index - split, size - split, leaf, rest));
     }
     Sha256::digest(node).to_vec()
 }
 
 #[test]
 fn entries_are_proven_by_what_the_log_answers() {
-    let log = Log::start();
+    let log = RekorV2::start();
     let key = SigningKey::generate();
     for count in 0..9_u64 {
         let request = hashed_rekord(&key, &count.to_be_bytes());
@@ -139,14 +139,14 @@ fn entries_are_proven_by_what_the_log_answers() {
         assert_eq!(proof["logIndex"], count.to_string());
         assert_eq!(proof["treeSize"], (count + 1).to_string());
         let note = proof["checkpoint"]["envelope"].as_str().expect("a note");
-        let (size, root) = open_checkpoint(&log, note);
+        let (size, root) = verify_checkpoint(&log, note);
         assert_eq!(size, count + 1);
-        assert_eq!(bytes(&proof["rootHash"]), root);
+        assert_eq!(decode_base64(&proof["rootHash"]), root);
         let hashes: Vec<Vec<u8>> =
-            proof["hashes"].as_array().expect("a list, even when empty").iter().map(bytes).collect();
-        let canonical = bytes(&entry["canonicalizedBody"]);
+            proof["hashes"].as_array().expect("a list, even when empty").iter().map(decode_base64).collect();
+        let canonical = decode_base64(&entry["canonicalizedBody"]);
         let leaf = Sha256::digest([&[0], &canonical[..]].concat()).to_vec();
-        assert_eq!(climb(count, size, leaf, &hashes), root);
+        assert_eq!(root_from_proof(count, size, leaf, &hashes), root);
         assert_eq!(log.size(), count + 1);
     }
     assert_eq!(log.request_count(), 9);
@@ -154,7 +154,7 @@ fn entries_are_proven_by_what_the_log_answers() {
 
 #[test]
 fn the_body_is_canonical_and_holds_what_was_sent() {
-    let log = Log::start();
+    let log = RekorV2::start();
     let request = hashed_rekord(&SigningKey::generate(), b"payload");
     let entry = body(&post(&log, &request));
     let sent = &request["hashedRekordRequestV002"];
@@ -168,7 +168,7 @@ fn the_body_is_canonical_and_holds_what_was_sent() {
         ),
         sent["digest"], sent["signature"]["content"], verifier["publicKey"]["rawBytes"],
     );
-    let canonical = bytes(&entry["canonicalizedBody"]);
+    let canonical = decode_base64(&entry["canonicalizedBody"]);
     assert_eq!(String::from_utf8(canonical).expect("text"), expected);
 }
 
@@ -189,7 +189,7 @@ fn certificate(key: &SigningKey) -> Vec<u8> {
 
 #[test]
 fn a_certificate_stands_for_its_key() {
-    let log = Log::start();
+    let log = RekorV2::start();
     let key = SigningKey::generate();
     let mut request = hashed_rekord(&key, b"payload");
     let mut with = |certificate: Vec<u8>| {
@@ -205,7 +205,7 @@ fn a_certificate_stands_for_its_key() {
     assert_eq!(body(&refused)["message"], "invalid hashedrekord request: the signature does not verify");
     let (logged, verifier) = with(certificate(&key));
     assert_eq!(logged.status, 201);
-    let canonical = bytes(&body(&logged)["canonicalizedBody"]);
+    let canonical = decode_base64(&body(&logged)["canonicalizedBody"]);
     let canonical: Value = serde_json::from_slice(&canonical).expect("JSON");
     let signature = &canonical["spec"]["hashedRekordV002"]["signature"];
     assert_eq!(signature["verifier"], verifier);
@@ -213,7 +213,7 @@ fn a_certificate_stands_for_its_key() {
 
 #[test]
 fn an_entry_is_logged_once() {
-    let log = Log::start();
+    let log = RekorV2::start();
     let key = SigningKey::generate();
     let first = hashed_rekord(&key, b"first");
     let second = hashed_rekord(&key, b"second");
@@ -228,7 +228,7 @@ fn an_entry_is_logged_once() {
 
 #[test]
 fn what_does_not_verify_is_not_logged() {
-    let log = Log::start();
+    let log = RekorV2::start();
     let key = SigningKey::generate();
     let good = hashed_rekord(&key, b"payload");
     let with = |change: &dyn Fn(&mut Value)| {
@@ -281,23 +281,23 @@ fn what_does_not_verify_is_not_logged() {
 
 #[test]
 fn the_checkpoint_follows_the_tree() {
-    let log = Log::start();
+    let log = RekorV2::start();
     let fetch = || {
         let response = get(&host(&log), "/api/v2/checkpoint", None).expect("an answer");
         assert_eq!(response.status, 200);
         String::from_utf8(response.body).expect("text")
     };
-    let (size, root) = open_checkpoint(&log, &fetch());
+    let (size, root) = verify_checkpoint(&log, &fetch());
     assert_eq!((size, root), (0, Sha256::digest(b"").to_vec()));
     post(&log, &hashed_rekord(&SigningKey::generate(), b"payload"));
     let note = fetch();
-    assert_eq!(open_checkpoint(&log, &note).0, 1);
+    assert_eq!(verify_checkpoint(&log, &note).0, 1);
     assert_eq!(note, log.checkpoint());
 }
 
 #[test]
 fn logs_are_told_apart() {
-    let (one, other) = (Log::start(), Log::start());
+    let (one, other) = (RekorV2::start(), RekorV2::start());
     assert_ne!(one.origin(), other.origin());
     assert_ne!(one.url(), other.url());
     let root = trusted_root(&[&one, &other], &[]);
@@ -308,8 +308,10 @@ fn logs_are_told_apart() {
 
 #[test]
 fn a_fault_can_hide_a_write_that_succeeded() {
-    let log = Log::start();
-    log.fault(Fault::new(FaultAction::AfterWriteStatus(Answer::status(503))).method("POST").times(1));
+    let log = RekorV2::start();
+    log.add_fault(
+        Fault::new(FaultAction::AfterWriteStatus(CannedResponse::status(503))).method("POST").times(1),
+    );
     let request = hashed_rekord(&SigningKey::generate(), b"payload");
     assert_eq!(post(&log, &request).status, 503);
     assert_eq!(log.size(), 1);
@@ -319,8 +321,8 @@ fn a_fault_can_hide_a_write_that_succeeded() {
 
 #[test]
 fn a_fault_in_the_place_of_an_answer_writes_nothing() {
-    let log = Log::start();
-    log.fault(Fault::status(503).method("POST").times(1));
+    let log = RekorV2::start();
+    log.add_fault(Fault::status(503).method("POST").times(1));
     let request = hashed_rekord(&SigningKey::generate(), b"payload");
     assert_eq!((post(&log, &request).status, log.size()), (503, 0));
     assert_eq!((post(&log, &request).status, log.size()), (201, 1));

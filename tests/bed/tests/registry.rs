@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use quorate_bed::client::{Response, get, manifest, put_manifest, send};
+use quorate_bed::client::{Response, get, get_manifest, put_manifest, send};
 use quorate_bed::image::{Image, MANIFEST, digest, minimal_elf};
 use quorate_bed::{Auth, Registry, RegistryOptions};
 use serde_json::{Value, json};
@@ -51,7 +51,7 @@ fn what_is_pushed_comes_back_byte_for_byte() {
     let pushed = image.push(&host, "team/app", "v1").expect("pushed");
     assert_eq!(pushed, digest(&image.manifest));
     for reference in ["v1", &pushed] {
-        let response = manifest(&host, "team/app", reference).expect("an answer");
+        let response = get_manifest(&host, "team/app", reference).expect("an answer");
         assert_eq!(response.status, 200);
         assert_eq!(response.body, image.manifest);
         assert_eq!(response.header("docker-content-digest"), Some(&*pushed));
@@ -79,7 +79,7 @@ fn an_index_keeps_its_bytes() {
     );
     let status = put_manifest(&host, "app", "v1", INDEX, index.as_bytes());
     assert_eq!(status.expect("an answer"), 201);
-    let response = manifest(&host, "app", "v1").expect("an answer");
+    let response = get_manifest(&host, "app", "v1").expect("an answer");
     assert_eq!(response.body, index.as_bytes());
     assert_eq!(response.header("content-type"), Some(INDEX));
 }
@@ -205,7 +205,7 @@ fn a_strict_registry_wants_the_media_type_named() {
     }
     let one = format!("{MANIFEST};q=0.5, {INDEX}");
     assert_eq!(get(&host, path, Some(&one)).expect("an answer").status, 200);
-    assert_eq!(registry.log().last().expect("a request").accept, [one]);
+    assert_eq!(registry.requests().last().expect("a request").accept, [one]);
 }
 
 #[test]
@@ -227,26 +227,26 @@ fn basic_credentials_are_asked_for() {
     // builder:secret
     let right = "Basic YnVpbGRlcjpzZWNyZXQ=";
     assert_eq!(registry.authorization().as_deref(), Some(right));
-    let pushed = image().push_as(Some(right), &host, "app", "v1");
+    let pushed = image().push_with_authorization(Some(right), &host, "app", "v1");
     assert_eq!(pushed.expect("pushed"), image().manifest_digest);
-    let log = registry.log();
+    let log = registry.requests();
     assert!(!log[0].authorization && log.last().expect("a request").authorization);
 }
 
-fn bearer(lifetime: Duration, anonymous_pull: bool) -> Registry {
+fn start_bearer_registry(lifetime: Duration, anonymous_pull: bool) -> Registry {
     Registry::start(RegistryOptions {
         auth: Auth::Bearer { user: "builder".into(), password: "secret".into(), lifetime, anonymous_pull },
         ..Default::default()
     })
 }
 
-fn with_token(host: &str, method: &str, path: &str, token: &str) -> Response {
+fn send_with_token(host: &str, method: &str, path: &str, token: &str) -> Response {
     let bearer = format!("Bearer {token}");
     let headers = [("Authorization", bearer.as_str()), ("Content-Type", MANIFEST)];
     send(host, method, path, &headers, &[]).expect("an answer")
 }
 
-fn token(host: &str, query: &str, credentials: Option<&str>) -> Response {
+fn request_token(host: &str, query: &str, credentials: Option<&str>) -> Response {
     let headers: Vec<_> = credentials.map(|value| ("Authorization", value)).into_iter().collect();
     send(host, "GET", &format!("/token?{query}"), &headers, &[]).expect("an answer")
 }
@@ -262,7 +262,7 @@ const CREDENTIALS: &str = "Basic YnVpbGRlcjpzZWNyZXQ=";
 
 #[test]
 fn a_challenge_names_what_a_token_must_allow() {
-    let registry = bearer(Duration::from_secs(60), false);
+    let registry = start_bearer_registry(Duration::from_secs(60), false);
     let host = registry.host();
     let challenge = |method: &str, path: &str| {
         let refused = send(&host, method, path, &[], &[]).expect("an answer");
@@ -291,23 +291,23 @@ fn a_challenge_names_what_a_token_must_allow() {
 
 #[test]
 fn a_token_allows_what_it_was_asked_for() {
-    let registry = bearer(Duration::from_secs(60), false);
+    let registry = start_bearer_registry(Duration::from_secs(60), false);
     let host = registry.host();
     let full = registry.authorization();
-    image().push_as(full.as_deref(), &host, "team/app", "v1").expect("pushed");
-    image().push_as(full.as_deref(), &host, "team/base", "v1").expect("pushed");
+    image().push_with_authorization(full.as_deref(), &host, "team/app", "v1").expect("pushed");
+    image().push_with_authorization(full.as_deref(), &host, "team/base", "v1").expect("pushed");
 
-    assert_eq!(token(&host, "scope=repository:team/app:pull", None).status, 401);
+    assert_eq!(request_token(&host, "scope=repository:team/app:pull", None).status, 401);
     let wrong = Some("Basic YnVpbGRlcjp3cm9uZw==");
-    assert_eq!(token(&host, "", wrong).status, 401);
+    assert_eq!(request_token(&host, "", wrong).status, 401);
 
     let (app, base) = ("/v2/team/app/manifests/v1", "/v2/team/base/manifests/v1");
-    let narrow = token(&host, "service=x&scope=repository%3Ateam%2Fapp%3Apull", Some(CREDENTIALS));
+    let narrow = request_token(&host, "service=x&scope=repository%3Ateam%2Fapp%3Apull", Some(CREDENTIALS));
     assert_eq!(json_of(&narrow)["expires_in"], 60);
     let narrow = token_of(&narrow);
-    assert_eq!(with_token(&host, "GET", app, &narrow).status, 200);
+    assert_eq!(send_with_token(&host, "GET", app, &narrow).status, 200);
     for (method, path) in [("GET", base), ("PUT", app)] {
-        let refused = with_token(&host, method, path, &narrow);
+        let refused = send_with_token(&host, method, path, &narrow);
         assert_eq!(refused.status, 401);
         let challenge = refused.header("www-authenticate").expect("a challenge");
         assert!(challenge.ends_with(",error=\"insufficient_scope\""));
@@ -316,48 +316,48 @@ fn a_token_allows_what_it_was_asked_for() {
         "scope=repository:team/app:pull,push&scope=repository:team/base:pull",
         "scope=repository:team/app:pull,push+repository:team/base:pull",
     ] {
-        let wide = token_of(&token(&host, query, Some(CREDENTIALS)));
-        assert_eq!(with_token(&host, "GET", app, &wide).status, 200);
-        assert_eq!(with_token(&host, "GET", base, &wide).status, 200);
-        assert_ne!(with_token(&host, "PUT", app, &wide).status, 401);
-        assert_eq!(with_token(&host, "PUT", base, &wide).status, 401);
+        let wide = token_of(&request_token(&host, query, Some(CREDENTIALS)));
+        assert_eq!(send_with_token(&host, "GET", app, &wide).status, 200);
+        assert_eq!(send_with_token(&host, "GET", base, &wide).status, 200);
+        assert_ne!(send_with_token(&host, "PUT", app, &wide).status, 401);
+        assert_eq!(send_with_token(&host, "PUT", base, &wide).status, 401);
     }
 }
 
 #[test]
 fn anyone_may_be_allowed_to_pull() {
-    let registry = bearer(Duration::from_secs(60), true);
+    let registry = start_bearer_registry(Duration::from_secs(60), true);
     let host = registry.host();
     let full = registry.authorization();
-    image().push_as(full.as_deref(), &host, "app", "v1").expect("pushed");
+    image().push_with_authorization(full.as_deref(), &host, "app", "v1").expect("pushed");
     let path = "/v2/app/manifests/v1";
     assert_eq!(get(&host, path, None).expect("an answer").status, 401);
-    let anonymous = token_of(&token(&host, "scope=repository:app:pull,push", None));
-    assert_eq!(with_token(&host, "GET", path, &anonymous).status, 200);
-    assert_eq!(with_token(&host, "PUT", path, &anonymous).status, 401);
+    let anonymous = token_of(&request_token(&host, "scope=repository:app:pull,push", None));
+    assert_eq!(send_with_token(&host, "GET", path, &anonymous).status, 200);
+    assert_eq!(send_with_token(&host, "PUT", path, &anonymous).status, 401);
 }
 
 #[test]
 fn a_token_expires() {
-    let registry = bearer(Duration::from_secs(1), false);
+    let registry = start_bearer_registry(Duration::from_secs(1), false);
     let host = registry.host();
     let scope = "scope=repository:app:pull";
     let path = "/v2/app/tags/list";
-    let short = token_of(&token(&host, scope, Some(CREDENTIALS)));
-    assert_eq!(with_token(&host, "GET", path, &short).status, 200);
+    let short = token_of(&request_token(&host, scope, Some(CREDENTIALS)));
+    assert_eq!(send_with_token(&host, "GET", path, &short).status, 200);
     let poll = || {
         thread::sleep(Duration::from_millis(50));
-        with_token(&host, "GET", path, &short)
+        send_with_token(&host, "GET", path, &short)
     };
     let refused = std::iter::repeat_with(poll).take(100).find(|answer| answer.status != 200);
     let refused = refused.expect("the token expires");
     assert_eq!(refused.status, 401);
     let challenge = refused.header("www-authenticate").expect("a challenge");
     assert!(challenge.ends_with(",error=\"invalid_token\""));
-    let fresh = token_of(&token(&host, scope, Some(CREDENTIALS)));
-    assert_eq!(with_token(&host, "GET", path, &fresh).status, 200);
+    let fresh = token_of(&request_token(&host, scope, Some(CREDENTIALS)));
+    assert_eq!(send_with_token(&host, "GET", path, &fresh).status, 200);
     registry.expire_tokens();
-    assert_eq!(with_token(&host, "GET", path, &fresh).status, 401);
+    assert_eq!(send_with_token(&host, "GET", path, &fresh).status, 401);
 }
 
 #[test]
@@ -367,7 +367,7 @@ fn gitea_drops_a_manifest_with_its_last_name() {
     let (first, second) = (image(), image().gzip(1));
     let push = |image: &Image, name: &str| image.push(&host, "app", name).expect("pushed");
     let exists =
-        |image: &Image| manifest(&host, "app", &image.manifest_digest).expect("an answer").status == 200;
+        |image: &Image| get_manifest(&host, "app", &image.manifest_digest).expect("an answer").status == 200;
     let delete = |tag: &str| {
         let response = send(&host, "DELETE", &format!("/v2/app/manifests/{tag}"), &[], &[]);
         assert_eq!(response.expect("an answer").status, 202);
@@ -396,12 +396,12 @@ fn requests_are_remembered_in_order() {
     assert_eq!(registry.writes().len(), 5, "two blobs and a manifest");
     assert_eq!(registry.writes()[4].path, "/v2/app/manifests/v1");
     assert_eq!(registry.writes()[4].status, Some(201));
-    registry.clear_log();
-    assert!(registry.log().is_empty());
+    registry.clear_requests();
+    assert!(registry.requests().is_empty());
 
     get(&host, "/v2/app/tags/list?n=5", Some("text/plain")).expect("an answer");
     send(&host, "HEAD", "/v2/app/manifests/none", &[], &[]).expect("an answer");
-    let log = registry.log();
+    let log = registry.requests();
     let seen: Vec<_> =
         log.iter().map(|r| (r.method.as_str(), r.path.as_str(), r.query.as_deref(), r.status)).collect();
     assert_eq!(
@@ -427,14 +427,14 @@ fn depth_counts_what_a_client_waits_for() {
             scope.spawn(|| get(&host, "/v2/", None).expect("an answer"));
         }
     });
-    assert_eq!(registry.log().len(), 3);
+    assert_eq!(registry.requests().len(), 3);
     assert_eq!(registry.depth(), 1);
-    registry.clear_log();
+    registry.clear_requests();
     for _ in 0..3 {
         get(&host, "/v2/", None).expect("an answer");
     }
     assert_eq!(registry.depth(), 3);
-    let spent = registry.log()[0].started.elapsed();
+    let spent = registry.requests()[0].started.elapsed();
     assert!(spent >= Duration::from_millis(900), "{spent:?}");
 }
 

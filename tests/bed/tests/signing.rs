@@ -8,7 +8,7 @@ use p256::elliptic_curve::Generate;
 use p256::pkcs8::EncodePublicKey;
 use quorate_bed::client::{Response, get, send};
 use quorate_bed::issuer::{github_job, gitlab_job};
-use quorate_bed::{Fulcio, Issuer, Misissue, RekorV1};
+use quorate_bed::{CertificateFault, Fulcio, Issuer, RekorV1};
 use serde_json::{Value, json};
 use x509_cert::Certificate;
 use x509_cert::der::{Decode, DecodePem, Encode};
@@ -27,7 +27,7 @@ fn pem(key: &SigningKey) -> String {
     format!("-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n", STANDARD.encode(der.as_bytes()))
 }
 
-fn request(fulcio: &Fulcio, token: &str, key: &SigningKey, challenge: &str) -> Response {
+fn request_certificate(fulcio: &Fulcio, token: &str, key: &SigningKey, challenge: &str) -> Response {
     let proof: DerSignature = key.sign(challenge.as_bytes());
     let pem = pem(key);
     let body = json!({
@@ -40,7 +40,7 @@ fn request(fulcio: &Fulcio, token: &str, key: &SigningKey, challenge: &str) -> R
     post(&format!("{}/api/v2/signingCert", fulcio.url()), &body)
 }
 
-fn chain(answer: &Response) -> Vec<Certificate> {
+fn parse_chain(answer: &Response) -> Vec<Certificate> {
     assert_eq!(answer.status, 200, "{}", String::from_utf8_lossy(&answer.body));
     let body: Value = serde_json::from_slice(&answer.body).expect("JSON");
     let chain = body["signedCertificateEmbeddedSct"]["chain"]["certificates"].as_array().expect("a chain");
@@ -58,7 +58,7 @@ fn claim(certificate: &Certificate, number: u32) -> Option<String> {
 }
 
 /// Whether the second certificate signed the first.
-fn signed_by(one: &Certificate, other: &Certificate) -> bool {
+fn is_signed_by(one: &Certificate, other: &Certificate) -> bool {
     let key = other.tbs_certificate().subject_public_key_info().to_der().expect("DER");
     let key = <VerifyingKey as p256::pkcs8::DecodePublicKey>::from_public_key_der(&key).expect("a key");
     let signature = DerSignature::from_bytes(one.signature().raw_bytes()).expect("a signature");
@@ -73,10 +73,15 @@ fn a_certificate_says_what_the_token_says() {
     let key = SigningKey::generate();
 
     let job = github_job("acme/app", "build.yml", "refs/heads/main", COMMIT);
-    let chain_ = chain(&request(&fulcio, &issuer.token(&job), &key, "repo:acme/app:ref:refs/heads/main"));
+    let chain_ = parse_chain(&request_certificate(
+        &fulcio,
+        &issuer.token(&job),
+        &key,
+        "repo:acme/app:ref:refs/heads/main",
+    ));
     let [leaf, intermediate, root] = &chain_[..] else { panic!("{} certificates", chain_.len()) };
-    assert!(signed_by(leaf, intermediate) && signed_by(intermediate, root) && signed_by(root, root));
-    assert!(!signed_by(leaf, root));
+    assert!(is_signed_by(leaf, intermediate) && is_signed_by(intermediate, root) && is_signed_by(root, root));
+    assert!(!is_signed_by(leaf, root));
     let signer = "https://github.com/acme/app/.github/workflows/build.yml@refs/heads/main";
     for (number, value) in [
         (8, Some(GITHUB)),
@@ -94,7 +99,7 @@ fn a_certificate_says_what_the_token_says() {
 
     let job = gitlab_job("acme/tools/app", "main", COMMIT);
     let subject = "project_path:acme/tools/app:ref_type:branch:ref:main";
-    let leaf = &chain(&request(&fulcio, &gitlab.token(&job), &key, subject))[0];
+    let leaf = &parse_chain(&request_certificate(&fulcio, &gitlab.token(&job), &key, subject))[0];
     assert_eq!(claim(leaf, 14).as_deref(), Some("refs/heads/main"));
     assert_eq!(
         claim(leaf, 9).as_deref(),
@@ -123,12 +128,12 @@ fn no_certificate_without_a_token_and_the_key() {
         (with("aud", json!("acme")), subject, "audience"),
         (issuer.token(&job), "repo:acme/app:ref:refs/heads/other", "could not be verified"),
     ] {
-        let answer = request(&fulcio, &token, &key, challenge);
+        let answer = request_certificate(&fulcio, &token, &key, challenge);
         let said = String::from_utf8_lossy(&answer.body).into_owned();
         assert_eq!(answer.status, 400, "{said}");
         assert!(said.contains(why), "{said}");
     }
-    chain(&request(&fulcio, &issuer.token(&job), &key, subject));
+    parse_chain(&request_certificate(&fulcio, &issuer.token(&job), &key, subject));
 }
 
 #[test]
@@ -139,26 +144,26 @@ fn a_certificate_can_be_wrong() {
     let subject = "repo:acme/app:ref:refs/heads/main";
     let token = issuer.token(&github_job("acme/app", "build.yml", "refs/heads/main", COMMIT));
     let ask = |what| {
-        fulcio.misissue(Some(what));
-        chain(&request(&fulcio, &token, &key, subject))
+        fulcio.set_certificate_fault(Some(what));
+        parse_chain(&request_certificate(&fulcio, &token, &key, subject))
     };
     let public = key.verifying_key().to_public_key_der().expect("DER");
     let spki = |certificate: &Certificate| {
         certificate.tbs_certificate().subject_public_key_info().to_der().expect("DER")
     };
-    assert_ne!(spki(&ask(Misissue::OtherKey)[0]), public.as_bytes());
-    let of_another = ask(Misissue::OtherAuthority);
-    assert!(!signed_by(&of_another[0], &of_another[1]));
+    assert_ne!(spki(&ask(CertificateFault::OtherKey)[0]), public.as_bytes());
+    let of_another = ask(CertificateFault::OtherAuthority);
+    assert!(!is_signed_by(&of_another[0], &of_another[1]));
     let log = |certificates: &[Certificate]| {
         let extensions = certificates[0].tbs_certificate().extensions().expect("extensions").clone();
         let list = extensions.into_iter().find(|e| e.extn_id.to_string() == "1.3.6.1.4.1.11129.2.4.2");
         // Two headers of DER, two lengths and a version stand before the name of the log.
         list.map(|list| list.extn_value.as_bytes()[7..39].to_vec())
     };
-    assert_eq!(log(&ask(Misissue::NoTimestamp)), None);
-    let other = log(&ask(Misissue::OtherLog));
-    fulcio.misissue(None);
-    let good = chain(&request(&fulcio, &token, &key, subject));
+    assert_eq!(log(&ask(CertificateFault::NoTimestamp)), None);
+    let other = log(&ask(CertificateFault::OtherLog));
+    fulcio.set_certificate_fault(None);
+    let good = parse_chain(&request_certificate(&fulcio, &token, &key, subject));
     assert!(other.is_some() && log(&good).is_some() && log(&good) != other);
     assert_eq!(spki(&good[0]), public.as_bytes());
 }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use quorate_bed::client::{get, manifest, put_manifest};
+use quorate_bed::client::{get, get_manifest, put_manifest};
 use quorate_bed::image::{Image, MANIFEST};
 use quorate_bed::{ManualServer, Store, StoreKind};
 use serde_json::{Value, json};
@@ -30,7 +30,8 @@ fn only_gitea_drops_a_manifest_with_its_last_tag() {
         for image in [&tagged, &by_digest, &image("last")] {
             image.push(&host, "team/app", "v1").expect("pushed");
         }
-        let pull = |image: &Image| manifest(&host, "team/app", &image.manifest_digest).expect("an answer");
+        let pull =
+            |image: &Image| get_manifest(&host, "team/app", &image.manifest_digest).expect("an answer");
         assert_eq!(pull(&tagged).status, status);
         assert_eq!(pull(&by_digest).body, by_digest.manifest);
     }

@@ -54,7 +54,7 @@ struct Token {
     signed: SignedData,
 }
 
-fn ask(tsa: &Tsa, query: &TimeStampReq) -> Token {
+fn request_token(tsa: &Tsa, query: &TimeStampReq) -> Token {
     let response = post(tsa, &query.to_der().expect("DER"));
     assert!((200..300).contains(&response.status));
     assert_eq!(response.header("content-type"), Some("application/timestamp-reply"));
@@ -68,7 +68,7 @@ fn ask(tsa: &Tsa, query: &TimeStampReq) -> Token {
     Token { info: TstInfo::from_der(&info_der).expect("timestamp info"), info_der, signed }
 }
 
-fn verifies(certificate: &Certificate, message: &[u8], signature: &[u8]) -> bool {
+fn is_valid_signature(certificate: &Certificate, message: &[u8], signature: &[u8]) -> bool {
     let key = &certificate.tbs_certificate.subject_public_key_info;
     let key = VerifyingKey::from_public_key_der(&key.to_der().expect("DER")).expect("P-256");
     Signature::from_der(signature).is_ok_and(|s| key.verify(message, &s).is_ok())
@@ -79,7 +79,7 @@ fn the_token_is_about_the_query_and_signed_by_the_leaf() {
     let tsa = Tsa::start();
     let query = query(b"a signature", &[0x12, 0x34, 0x56], true);
     let before = SystemTime::now();
-    let token = ask(&tsa, &query);
+    let token = request_token(&tsa, &query);
 
     assert_eq!(token.info.message_imprint, query.message_imprint);
     assert_eq!(token.info.nonce, query.nonce);
@@ -115,9 +115,9 @@ fn the_token_is_about_the_query_and_signed_by_the_leaf() {
     let mut message = attributes.to_der().expect("DER");
     assert_eq!(message[0], 0x31, "signed as a set");
     let signature = signer.signature.as_bytes();
-    assert!(verifies(&leaf, &message, signature));
+    assert!(is_valid_signature(&leaf, &message, signature));
     *message.last_mut().expect("not empty") ^= 1;
-    assert!(!verifies(&leaf, &message, signature));
+    assert!(!is_valid_signature(&leaf, &message, signature));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn the_certificates_are_fit_for_timestamps_and_nothing_else() {
     let leaf = Certificate::from_der(&leaf).expect("a certificate");
     for certificate in [&root, &leaf] {
         let signed = certificate.tbs_certificate.to_der().expect("DER");
-        assert!(verifies(&root, &signed, certificate.signature.raw_bytes()));
+        assert!(is_valid_signature(&root, &signed, certificate.signature.raw_bytes()));
         assert_eq!(certificate.tbs_certificate.issuer, root.tbs_certificate.subject);
         let validity = &certificate.tbs_certificate.validity;
         let year = |time: cms::cert::x509::time::Time| time.to_date_time().year();
@@ -150,13 +150,13 @@ fn the_certificates_are_fit_for_timestamps_and_nothing_else() {
 #[test]
 fn the_certificate_comes_when_asked_for() {
     let tsa = Tsa::start();
-    let with = ask(&tsa, &query(b"x", &[1], true)).signed.certificates;
+    let with = request_token(&tsa, &query(b"x", &[1], true)).signed.certificates;
     let with = with.expect("certificates");
     let [CertificateChoices::Certificate(embedded)] = with.0.as_slice() else {
         panic!("one certificate");
     };
     assert_eq!(embedded.to_der().expect("DER"), tsa.chain()[0]);
-    let without = ask(&tsa, &query(b"x", &[1], false)).signed.certificates;
+    let without = request_token(&tsa, &query(b"x", &[1], false)).signed.certificates;
     assert!(without.is_none());
 }
 
@@ -165,7 +165,7 @@ fn serial_numbers_differ_and_nonces_are_optional() {
     let tsa = Tsa::start();
     let mut query = query(b"x", &[1], true);
     query.nonce = None;
-    let (first, second) = (ask(&tsa, &query).info, ask(&tsa, &query).info);
+    let (first, second) = (request_token(&tsa, &query).info, request_token(&tsa, &query).info);
     assert_ne!(first.serial_number, second.serial_number);
     assert_eq!(first.nonce, None);
     assert_eq!(tsa.request_count(), 2);
@@ -176,10 +176,10 @@ fn another_time_can_be_certified() {
     let tsa = Tsa::start();
     let past = UNIX_EPOCH + Duration::from_secs(1_600_000_000);
     tsa.set_time(Some(past));
-    let info = ask(&tsa, &query(b"x", &[1], true)).info;
+    let info = request_token(&tsa, &query(b"x", &[1], true)).info;
     assert_eq!(info.gen_time.to_system_time(), past);
     tsa.set_time(None);
-    let info = ask(&tsa, &query(b"x", &[1], true)).info;
+    let info = request_token(&tsa, &query(b"x", &[1], true)).info;
     assert!(info.gen_time.to_system_time() > past + Duration::from_secs(3600));
 }
 
@@ -193,7 +193,7 @@ fn what_is_no_query_is_refused() {
     let mut unknown = query(b"x", &[1], true);
     unknown.message_imprint.hash_algorithm.oid = oid("1.3.14.3.2.26");
     assert_eq!(post(&tsa, &unknown.to_der().expect("DER")).status, 400);
-    tsa.fault(Fault::status(503).times(1));
+    tsa.add_fault(Fault::status(503).times(1));
     let good = query(b"x", &[1], true).to_der().expect("DER");
     assert_eq!(post(&tsa, &good).status, 503);
     assert_eq!(post(&tsa, &good).status, 201);

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_bed::{Answer, Exchange, Resource, Store};
+use quorate_bed::{CannedResponse, Exchange, Resource, Store};
 pub use rustix::process::Signal;
 use serde_json::json;
 
-use super::steps::Place;
+use super::steps::RepositoryRole;
 
 /// The `attempts` of a failure that does not end.
 pub const LASTING: usize = usize::MAX;
@@ -93,7 +93,9 @@ impl Requests {
             Resource::Tag(_) => Self::TagReads,
             Resource::Manifest(_) | Resource::Blob(_) | Resource::Upload => Self::All,
         };
-        self == Self::All || self == class || self == Self::Origin && repository == Place::Origin.path()
+        self == Self::All
+            || self == class
+            || self == Self::Origin && repository == RepositoryRole::Origin.path()
     }
 }
 
@@ -110,14 +112,14 @@ impl Failure {
         Self::Denied,
     ];
 
-    fn respond(self, request: &Exchange, store: &mut Store) -> Option<Answer> {
+    fn respond(self, request: &Exchange, store: &mut Store) -> Option<CannedResponse> {
         let deny = |message: &str| {
             let body = json!({"errors": [{"code": "DENIED", "message": message}]});
-            Answer::status(403).body("application/json", body.to_string())
+            CannedResponse::status(403).body("application/json", body.to_string())
         };
         match self {
-            Self::BadGateway => Some(Answer::status(502)),
-            Self::TooManyRequests => Some(Answer::status(429).header("retry-after", "0")),
+            Self::BadGateway => Some(CannedResponse::status(502)),
+            Self::TooManyRequests => Some(CannedResponse::status(429).header("retry-after", "0")),
             Self::SecondaryRateLimit => Some(deny("You have exceeded a secondary rate limit.")),
             Self::Denied => Some(deny("requested access to the resource is denied")),
             Self::ClosedConnection => None,
@@ -159,7 +161,7 @@ impl Injector {
     }
 
     /// Returns the response to a request, or `None` to close the connection.
-    pub fn serve(&mut self, request: &Exchange, store: &mut Store) -> Option<Answer> {
+    pub fn serve(&mut self, request: &Exchange, store: &mut Store) -> Option<CannedResponse> {
         let fault = self.fault;
         match fault {
             Some(Fault::Failure { trigger, failure, attempts }) if self.is_triggered(trigger, request) => {
@@ -174,7 +176,7 @@ impl Injector {
             }
             Some(Fault::LateTags { reads }) if self.is_late(request, store, reads) => {
                 self.count_failure(request);
-                return Some(Answer::status(404));
+                return Some(CannedResponse::status(404));
             }
             Some(Fault::LateListing) if store.has_referrers_api() => self.hide_from_list(request, store),
             _ => {}

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use quorate_bed::Tsa;
 use quorate_bed::image::Image;
-use quorate_support::Run;
+use quorate_support::ProgramOutput;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Signature};
 use rustls::pki_types::PrivatePkcs8KeyDer;
@@ -45,7 +45,7 @@ impl Fixtures {
 
     fn add_image(&mut self, content: Content, platform: Platform) {
         let (image, archive) =
-            (quorate_support::build(platform.0, &content.to_string()), self.archive(content, platform));
+            (quorate_support::build_image(platform.0, &content.to_string()), self.archive(content, platform));
         fs::write(&archive, image.docker_archive()).unwrap();
         let nar_hash = self.run(&["nar-hash", &archive]).trim().to_owned();
         self.images.insert((content, platform), (image, nar_hash));
@@ -64,7 +64,7 @@ impl Fixtures {
     }
 
     fn run(&self, arguments: &[&str]) -> String {
-        Run::of(self.command(self.folder.path()).args(arguments)).exits(0).stdout
+        ProgramOutput::from_command(self.command(self.folder.path()).args(arguments)).exits(0).stdout
     }
 
     pub fn sign(&self, signer: &str, message: &str) -> Signature {

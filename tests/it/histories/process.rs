@@ -10,17 +10,17 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use quorate_bed::{Answer, Exchange, ManualServer, Resource, Store};
+use quorate_bed::{CannedResponse, Exchange, ManualServer, Resource, Store};
 use rustix::process::{Pid, kill_process};
 
 use super::faults::{Fault, Injector};
-use super::steps::Place;
+use super::steps::RepositoryRole;
 
 /// The variable with the login of a process.
 pub const LOGIN_VARIABLE: &str = "REGISTRY_LOGIN";
 
 /// The server of the registry. It puts each request into the queue of its process.
-pub struct Switchboard {
+pub struct RequestRouter {
     server: ManualServer,
     /// The queue of each process. Its index is the user name of the process.
     queues: Arc<Mutex<Vec<Sender<Event>>>>,
@@ -46,7 +46,7 @@ pub struct Process {
 
 /// A write of a tag that is not for votes.
 pub struct TagWrite {
-    pub place: Place,
+    pub place: RepositoryRole,
     pub tag: String,
     pub digest: String,
     /// The digest that the process saw last under this tag. In a race, the tag may have moved since.
@@ -65,7 +65,7 @@ pub struct Outcome {
     pub tag_writes: Vec<TagWrite>,
 }
 
-impl Switchboard {
+impl RequestRouter {
     pub fn start() -> Self {
         let queues: Arc<Mutex<Vec<Sender<Event>>>> = Arc::default();
         let shared = queues.clone();
@@ -74,8 +74,9 @@ impl Switchboard {
                 // If the process has ended, this drops the request.
                 Some(Ok(user)) => drop(shared.lock().unwrap()[user].send(Event::Request(request))),
                 _ => {
-                    request
-                        .respond(Answer::status(401).header("www-authenticate", "Basic realm=\"history\""));
+                    request.respond(
+                        CannedResponse::status(401).header("www-authenticate", "Basic realm=\"history\""),
+                    );
                 }
             });
         Self { server, queues }
@@ -235,8 +236,8 @@ impl Outcome {
 }
 
 /// The tag in a request, unless it is for votes.
-fn parse_release_tag(request: &Exchange) -> Option<(Place, &str)> {
+fn parse_release_tag(request: &Exchange) -> Option<(RepositoryRole, &str)> {
     let (repository, Resource::Tag(tag)) = Resource::parse(&request.path)? else { return None };
-    let place = Place::ALL.into_iter().find(|place| place.path() == repository)?;
+    let place = RepositoryRole::ALL.into_iter().find(|place| place.path() == repository)?;
     (!tag.starts_with("sha256-")).then_some((place, tag))
 }

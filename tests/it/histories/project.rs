@@ -4,28 +4,28 @@ use std::fmt::Write as _;
 use std::fs;
 use std::process::Command;
 
-use quorate_bed::{Log, Witness, trusted_root};
-use quorate_support::Run;
+use quorate_bed::{RekorV2, Witness, trusted_root};
+use quorate_support::ProgramOutput;
 use tempfile::TempDir;
 
 use super::fixtures::Fixtures;
 use super::model::{Policy, TagRules};
 use super::process::LOGIN_VARIABLE;
-use super::steps::{BUILDERS, Place, Setup};
+use super::steps::{BUILDERS, RepositoryRole, Setup};
 
 const CLUSTER: &str = "version = 1\nmode = \"enforce\"\nnode = \"enforce\"\n";
 
 pub struct Project<'a> {
     pub fixtures: &'a Fixtures,
     pub host: String,
-    pub log: Log,
+    pub log: RekorV2,
     pub witness: Witness,
     folder: TempDir,
 }
 
 impl<'a> Project<'a> {
     pub fn new(fixtures: &'a Fixtures, host: String, policy: &Policy) -> Self {
-        let (log, witness) = (Log::start(), Witness::start("witness.test"));
+        let (log, witness) = (RekorV2::start(), Witness::start("witness.test"));
         let project = Self { fixtures, host, log, witness, folder: tempfile::tempdir().unwrap() };
         fixtures.tsa.clear_requests();
         project.write("trusted_root.json", &trusted_root(&[&project.log], &[&fixtures.tsa]).to_string());
@@ -38,20 +38,22 @@ impl<'a> Project<'a> {
     }
 
     fn create_release_log(&self) {
-        let arguments = ["anchor", "key", &self.repository(Place::Origin), "releases.key"];
-        let line = Run::of(self.fixtures.command(self.folder.path()).args(arguments)).exits(0).stdout;
-        self.witness.know(line.strip_prefix("log ").unwrap().trim());
+        let arguments = ["anchor", "key", &self.repository(RepositoryRole::Origin), "releases.key"];
+        let line = ProgramOutput::from_command(self.fixtures.command(self.folder.path()).args(arguments))
+            .exits(0)
+            .stdout;
+        self.witness.add_log(line.strip_prefix("log ").unwrap().trim());
         // With cosignatures from an hour ago, tags must follow a new release at once.
         self.witness.set_time(Some(jiff::Timestamp::now().as_second().unsigned_abs() - 3_600));
         let (key, url) = (self.witness.key(), self.witness.url());
         self.write("releases.tlog", &format!("{line}witness one {key} {url}\nquorum one\n"));
     }
 
-    pub fn repository(&self, place: Place) -> String {
+    pub fn repository(&self, place: RepositoryRole) -> String {
         format!("{}/{}", self.host, place.path())
     }
 
-    pub fn reference(&self, place: Place, tag: &str) -> String {
+    pub fn reference(&self, place: RepositoryRole, tag: &str) -> String {
         format!("{}:{tag}", self.repository(place))
     }
 
@@ -74,21 +76,26 @@ impl<'a> Project<'a> {
 
     pub fn write_policy(&self, policy: &Policy) {
         let mut text = "version = 1\n".to_owned();
-        for place in Place::ALL {
+        for place in RepositoryRole::ALL {
             self.write_image_rule(&mut text, place, policy).unwrap();
         }
         self.write_signers(&mut text, policy).unwrap();
         self.write("quorate.toml", &text);
     }
 
-    fn write_image_rule(&self, text: &mut String, place: Place, policy: &Policy) -> std::fmt::Result {
+    fn write_image_rule(
+        &self,
+        text: &mut String,
+        place: RepositoryRole,
+        policy: &Policy,
+    ) -> std::fmt::Result {
         let Setup { tag_rules, quorum, platforms, .. } = policy.setup;
         let platforms: Vec<String> =
             platforms.iter().map(|(architecture, _)| format!("linux/{architecture}")).collect();
         writeln!(text, "[[image]]\nrepository = {:?}", self.repository(place))?;
         writeln!(text, "platforms = {platforms:?}\nquorum = {quorum}")?;
-        if place == Place::Mirror {
-            writeln!(text, "names = [{:?}]", self.repository(Place::Origin))?;
+        if place == RepositoryRole::Mirror {
+            writeln!(text, "names = [{:?}]", self.repository(RepositoryRole::Origin))?;
         }
         for (name, rule, refs) in list_tag_rules(tag_rules) {
             writeln!(text, "[[image.tag]]\nname = {name:?}\nrule = {rule:?}")?;

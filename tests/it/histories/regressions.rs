@@ -8,8 +8,8 @@ use super::model::TagRules;
 use super::player::play_history;
 use super::promises::Promise;
 use super::steps::{
-    Action, BUILDERS, Build, Checker, Content, History, PLATFORMS, Place, PromoteOption, Promotion,
-    PushMethod, RegistryEdit, Setup, Step, Tool,
+    Action, BUILDERS, Build, Checker, Content, History, PLATFORMS, PromoteOption, Promotion, PushMethod,
+    RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
 use quorate_bed::StoreKind;
 
@@ -92,7 +92,7 @@ fn a_mirror_counts_a_vote_that_its_origin_does_not_list_yet() {
     let vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
     let tag = build.commit.candidate_tag();
     let copy = Action::EditRegistry(RegistryEdit::CopyToMirror(tag.clone()));
-    let verify = Action::Check { checker: Checker::Verify, place: Place::Mirror, tag };
+    let verify = Action::Check { checker: Checker::Verify, place: RepositoryRole::Mirror, tag };
     let mut steps = run_jobs(build, [vote, copy, verify]);
     steps[2].fault = Some(Fault::LateListing);
     assert_keeps_all_promises(&History { setup: simple_setup(), steps });
@@ -103,8 +103,11 @@ fn a_mirror_counts_a_vote_that_its_origin_does_not_list_yet() {
 fn a_denied_read_of_a_vote_tag_is_no_refusal() {
     let build = build_of(0, "refs/tags/v1.5.0", 'A');
     let vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
-    let verify =
-        Action::Check { checker: Checker::Verify, place: Place::Origin, tag: build.commit.candidate_tag() };
+    let verify = Action::Check {
+        checker: Checker::Verify,
+        place: RepositoryRole::Origin,
+        tag: build.commit.candidate_tag(),
+    };
     let mut steps = run_jobs(build, [vote, verify]);
     let trigger = Trigger { requests: Requests::Votes, skip: 1 };
     steps[2].fault = Some(Fault::LateListing);

@@ -53,14 +53,14 @@ impl Build {
 
 /// A repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum RepositoryRole {
     /// The repository to which builders push and attach their votes.
     Origin,
     /// A repository whose rule has the origin in `names`. It is also the target of `promote --to`.
     Mirror,
 }
 
-impl Place {
+impl RepositoryRole {
     pub const ALL: [Self; 2] = [Self::Origin, Self::Mirror];
 
     pub fn path(self) -> &'static str {
@@ -106,7 +106,7 @@ pub enum Action {
     /// Ask whether the image under a tag is approved.
     Check {
         checker: Checker,
-        place: Place,
+        place: RepositoryRole,
         tag: String,
     },
     EditPolicy(PolicyEdit),
@@ -133,11 +133,11 @@ pub enum PushMethod {
 pub struct Promotion {
     /// The tag of the image in the origin.
     pub source: String,
-    pub target: Place,
+    pub target: RepositoryRole,
     /// The values of `--tag`.
     pub tags: Vec<String>,
     pub options: BTreeSet<PromoteOption>,
-    pub meanwhile: Meanwhile,
+    pub meanwhile: ConcurrentEvent,
 }
 
 impl Promotion {
@@ -145,10 +145,10 @@ impl Promotion {
     pub fn of_candidate(build: Build) -> Self {
         Self {
             source: build.commit.candidate_tag(),
-            target: Place::Origin,
+            target: RepositoryRole::Origin,
             tags: Vec::new(),
             options: BTreeSet::new(),
-            meanwhile: Meanwhile::Nothing,
+            meanwhile: ConcurrentEvent::Nothing,
         }
     }
 }
@@ -169,7 +169,7 @@ pub enum PromoteOption {
 
 /// The events during a promotion.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Meanwhile {
+pub enum ConcurrentEvent {
     Nothing,
     /// The promotion has `--wait`. These steps run when it waits, and after its `--timeout` if they are slow.
     LateSteps {

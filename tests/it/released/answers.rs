@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use quorate_bed::client::manifest;
-use quorate_bed::{Answer, Fault, FaultAction, Log, Tsa, trusted_root};
-use quorate_support::{COMMIT, NAR_HASH, Run};
+use quorate_bed::client::get_manifest;
+use quorate_bed::{CannedResponse, Fault, FaultAction, RekorV2, Tsa, trusted_root};
+use quorate_support::{COMMIT, NAR_HASH, ProgramOutput};
 use serde_json::{Value, json};
 
-use super::place::Place;
-use super::{is_since, make};
+use super::workspace::Workspace;
+use super::{generate, is_since};
 
-/// A question: its name, the exit code, and the command line. `DIGEST` is the release 1 of the app, `WEB` the release
+/// A question: its name, the exit code, and the command line. `DIGEST` is the release 1 of the app, `WEB_QUESTIONS` the release
 /// 1.5.0 of the web, and `LOG` the log that the monitor read.
-type Asked = (&'static str, i32, &'static str);
+type Question = (&'static str, i32, &'static str);
 
 /// With a registry that has the referrers API, and `acme/app` in it.
-const APP: &[Asked] = &[
+const APP_QUESTIONS: &[Question] = &[
     ("verify", 0, "verify registry.example/acme/app:v1.0.0"),
     ("verify-dissent", 1, "verify registry.example/acme/app:git-2"),
     ("verify-list", 1, "verify registry.example/acme/app:stable registry.example/acme/app:git-2"),
@@ -43,7 +43,7 @@ const APP: &[Asked] = &[
     ("policy-every-field", 0, "policy check policies/every-field.toml"),
 ];
 /// With one that lacks it, and `acme/tool` in it.
-const TOOL: &[Asked] = &[
+const TOOL_QUESTIONS: &[Question] = &[
     ("verify-tags", 0, "verify registry.example/acme/tool:git-1"),
     ("inspect-tags", 0, "inspect registry.example/acme/tool:git-1"),
     (
@@ -55,7 +55,7 @@ const TOOL: &[Asked] = &[
 
 /// Tags without a rule of the policy, in the order of a project's releases: 1.5.0 is the newest, and then a job of
 /// 1.4.0 runs again, 1.4 gets two fixes, and `main` a commit. Also clusters, release logs and the monitor.
-const WEB: &[Asked] = &[
+const WEB_QUESTIONS: &[Question] = &[
     ("verify-latest", 0, "verify registry.example/acme/web:latest"),
     ("anchor-verify", 0, "verify registry.example/acme/web:latest --policy anchored.toml"),
     ("anchor-status", 0, "anchor status --policy anchored.toml"),
@@ -80,7 +80,7 @@ const WEB: &[Asked] = &[
     ("promote-branch", 0, "promote registry.example/acme/web:git-5"),
 ];
 /// States of `monitor` in version 2: after a search of a Rekor v1, and after reading a part of a Rekor v2.
-const MONITOR_V2: &[Asked] = &[
+const MONITOR_V2_QUESTIONS: &[Question] = &[
     (
         "monitor-searched",
         1,
@@ -95,7 +95,7 @@ const MONITOR_V2: &[Asked] = &[
     ),
 ];
 /// With a registry that does not answer: what was kept decides.
-const SILENT: &[Asked] = &[
+const OUTAGE_QUESTIONS: &[Question] = &[
     ("kept-node", 0, "node verify registry.example/acme/web:1.5.0@WEB --keep node --cluster cluster.toml"),
     (
         "kept-webhook",
@@ -105,8 +105,8 @@ const SILENT: &[Asked] = &[
 ];
 
 /// Questions to one registry.
-struct Set {
-    questions: &'static [Asked],
+struct QuestionSet {
+    questions: &'static [Question],
     /// What it has; without it, it does not answer.
     repository: Option<&'static str>,
     /// Whether it has the referrers API.
@@ -114,48 +114,52 @@ struct Set {
 }
 
 /// The questions about what a release stored.
-fn sets(release: &Path) -> Vec<Set> {
+fn question_sets(release: &Path) -> Vec<QuestionSet> {
     let mut sets = vec![
-        Set { questions: APP, repository: Some("acme/app"), referrers: true },
-        Set { questions: TOOL, repository: Some("acme/tool"), referrers: false },
+        QuestionSet { questions: APP_QUESTIONS, repository: Some("acme/app"), referrers: true },
+        QuestionSet { questions: TOOL_QUESTIONS, repository: Some("acme/tool"), referrers: false },
     ];
     if is_since(release, "eafd272") {
-        sets.push(Set { questions: WEB, repository: Some("acme/web"), referrers: true });
-        sets.push(Set { questions: SILENT, repository: None, referrers: true });
+        sets.push(QuestionSet { questions: WEB_QUESTIONS, repository: Some("acme/web"), referrers: true });
+        sets.push(QuestionSet { questions: OUTAGE_QUESTIONS, repository: None, referrers: true });
     }
     if is_since(release, "680d4ad") {
-        sets.push(Set { questions: MONITOR_V2, repository: Some("acme/web"), referrers: true });
+        sets.push(QuestionSet {
+            questions: MONITOR_V2_QUESTIONS,
+            repository: Some("acme/web"),
+            referrers: true,
+        });
     }
     sets
 }
 
-impl Set {
-    fn open(&self, release: &Path) -> Place {
-        let place = Place::open(release, self.referrers);
+impl QuestionSet {
+    fn open(&self, release: &Path) -> Workspace {
+        let workspace = Workspace::open(release, self.referrers);
         match self.repository {
-            Some(repository) => place.load(repository),
-            None => place.registry.fault(Fault::status(503)),
+            Some(repository) => workspace.load_layout(repository),
+            None => workspace.registry.add_fault(Fault::status(503)),
         }
         if self.repository == Some("acme/web") {
-            place.show_log();
+            workspace.serve_log_files();
             let operator = format!("{{\"jsonrpc\":\"2.0\",\"id\":1,\"result\":\"0x{}\"}}", "1".repeat(64));
-            let chain = Answer::status(200).body("application/json", operator);
-            place.registry.fault(Fault::new(FaultAction::Status(chain)).path("/chain"));
-            make::build(&place, "amd64", "1.5.0");
+            let chain = CannedResponse::status(200).body("application/json", operator);
+            workspace.registry.add_fault(Fault::new(FaultAction::Status(chain)).path("/chain"));
+            generate::write_image(&workspace, "amd64", "1.5.0");
         }
-        place
+        workspace
     }
 
-    fn words(&self, name: &str) -> Option<&'static str> {
+    fn command_line(&self, name: &str) -> Option<&'static str> {
         self.questions.iter().find(|(other, ..)| *other == name).map(|(.., words)| *words)
     }
 }
 
 /// A change of one character, the first letter or digit after a text in a file, and what the question
 /// is answered then: the exit code, and a part of what is said.
-type Twin = (&'static str, &'static str, &'static str, i32, &'static str);
+type Tampering = (&'static str, &'static str, &'static str, i32, &'static str);
 
-const TWINS: &[Twin] = &[
+const FILE_TAMPERINGS: &[Tampering] = &[
     ("verify", "garnix.key.pub", "KEY-----\n", 2, "`quorate.toml`"),
     // An entry that cannot be read is ignored, and the rest must be a trusted root.
     ("verify", "trusted_root.json", "\"media", 3, "`trusted_root.json`"),
@@ -186,7 +190,7 @@ const TWINS: &[Twin] = &[
     ("kept-webhook", "webhook/heard", "\"data\":\"", 3, "registry-server-error"),
 ];
 /// The same of manifests in the registry: those that have the first text.
-const REGISTRY_TWINS: &[Twin] = &[
+const REGISTRY_TAMPERINGS: &[Tampering] = &[
     ("verify-dissent", "predicates/dissent/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
     ("verify-tags", "predicates/build/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
 ];
@@ -195,22 +199,22 @@ const REGISTRY_TWINS: &[Twin] = &[
 pub(crate) const PAGE_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
 /// What is said in words, which may become better ones, and when it was asked.
-const WORDS: [&str; 7] = ["detail", "message", "causes", "hint", "text", "time", "since"];
+const FREE_TEXT_FIELDS: [&str; 7] = ["detail", "message", "causes", "hint", "text", "time", "since"];
 /// The key of an answer under which the step outputs stand, and those that a command may have. One that was not
 /// set is `null`, and has to stay so: jobs deploy what an output names.
 const OUTPUTS: &str = "GITHUB_OUTPUT";
-const NAMES: [&str; 7] = ["image", "digest", "tags", "system", "verdict", "outcome", "answer"];
+const OUTPUT_NAMES: [&str; 7] = ["image", "digest", "tags", "system", "verdict", "outcome", "answer"];
 
 /// Asks all, and hands over each name and answer.
-pub(crate) fn each(release: &Path, mut hear: impl FnMut(&str, Value)) {
-    for set in sets(release) {
-        let place = set.open(release);
+pub(crate) fn ask_all(release: &Path, mut on_answer: impl FnMut(&str, Value)) {
+    for set in question_sets(release) {
+        let workspace = set.open(release);
         for (name, code, words) in set.questions {
-            hear(name, answer(&place, *code, words));
+            on_answer(name, answer_with_outputs(&workspace, *code, words));
         }
     }
     if is_since(release, "680d4ad") {
-        hear("page", view_page(&fs::read(release.join("page.html")).unwrap()));
+        on_answer("page", view_page(&fs::read(release.join("page.html")).unwrap()));
     }
 }
 
@@ -224,17 +228,17 @@ fn view_page(page: &[u8]) -> Value {
 }
 
 /// What is answered, with the step outputs.
-fn answer(place: &Place, code: i32, words: &str) -> Value {
-    let outputs = place.path("outputs");
+fn answer_with_outputs(workspace: &Workspace, code: i32, words: &str) -> Value {
+    let outputs = workspace.path("outputs");
     let _ = fs::remove_file(&outputs);
-    let mut answer = ask(place, words).exits(code).json();
-    answer[OUTPUTS] = told(&fs::read_to_string(outputs).unwrap());
+    let mut answer = ask(workspace, words).exits(code).json();
+    answer[OUTPUTS] = parse_step_outputs(&fs::read_to_string(outputs).unwrap());
     answer
 }
 
 /// The step outputs in a file, but for `json`, which repeats the answer.
-fn told(file: &str) -> Value {
-    let mut told: BTreeMap<&str, Value> = NAMES.map(|name| (name, Value::Null)).into();
+fn parse_step_outputs(file: &str) -> Value {
+    let mut told: BTreeMap<&str, Value> = OUTPUT_NAMES.map(|name| (name, Value::Null)).into();
     let mut lines = file.lines();
     while let Some((name, end)) = lines.next().and_then(|line| line.split_once("<<")) {
         let value: Vec<&str> = lines.by_ref().take_while(|line| *line != end).collect();
@@ -247,78 +251,82 @@ fn told(file: &str) -> Value {
 
 /// Asks where evidence stands in one of its two places alone: in the builders' own tags, or in the index
 /// that they share.
-pub(crate) fn apart(release: &Path, mut hear: impl FnMut(&str, Value)) {
-    let (name, code, words) = TOOL[0];
+pub(crate) fn ask_each_vote_location(release: &Path, mut on_answer: impl FnMut(&str, Value)) {
+    let (name, code, words) = TOOL_QUESTIONS[0];
     for own in [true, false] {
-        let place = Place::open(release, false);
-        place.load_without("acme/tool", |tag| tag.starts_with("sha256-") && tag.contains(".q-") != own);
-        hear(name, answer(&place, code, words));
+        let workspace = Workspace::open(release, false);
+        workspace
+            .load_layout_without("acme/tool", |tag| tag.starts_with("sha256-") && tag.contains(".q-") != own);
+        on_answer(name, answer_with_outputs(&workspace, code, words));
     }
 }
 
-fn ask(place: &Place, words: &str) -> Run {
-    let mut words = words.replace("DIGEST", &digest(place));
-    if let Some(web) = place.named("acme/web", "1.5.0") {
+fn ask(workspace: &Workspace, words: &str) -> ProgramOutput {
+    let mut words = words.replace("DIGEST", &release_digest(workspace));
+    if let Some(web) = workspace.layout_tag_digest("acme/web", "1.5.0") {
         words = words.replace("WEB", &web);
     }
     if words.contains("LOG") {
         let file = words.split_whitespace().skip_while(|word| *word != "--state").nth(1).unwrap();
-        let state: Value = serde_json::from_slice(&fs::read(place.path(file)).unwrap()).unwrap();
+        let state: Value = serde_json::from_slice(&fs::read(workspace.path(file)).unwrap()).unwrap();
         // A checkpoint begins with the name of its log.
         let checkpoint = state["trees"][0]["checkpoint"].as_str().unwrap();
         words = words.replace("LOG", checkpoint.split_whitespace().next().unwrap());
     }
-    place.run(&format!("{words} -o json"))
+    workspace.run(&format!("{words} -o json"))
 }
 
 /// Asks again where a character of what was stored is another, and hands over what was not refused as
 /// it should be.
-pub(crate) fn twins(release: &Path, mut hear: impl FnMut(String)) {
-    let mut refused = |run: &Run, name: &str, code: i32, says: &str| {
+pub(crate) fn ask_after_tampering(release: &Path, mut on_answer: impl FnMut(String)) {
+    let mut refused = |run: &ProgramOutput, name: &str, code: i32, says: &str| {
         let said = format!("{}{}", run.stdout, run.stderr);
         if run.code != code || !said.contains(says) {
-            hear(format!("{name}: exit code {}, where {code} and {says:?} are right: {said}", run.code));
+            on_answer(format!("{name}: exit code {}, where {code} and {says:?} are right: {said}", run.code));
         }
     };
-    for set in sets(release) {
-        let place = set.open(release);
-        for (name, file, after, code, says) in TWINS {
-            let Some(words) = set.words(name) else { continue };
-            let file = place.file(file);
+    for set in question_sets(release) {
+        let workspace = set.open(release);
+        for (name, file, after, code, says) in FILE_TAMPERINGS {
+            let Some(words) = set.command_line(name) else { continue };
+            let file = workspace.file(file);
             let good = fs::read(&file).unwrap();
-            fs::write(&file, other(&good, after)).unwrap();
-            refused(&ask(&place, words), name, *code, says);
+            fs::write(&file, change_one_character(&good, after)).unwrap();
+            refused(&ask(&workspace, words), name, *code, says);
             fs::write(&file, good).unwrap();
         }
-        for (name, kind, after, code, says) in REGISTRY_TWINS {
-            let Some((words, repository)) = set.words(name).zip(set.repository) else { continue };
-            for (names, manifest) in place.manifests_with(repository, kind) {
+        for (name, kind, after, code, says) in REGISTRY_TAMPERINGS {
+            let Some((words, repository)) = set.command_line(name).zip(set.repository) else { continue };
+            for (names, manifest) in workspace.manifests_with(repository, kind) {
                 for name in names {
-                    let changed = FaultAction::Replace(other(&manifest, after));
-                    place.registry.fault(Fault::new(changed).method("GET").path(&name));
+                    let changed = FaultAction::Replace(change_one_character(&manifest, after));
+                    workspace.registry.add_fault(Fault::new(changed).method("GET").path(&name));
                 }
             }
-            refused(&ask(&place, words), name, *code, says);
-            place.registry.clear_faults();
+            refused(&ask(&workspace, words), name, *code, says);
+            workspace.registry.clear_faults();
         }
-        if let Some(words) = set.words("assemble-digests") {
+        if let Some(words) = set.command_line("assemble-digests") {
             // These files are empty, and say what they say by their names.
-            let file = fs::read_dir(place.path("digests")).unwrap().next().unwrap().unwrap().path();
-            let name = String::from_utf8(other(file.file_name().unwrap().as_encoded_bytes(), "")).unwrap();
+            let file = fs::read_dir(workspace.path("digests")).unwrap().next().unwrap().unwrap().path();
+            let name =
+                String::from_utf8(change_one_character(file.file_name().unwrap().as_encoded_bytes(), ""))
+                    .unwrap();
             fs::rename(&file, file.with_file_name(&name)).unwrap();
-            refused(&ask(&place, words), "assemble-digests", 2, &name);
+            refused(&ask(&workspace, words), "assemble-digests", 2, &name);
         }
     }
     if is_since(release, "680d4ad") {
-        let view = view_page(&other(&fs::read(release.join("page.html")).unwrap(), "\"bundle\":\""));
+        let view =
+            view_page(&change_one_character(&fs::read(release.join("page.html")).unwrap(), "\"bundle\":\""));
         if view["title"] != "Undecided" {
-            hear(format!("page: a changed offline bundle gave {view}"));
+            on_answer(format!("page: a changed offline bundle gave {view}"));
         }
     }
 }
 
 /// The bytes with one letter or digit changed: the first after `text`.
-fn other(bytes: &[u8], text: &str) -> Vec<u8> {
+fn change_one_character(bytes: &[u8], text: &str) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     let found = bytes.windows(text.len().max(1)).position(|window| window.starts_with(text.as_bytes()));
     let after = found.unwrap_or_else(|| panic!("{text:?} is not there")) + text.len();
@@ -334,23 +342,24 @@ fn other(bytes: &[u8], text: &str) -> Vec<u8> {
     bytes
 }
 
-fn digest(place: &Place) -> String {
-    let metadata: Value = serde_json::from_slice(&fs::read(place.path("metadata.json")).unwrap()).unwrap();
+fn release_digest(workspace: &Workspace) -> String {
+    let metadata: Value =
+        serde_json::from_slice(&fs::read(workspace.path("metadata.json")).unwrap()).unwrap();
     metadata["containerimage.digest"].as_str().unwrap().to_owned()
 }
 
 /// Signs with the services that the configuration names, here with servers in their place.
-pub(crate) fn sign(release: &Path) {
-    let (place, log, tsa) = (Place::open(release, true), Log::start(), Tsa::start());
-    place.load("acme/app");
-    fs::write(place.path("trusted_root.json"), trusted_root(&[&log], &[&tsa]).to_string()).unwrap();
-    let services = fs::read_to_string(place.path("signing_config.json")).unwrap();
+pub(crate) fn sign_with_stored_config(release: &Path) {
+    let (workspace, log, tsa) = (Workspace::open(release, true), RekorV2::start(), Tsa::start());
+    workspace.load_layout("acme/app");
+    fs::write(workspace.path("trusted_root.json"), trusted_root(&[&log], &[&tsa]).to_string()).unwrap();
+    let services = fs::read_to_string(workspace.path("signing_config.json")).unwrap();
     let services = services.replace("https://rekor.example", &log.url());
     let services = services.replace("https://tsa.example/api/v1/timestamp", &tsa.url());
-    fs::write(place.path("signing_config.json"), services).unwrap();
-    let pushed = manifest(&place.registry.host(), "acme/app", "git-2-amd64").unwrap().body;
+    fs::write(workspace.path("signing_config.json"), services).unwrap();
+    let pushed = get_manifest(&workspace.registry.host(), "acme/app", "git-2-amd64").unwrap().body;
     let pushed: Value = serde_json::from_slice(&pushed).unwrap();
-    let signed = place.run(&format!(
+    let signed = workspace.run(&format!(
         "attest registry.example/acme/app:git-2-amd64 --builder basement --key basement.key --no-infer \
          --system x86_64-linux --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest {} \
          --signing-config signing_config.json -o json",
@@ -361,18 +370,23 @@ pub(crate) fn sign(release: &Path) {
 }
 
 /// What was in an answer and is not in another. There may be more in that.
-pub(crate) fn lost(then: &Value, now: &Value, at: &str, lost: &mut Vec<String>) {
+pub(crate) fn collect_lost_fields(then: &Value, now: &Value, at: &str, lost: &mut Vec<String>) {
     match (then, now) {
         (Value::Object(then), Value::Object(now)) => {
-            for (key, then) in then.iter().filter(|(key, _)| !WORDS.contains(&key.as_str())) {
-                self::lost(then, now.get(key).unwrap_or(&Value::Null), &format!("{at}.{key}"), lost);
+            for (key, then) in then.iter().filter(|(key, _)| !FREE_TEXT_FIELDS.contains(&key.as_str())) {
+                self::collect_lost_fields(
+                    then,
+                    now.get(key).unwrap_or(&Value::Null),
+                    &format!("{at}.{key}"),
+                    lost,
+                );
             }
         }
         (Value::Array(then), Value::Array(now)) => {
             for (position, then) in then.iter().enumerate() {
                 let is = |now: &&Value| {
                     let mut less = Vec::new();
-                    self::lost(then, now, "", &mut less);
+                    self::collect_lost_fields(then, now, "", &mut less);
                     less.is_empty()
                 };
                 if !now.iter().any(|now| is(&now)) {
@@ -386,13 +400,13 @@ pub(crate) fn lost(then: &Value, now: &Value, at: &str, lost: &mut Vec<String>) 
 }
 
 /// What the release answered.
-pub(crate) fn then(release: &Path, name: &str) -> Value {
+pub(crate) fn read_stored_answer(release: &Path, name: &str) -> Value {
     let file = release.join("answers").join(format!("{name}.json"));
     serde_json::from_slice(&fs::read(&file).unwrap_or_else(|error| panic!("{name}: {error}"))).unwrap()
 }
 
 /// Stores an answer.
-pub(crate) fn write(release: &Path, name: &str, answer: &Value) {
+pub(crate) fn store_answer(release: &Path, name: &str, answer: &Value) {
     let text = serde_json::to_string_pretty(answer).unwrap() + "\n";
     fs::write(release.join("answers").join(format!("{name}.json")), text).unwrap();
 }

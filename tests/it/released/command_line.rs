@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use super::facts::{Facts, note};
+use super::facts::{Facts, add_facts};
 
 /// What stands for every command, in the file.
-const EVERY: &str = "*";
+const EVERY_COMMAND: &str = "*";
 const COMMAND: &str = "is a command";
 /// The headings above the commands.
 const HEADINGS: [&str; 5] = ["Commands", "Release", "Check", "Cluster", "More"];
@@ -21,18 +21,18 @@ fn help(command: &str) -> String {
 }
 
 /// The lines of the help below a heading.
-fn below<'a>(help: &'a str, heading: &str) -> impl Iterator<Item = &'a str> {
+fn lines_below<'a>(help: &'a str, heading: &str) -> impl Iterator<Item = &'a str> {
     let (_, rest) = help.split_once(&format!("\n{heading}:\n")).unwrap_or_default();
     rest.lines().take_while(|line| line.is_empty() || line.starts_with(' '))
 }
 
 /// Every command, by all its words.
-fn commands() -> Vec<String> {
+fn all_commands() -> Vec<String> {
     let mut all = vec!["quorate".to_owned()];
     let mut next = 0;
     while let Some(command) = all.get(next).cloned() {
         let help = help(&command);
-        let listed = HEADINGS.into_iter().flat_map(|heading| below(&help, heading));
+        let listed = HEADINGS.into_iter().flat_map(|heading| lines_below(&help, heading));
         let named = listed.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
         let names = named.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
         all.extend(names.map(|name| format!("{command} {name}")));
@@ -42,7 +42,7 @@ fn commands() -> Vec<String> {
 }
 
 /// The options that can be given again and again: the completions for zsh tell.
-fn repeated(command: &str, completions: &str) -> BTreeSet<String> {
+fn repeatable_options(command: &str, completions: &str) -> BTreeSet<String> {
     let section = match command.rsplit_once(' ') {
         Some((_, last)) => completions.split_once(&format!("({last})\n_arguments")).unwrap().1,
         None => completions,
@@ -53,7 +53,7 @@ fn repeated(command: &str, completions: &str) -> BTreeSet<String> {
 }
 
 /// The name of an option, or none for an argument, if the line is its first; and what that says of it.
-fn named(
+fn parse_option_line(
     indent: usize,
     text: &str,
     usage: &str,
@@ -86,14 +86,14 @@ fn named(
 }
 
 /// What the program takes today: commands, arguments, options; exit codes.
-pub(crate) fn today() -> Facts {
+pub(crate) fn current_facts() -> Facts {
     let mut facts = Facts::new();
     let (completions, _) = run(&["completions", "zsh"]);
-    for command in commands() {
-        note(&mut facts, command.clone(), [COMMAND]);
+    for command in all_commands() {
+        add_facts(&mut facts, command.clone(), [COMMAND]);
         let help = help(&command);
         let usage = help.lines().find(|line| line.starts_with("Usage: ")).unwrap();
-        let repeated = repeated(&command, &completions);
+        let repeated = repeatable_options(&command, &completions);
         let (mut thing, mut arguments) = (None, 0);
         // What clap adds stands in paragraphs of its own, behind what is said of the option.
         let mut begins = false;
@@ -102,7 +102,7 @@ pub(crate) fn today() -> Facts {
             let (indent, first) = (line.len() - text.len(), std::mem::replace(&mut begins, text.is_empty()));
             let mut what = BTreeSet::new();
             if text.is_empty() {
-            } else if let Some((name, said)) = named(indent, text, usage, &repeated) {
+            } else if let Some((name, said)) = parse_option_line(indent, text, usage, &repeated) {
                 arguments += usize::from(name.is_none());
                 thing = Some(format!("{command} {}", name.unwrap_or(format!("argument {arguments}"))));
                 what = said;
@@ -125,29 +125,29 @@ pub(crate) fn today() -> Facts {
                 what = [format!("takes `{value}`")].into();
             }
             if let Some(thing) = &thing {
-                note(&mut facts, thing.clone(), what);
+                add_facts(&mut facts, thing.clone(), what);
             }
         }
     }
     let (help, _) = run(&["--help"]);
-    for code in below(&help, "Exit codes").filter_map(|line| line.split_whitespace().next()) {
+    for code in lines_below(&help, "Exit codes").filter_map(|line| line.split_whitespace().next()) {
         if code.parse::<u8>().is_ok() {
-            note(&mut facts, format!("exit code {code}"), [""; 0]);
+            add_facts(&mut facts, format!("exit code {code}"), [""; 0]);
         }
     }
     facts
 }
 
 /// Whether the command still takes an option that its help no longer shows.
-pub(crate) fn takes(thing: &str) -> bool {
+pub(crate) fn is_still_accepted(thing: &str) -> bool {
     let words: Vec<&str> = thing.split(' ').skip(1).collect();
     let unknown = format!("unexpected argument '{}'", words.last().unwrap_or(&""));
     words.last().is_some_and(|word| word.starts_with("--")) && !run(&words).1.contains(&unknown)
 }
 
 /// What every command has, said once.
-pub(crate) fn folded(mut facts: Facts) -> Facts {
-    let commands = commands();
+pub(crate) fn fold_common_facts(mut facts: Facts) -> Facts {
+    let commands = all_commands();
     let first: Vec<String> = facts.keys().filter(|thing| thing.starts_with("quorate --")).cloned().collect();
     for thing in first {
         let option = &thing["quorate".len()..];
@@ -155,23 +155,23 @@ pub(crate) fn folded(mut facts: Facts) -> Facts {
         if commands.iter().all(same) {
             let what = facts[&thing].clone();
             facts.retain(|thing, _| !thing.ends_with(option));
-            facts.insert(format!("{EVERY}{option}"), what);
+            facts.insert(format!("{EVERY_COMMAND}{option}"), what);
         }
     }
     facts
 }
 
 /// The same, said of each command again.
-pub(crate) fn unfolded(facts: Facts) -> Facts {
+pub(crate) fn unfold_common_facts(facts: Facts) -> Facts {
     let commands = facts.iter().filter(|(_, what)| what.contains(COMMAND));
     let commands: Vec<String> = commands.map(|(command, _)| command.clone()).collect();
     let mut all = Facts::new();
     for (thing, what) in facts {
-        match thing.strip_prefix(EVERY) {
-            None => note(&mut all, thing, what),
+        match thing.strip_prefix(EVERY_COMMAND) {
+            None => add_facts(&mut all, thing, what),
             Some(option) => {
                 for command in &commands {
-                    note(&mut all, format!("{command}{option}"), what.clone());
+                    add_facts(&mut all, format!("{command}{option}"), what.clone());
                 }
             }
         }

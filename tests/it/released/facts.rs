@@ -14,7 +14,11 @@ use std::path::{Path, PathBuf};
 pub(crate) type Facts = BTreeMap<String, BTreeSet<String>>;
 
 /// Notes something, and what is true of it.
-pub(crate) fn note<T: Into<String>>(facts: &mut Facts, thing: String, what: impl IntoIterator<Item = T>) {
+pub(crate) fn add_facts<T: Into<String>>(
+    facts: &mut Facts,
+    thing: String,
+    what: impl IntoIterator<Item = T>,
+) {
     facts.entry(thing).or_default().extend(what.into_iter().map(Into::into));
 }
 
@@ -23,19 +27,19 @@ fn path(name: &str) -> PathBuf {
 }
 
 /// What a file says that was written once; lines that begin with `#` are for the reader.
-pub(crate) fn read(name: &str) -> Facts {
+pub(crate) fn read_facts(name: &str) -> Facts {
     let text = fs::read_to_string(path(name)).unwrap_or_else(|error| panic!("{name}: {error}"));
     let mut facts = Facts::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let mut parts = line.split(" | ");
-        note(&mut facts, parts.next().unwrap().to_owned(), parts);
+        add_facts(&mut facts, parts.next().unwrap().to_owned(), parts);
     }
     assert!(facts.len() > 10, "{name} has {} lines", facts.len());
     facts
 }
 
 /// Writes the file anew, below `about`.
-pub(crate) fn write(name: &str, about: &str, facts: &Facts) {
+pub(crate) fn write_facts(name: &str, about: &str, facts: &Facts) {
     let lines = facts.iter().map(|(thing, what)| {
         let parts: Vec<&str> = [thing].into_iter().chain(what).map(String::as_str).collect();
         assert!(parts.iter().all(|part| !part.contains('\n') && !part.contains(" | ")), "{parts:?}");
@@ -45,7 +49,7 @@ pub(crate) fn write(name: &str, about: &str, facts: &Facts) {
 }
 
 /// What was so in `then`, and is not in `now`.
-pub(crate) fn lost(then: &Facts, now: &Facts) -> Vec<String> {
+pub(crate) fn lost_facts(then: &Facts, now: &Facts) -> Vec<String> {
     let mut lost = Vec::new();
     for (thing, what) in then {
         match now.get(thing) {

@@ -8,11 +8,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use quorate_support::upstream::statuses;
-use quorate_support::{Run, SOURCE, git};
+use quorate_support::upstream::list_build_statuses;
+use quorate_support::{ProgramOutput, SOURCE, run_git};
 
-use super::make::build;
-use super::place::{Place, copy};
+use super::generate::write_image;
+use super::workspace::{Workspace, copy_recursively};
 
 const LIB: &str = "registry.example/acme/lib";
 const POLICY: &str = "policies/rebuild.toml";
@@ -27,14 +27,14 @@ const PROGRAMS: [(&str, &str); 3] = [
 ];
 
 /// `quorate rebuild` for the builder `basement`.
-fn rebuild_command(place: &Place, options: &str) -> Command {
-    let bin = place.path("bin");
+fn rebuild_command(workspace: &Workspace, options: &str) -> Command {
+    let bin = workspace.path("bin");
     fs::create_dir_all(&bin).unwrap();
     for (name, script) in PROGRAMS {
         fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
         fs::set_permissions(bin.join(name), Permissions::from_mode(0o755)).unwrap();
     }
-    let mut command = place.command(&format!(
+    let mut command = workspace.command(&format!(
         "rebuild --policy {POLICY} --builder basement --source source.bundle --source-uri {SOURCE} \
          --system amd64 --since any --min-free 0 -o json {options}"
     ));
@@ -44,67 +44,70 @@ fn rebuild_command(place: &Place, options: &str) -> Command {
 
 /// Writes the git repository, the candidates, the state and the work list. `services` are the options for signing.
 pub(crate) fn make_files(release: &Path, services: &str) {
-    let place = Place::open(release, true);
-    let origin = place.path("origin");
-    git(&place.path(""), &["init", "--quiet", "origin"]);
+    let workspace = Workspace::open(release, true);
+    let origin = workspace.path("origin");
+    run_git(&workspace.path(""), &["init", "--quiet", "origin"]);
     for (tag, published) in [("v1.0.0", "v1.0.0"), ("v1.1.0", "other"), ("v1.2.0", "v1.2.0")] {
-        copy(&place.path(&build(&place, "amd64", tag)), &origin.join("image.tar"));
+        copy_recursively(&workspace.path(&write_image(&workspace, "amd64", tag)), &origin.join("image.tar"));
         if tag == "v1.2.0" {
             fs::write(origin.join("broken"), "").unwrap();
         }
-        git(&origin, &["add", "--all"]);
-        git(&origin, &["commit", "--quiet", "--message", tag]);
-        git(&origin, &["tag", tag]);
-        let (commit, image) = (git(&origin, &["rev-parse", "HEAD"]), build(&place, "amd64", published));
-        place.run(&format!("push {image} {LIB}:git-{commit}")).exits(0);
+        run_git(&origin, &["add", "--all"]);
+        run_git(&origin, &["commit", "--quiet", "--message", tag]);
+        run_git(&origin, &["tag", tag]);
+        let (commit, image) =
+            (run_git(&origin, &["rev-parse", "HEAD"]), write_image(&workspace, "amd64", published));
+        workspace.run(&format!("push {image} {LIB}:git-{commit}")).exits(0);
         let vote = format!(
             "attest {LIB}:git-{commit} --policy {POLICY} --commit {commit} --sequence 1763700000 --source-uri {SOURCE} \
              --ref refs/tags/{tag} --target lib --no-infer --result {image} --builder garnix --key garnix.key {services}"
         );
-        place.run(&vote).exits(0);
+        workspace.run(&vote).exits(0);
     }
-    git(&origin, &["bundle", "create", "--quiet", "../source.bundle", "--tags"]);
+    run_git(&origin, &["bundle", "create", "--quiet", "../source.bundle", "--tags"]);
     let signing = format!("--key basement.key {services}");
     let whole = format!("{signing} --state rebuild --notify-program bin/notify");
-    let run = Run::of(&mut rebuild_command(&place, &whole)).exits(1);
-    assert_eq!(statuses(&run), ["v1.0.0 voted", "v1.1.0 differs", "v1.2.0 failed"]);
+    let run = ProgramOutput::from_command(&mut rebuild_command(&workspace, &whole)).exits(1);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 voted", "v1.1.0 differs", "v1.2.0 failed"]);
     let half = format!("{signing} --state signing --sign-only builds --work work.json");
-    Run::of(&mut rebuild_command(&place, &half)).exits(0);
+    ProgramOutput::from_command(&mut rebuild_command(&workspace, &half)).exits(0);
 
-    place.save("acme/lib", &release.join("acme/lib"));
+    workspace.save_layout("acme/lib", &release.join("acme/lib"));
     fs::create_dir_all(release.join("rebuild")).unwrap();
     for name in ["source.bundle", "rebuild/state.json", "work.json"] {
-        copy(&place.path(name), &release.join(name));
+        copy_recursively(&workspace.path(name), &release.join(name));
     }
 }
 
 /// The state keeps its count of identical images, and a finding is not sent again. The stored results of 680d4ad
 /// name no ref, so the image that differs is built twice again.
 pub(crate) fn check_state(release: &Path) {
-    let place = Place::open(release, true);
-    place.load("acme/lib");
+    let workspace = Workspace::open(release, true);
+    workspace.load_layout("acme/lib");
     let options =
         "--key basement.key --signing-config signing_config.json --state rebuild --notify-program bin/notify";
-    let run = Run::of(&mut rebuild_command(&place, options)).exits(1);
-    assert_eq!(statuses(&run), ["v1.0.0 already", "v1.1.0 differs", "v1.2.0 failed"]);
+    let run = ProgramOutput::from_command(&mut rebuild_command(&workspace, options)).exits(1);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 already", "v1.1.0 differs", "v1.2.0 failed"]);
     assert_eq!(run.json()["identical"], 1);
-    assert!(!place.path("notifications").exists());
+    assert!(!workspace.path("notifications").exists());
     if release.ends_with("680d4ad") {
-        assert_eq!(fs::read_to_string(place.path("builds.log")).unwrap().lines().count(), 2);
+        assert_eq!(fs::read_to_string(workspace.path("builds.log")).unwrap().lines().count(), 2);
     }
 }
 
 /// The building half takes its jobs and their expected results from the list.
 pub(crate) fn check_work_list(release: &Path) {
-    let place = Place::open(release, true);
+    let workspace = Workspace::open(release, true);
     for key in ["garnix", "basement", "gate", "releases"] {
-        fs::remove_file(place.path(&format!("{key}.key"))).unwrap();
+        fs::remove_file(workspace.path(&format!("{key}.key"))).unwrap();
     }
-    let mut half = rebuild_command(&place, "--state building --build-only builds --work work.json --build");
-    let run = Run::of(half.arg("cp image.tar \"$RESULT\"; git describe --tags >>~/built"));
-    assert_eq!(statuses(&run.exits(0)), ["v1.1.0 built", "v1.2.0 built"]);
+    let mut half =
+        rebuild_command(&workspace, "--state building --build-only builds --work work.json --build");
+    let run =
+        ProgramOutput::from_command(half.arg("cp image.tar \"$RESULT\"; git describe --tags >>~/built"));
+    assert_eq!(list_build_statuses(&run.exits(0)), ["v1.1.0 built", "v1.2.0 built"]);
     // Only a result that differs is built twice.
-    let built = fs::read_to_string(place.path("built")).unwrap();
+    let built = fs::read_to_string(workspace.path("built")).unwrap();
     assert_eq!(["v1.1.0", "v1.2.0"].map(|tag| built.matches(tag).count()), [2, 1]);
-    assert!(place.registry.log().is_empty());
+    assert!(workspace.registry.requests().is_empty());
 }

@@ -5,15 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_support::schema::{BASE, files};
+use quorate_support::schema::{SCHEMA_ID_PREFIX, read_schemas};
 use serde_json::Value;
 
-use super::facts::{Facts, note};
+use super::facts::{Facts, add_facts};
 
 /// What people write; the others are printed.
-const READ: &str = "policy.v1.json";
+const POLICY_SCHEMA: &str = "policy.v1.json";
 /// What the others are made of.
-const PARTS: &str = "common.v1.json";
+const COMMON_SCHEMA: &str = "common.v1.json";
 
 /// One of the forms that a value can have.
 struct Form<'a> {
@@ -26,10 +26,10 @@ struct Form<'a> {
 struct Schemas(BTreeMap<String, Value>);
 
 /// What the schemas say today.
-pub(crate) fn today() -> Facts {
-    let schemas = Schemas(files().into_iter().collect());
+pub(crate) fn current_facts() -> Facts {
+    let schemas = Schemas(read_schemas().into_iter().collect());
     let mut facts = Facts::new();
-    for (file, schema) in schemas.0.iter().filter(|(file, _)| *file != PARTS) {
+    for (file, schema) in schemas.0.iter().filter(|(file, _)| *file != COMMON_SCHEMA) {
         schemas.describe(&mut facts, file, file, schema, &[]);
     }
     facts
@@ -37,7 +37,7 @@ pub(crate) fn today() -> Facts {
 
 impl Schemas {
     /// Where a reference leads, unless that is a whole document.
-    fn follow(&self, file: &str, reference: &str) -> Option<(&str, &Value)> {
+    fn resolve_reference(&self, file: &str, reference: &str) -> Option<(&str, &Value)> {
         let (to, place) = reference.split_once('#')?;
         let (name, schema) = self.0.get_key_value(if to.is_empty() { file } else { to }).unwrap();
         Some((name, schema.pointer(place).unwrap_or_else(|| panic!("{file}: {reference}"))))
@@ -45,7 +45,8 @@ impl Schemas {
 
     fn forms<'a>(&'a self, file: &'a str, schema: &'a Value, beside: &[&'a Value]) -> Vec<Form<'a>> {
         let all = [&[schema], beside].concat();
-        if let Some((file, schema)) = schema["$ref"].as_str().and_then(|to| self.follow(file, to)) {
+        if let Some((file, schema)) = schema["$ref"].as_str().and_then(|to| self.resolve_reference(file, to))
+        {
             return self.forms(file, schema, &all);
         }
         let either = schema["anyOf"].as_array().or(schema["oneOf"].as_array());
@@ -58,10 +59,10 @@ impl Schemas {
     /// `above` is what the schema stands in: some documents hold others of their own kind.
     fn describe(&self, facts: &mut Facts, file: &str, thing: &str, schema: &Value, above: &[&Value]) {
         let forms = self.forms(file, schema, &[]);
-        let read = thing.starts_with(READ);
+        let read = thing.starts_with(POLICY_SCHEMA);
         let (mut kinds, mut what) = (BTreeSet::new(), BTreeSet::new());
         for form in &forms {
-            form.kinds(&mut kinds, &mut what);
+            form.collect_kinds(&mut kinds, &mut what);
             if above.iter().any(|other| std::ptr::eq(*other, form.all[0])) {
                 continue;
             }
@@ -70,9 +71,9 @@ impl Schemas {
             for (name, field) in form.fields() {
                 let place = format!("{place} {name}");
                 self.describe(facts, form.file, &place, field, &above);
-                let always = form.all.iter().any(|schema| has(&schema["required"], name));
+                let always = form.all.iter().any(|schema| list_contains(&schema["required"], name));
                 let fact = if read { "may be left out" } else { "is always there" };
-                note(facts, place, (always != read).then_some(fact));
+                add_facts(facts, place, (always != read).then_some(fact));
             }
             for schema in &form.all {
                 for (key, name) in [("items", "[]"), ("additionalProperties", "*")] {
@@ -84,7 +85,7 @@ impl Schemas {
         }
         let one = if kinds.len() == 1 && !read { "is" } else { "may be" };
         what.extend(kinds.into_iter().map(|kind| format!("{one} {kind}")));
-        note(facts, thing.to_owned(), what);
+        add_facts(facts, thing.to_owned(), what);
     }
 }
 
@@ -99,16 +100,20 @@ impl Form<'_> {
             let value = field["const"].as_str().filter(|_| name != "mediaType")?;
             Some(format!(" ({name}: {value})"))
         });
-        let error =
-            || self.all.iter().any(|schema| has(&schema["required"], "error")).then(|| " (error)".to_owned());
+        let error = || {
+            self.all
+                .iter()
+                .any(|schema| list_contains(&schema["required"], "error"))
+                .then(|| " (error)".to_owned())
+        };
         told.or_else(error).unwrap_or_default()
     }
 
-    fn kinds(&self, kinds: &mut BTreeSet<String>, what: &mut BTreeSet<String>) {
+    fn collect_kinds(&self, kinds: &mut BTreeSet<String>, what: &mut BTreeSet<String>) {
         for schema in &self.all {
             let values = schema["enum"].as_array().map(Vec::as_slice).unwrap_or_default();
             for value in values.iter().chain(schema.get("const")) {
-                kinds.insert(kind(value).to_owned());
+                kinds.insert(json_type(value).to_owned());
                 what.extend((!value.is_null()).then(|| value.to_string()));
             }
             match &schema["type"] {
@@ -117,13 +122,13 @@ impl Form<'_> {
                 _ => {}
             }
             if let Some(document) = schema["$ref"].as_str().filter(|to| !to.contains('#')) {
-                kinds.insert(document.trim_start_matches(BASE).to_owned());
+                kinds.insert(document.trim_start_matches(SCHEMA_ID_PREFIX).to_owned());
             }
         }
     }
 }
 
-fn kind(value: &Value) -> &str {
+fn json_type(value: &Value) -> &str {
     match value {
         Value::Null => "null",
         Value::String(_) => "string",
@@ -131,6 +136,6 @@ fn kind(value: &Value) -> &str {
     }
 }
 
-fn has(list: &Value, name: &str) -> bool {
+fn list_contains(list: &Value, name: &str) -> bool {
     list.as_array().is_some_and(|list| list.iter().any(|one| one == name))
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::LazyLock;
 
-use crate::{Run, quorate_program};
+use crate::{ProgramOutput, quorate_program};
 
 const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
 
@@ -27,7 +27,10 @@ static KEY_FILES: LazyLock<Vec<KeyFile>> = LazyLock::new(|| {
     let generate = |builder| {
         let key = format!("{builder}.key");
         let mut command = Command::new(quorate_program());
-        Run::of(command.args(["key", "generate", &key]).current_dir(folder.path()).env_clear()).exits(0);
+        ProgramOutput::from_command(
+            command.args(["key", "generate", &key]).current_dir(folder.path()).env_clear(),
+        )
+        .exits(0);
         [(format!("{key}.pub"), 0o644), (key, 0o600)].map(read)
     };
     BUILDERS.into_iter().flat_map(generate).collect()

@@ -16,5 +16,5 @@ pub mod webhook_client;
 pub mod webhook_process;
 pub mod webhook_replica;
 
-pub use run::{Run, git, quorate_program};
+pub use run::{ProgramOutput, quorate_program, run_git};
 pub use test_env::*;

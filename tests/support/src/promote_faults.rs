@@ -7,16 +7,16 @@
 use std::process::Stdio;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use quorate_bed::{Answer, Bed, Fault, FaultAction, Log, Registry, RegistryOptions, Tsa, client};
+use quorate_bed::{Bed, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, RekorV2, Tsa, client};
 use serde_json::Value;
 
 use crate::waiting::wait_until;
 use crate::{AMD64, ARM64, TestEnv};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
-const OTHER: &str =
+const OTHER_INDEX: &str =
     r#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[]}"#;
-const REGISTRIES: usize = 6;
+const CONCURRENT_REGISTRIES: usize = 6;
 /// The timeout of a run with faults, in seconds.
 const TIMEOUT_WITH_FAULTS: &str = "2";
 /// The timeout of a run without faults, in seconds.
@@ -24,8 +24,8 @@ const TIMEOUT: &str = "60";
 const FAULT_PAIRS: usize = 60;
 
 /// Faults that can happen to a request.
-fn actions() -> Vec<FaultAction> {
-    let of = |code: u16| FaultAction::Status(Answer::status(code));
+fn all_fault_actions() -> Vec<FaultAction> {
+    let of = |code: u16| FaultAction::Status(CannedResponse::status(code));
     let other = format!("sha256:{}", "0".repeat(64));
     vec![
         of(500),
@@ -35,15 +35,15 @@ fn actions() -> Vec<FaultAction> {
         FaultAction::Hang,
         FaultAction::Reset,
         FaultAction::Truncate,
-        FaultAction::Replace(OTHER.into()),
+        FaultAction::Replace(OTHER_INDEX.into()),
         // The write succeeds, but the answer reports an error or another digest.
-        FaultAction::AfterWriteStatus(Answer::status(500)),
-        FaultAction::AfterWriteStatus(Answer::status(201).header("Docker-Content-Digest", &other)),
+        FaultAction::AfterWriteStatus(CannedResponse::status(500)),
+        FaultAction::AfterWriteStatus(CannedResponse::status(201).header("Docker-Content-Digest", &other)),
     ]
 }
 
 /// The rules for tags that a promotion moves.
-const RULES: &str = "\
+const TAG_RULES: &str = "\
 [[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\n\
 [[image.tag]]\nname = \"x*\"\nrule = \"immutable\"\n\n\
 [[image.tag]]\nname = \"forward-*\"\nrule = \"forward\"\n\n\
@@ -53,14 +53,14 @@ const RULES: &str = "\
 
 /// A test environment with this registry, and with rules for several lines of versions.
 fn start_env(registry: Registry) -> TestEnv {
-    let env = TestEnv::on(Bed { registry, log: Log::start(), tsa: Tsa::start() });
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", RULES, 1));
+    let env = TestEnv::with_bed(Bed { registry, log: RekorV2::start(), tsa: Tsa::start() });
+    env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", TAG_RULES, 1));
     env
 }
 
 /// A release of this version that two builders approve.
-fn release(env: &TestEnv, version: &str, sequence: &str) -> crate::Release {
-    let release = env.release(&format!("git-{version}"), version);
+fn approved_release(env: &TestEnv, version: &str, sequence: &str) -> crate::Release {
+    let release = env.assemble_candidate(&format!("git-{version}"), version);
     let git_ref = format!("refs/tags/v{version}");
     for builder in ["github", "garnix"] {
         for (_, system) in [AMD64, ARM64] {
@@ -71,45 +71,45 @@ fn release(env: &TestEnv, version: &str, sequence: &str) -> crate::Release {
 }
 
 /// A registry, an old release that a tag names, and a new one to be promoted.
-struct Setup {
+struct PromotionFixture {
     env: TestEnv,
-    referrers: bool,
+    has_referrers_api: bool,
     old: String,
     old_bytes: Vec<u8>,
     new: crate::Release,
 }
 
-impl Setup {
-    fn open(registry: Registry, referrers: bool) -> Self {
+impl PromotionFixture {
+    fn start(registry: Registry, referrers: bool) -> Self {
         let env = start_env(registry);
-        let (old, new) = (release(&env, "1.4.0", "1"), release(&env, "1.5.0", "2"));
+        let (old, new) = (approved_release(&env, "1.4.0", "1"), approved_release(&env, "1.5.0", "2"));
         // An older version for the list of tags.
         env.quorate(&["promote", &old.reference, "--tag", "1.4.0"]).exits(0);
-        let old_bytes = client::manifest(&env.host(), "acme/app", &old.digest).unwrap().body;
-        Self { referrers, old: old.digest, old_bytes, new, env }
+        let old_bytes = client::get_manifest(&env.host(), "acme/app", &old.digest).unwrap().body;
+        Self { has_referrers_api: referrers, old: old.digest, old_bytes, new, env }
     }
 
     /// New tags for each case: an immutable tag, which is absent, a forward-only tag and a tag for the newest
     /// release. One of the last two is absent, the other names the old release.
-    fn tags(&self, case: usize) -> [String; 3] {
+    fn prepare_tags(&self, case: usize) -> [String; 3] {
         let moving = if case.is_multiple_of(2) { ["forward", "newest"] } else { ["newest", "forward"] };
         let [fresh, old] = moving.map(|kind| format!("{kind}-{case}"));
         let tags = [format!("x{case}"), fresh, old];
         client::put_manifest(&self.env.host(), "acme/app", &tags[2], INDEX, &self.old_bytes).unwrap();
-        self.env.bed.registry.clear_log();
+        self.env.bed.registry.clear_requests();
         tags
     }
 
     /// A promotion with this timeout in seconds.
-    fn arguments<'a>(&'a self, tags: &'a str, seconds: &'a str) -> [&'a str; 8] {
+    fn promote_arguments<'a>(&'a self, tags: &'a str, seconds: &'a str) -> [&'a str; 8] {
         ["promote", &self.new.reference, "--tag", tags, "-o", "json", "--timeout", seconds]
     }
 
     /// The number of requests of a promotion without faults.
-    fn requests(&self) -> usize {
-        let tags = self.tags(0);
-        self.env.quorate(&self.arguments(&tags.join(","), TIMEOUT)).exits(0);
-        let requests = self.env.bed.registry.log().len();
+    fn count_requests(&self) -> usize {
+        let tags = self.prepare_tags(0);
+        self.env.quorate(&self.promote_arguments(&tags.join(","), TIMEOUT)).exits(0);
+        let requests = self.env.bed.registry.requests().len();
         self.assert_new(&tags);
         requests
     }
@@ -117,17 +117,17 @@ impl Setup {
     #[track_caller]
     fn assert_new(&self, tags: &[String]) {
         for tag in tags {
-            assert_eq!(self.env.named(tag).as_deref(), Some(self.new.digest.as_str()), "{tag}");
+            assert_eq!(self.env.tag_digest(tag).as_deref(), Some(self.new.digest.as_str()), "{tag}");
         }
     }
 
     /// Asserts that each tag names its old release or the new one, and returns the digests.
     #[track_caller]
-    fn old_or_new(&self, tags: &[String; 3], what: &str) -> [Option<String>; 3] {
+    fn assert_old_or_new(&self, tags: &[String; 3], what: &str) -> [Option<String>; 3] {
         let olds = [None, None, Some(&self.old)];
         let mut at = 0;
         [(); 3].map(|()| {
-            let now = self.env.named(&tags[at]);
+            let now = self.env.tag_digest(&tags[at]);
             let whole = now.as_ref() == olds[at] || now.as_ref() == Some(&self.new.digest);
             assert!(whole, "{what}: `{}` names {now:?}", tags[at]);
             at += 1;
@@ -138,14 +138,14 @@ impl Setup {
     /// Promotes while these requests fail, then again without faults.
     fn promote_with_faults(&self, case: usize, faults: &[(usize, FaultAction)]) {
         let what = format!("case {case}: {faults:?}");
-        let tags = self.tags(case);
+        let tags = self.prepare_tags(case);
         for (position, action) in faults {
-            self.env.bed.registry.fault(Fault::new(action.clone()).skip(*position).times(1));
+            self.env.bed.registry.add_fault(Fault::new(action.clone()).skip(*position).times(1));
         }
-        let run = self.env.quorate(&self.arguments(&tags.join(","), TIMEOUT_WITH_FAULTS));
+        let run = self.env.quorate(&self.promote_arguments(&tags.join(","), TIMEOUT_WITH_FAULTS));
         self.env.bed.registry.clear_faults();
         let writes = self.env.bed.registry.writes().len();
-        let now = self.old_or_new(&tags, &what);
+        let now = self.assert_old_or_new(&tags, &what);
         assert!((0..=3).contains(&run.code), "{what}: exit code {}\n{}", run.code, run.stderr);
         assert!(run.code == 0 || run.stderr.starts_with("error: "), "{what}: {}", run.stderr);
         assert!(run.code == 0 || run.code == 3 || writes == 0, "{what}: a refusal wrote");
@@ -159,7 +159,7 @@ impl Setup {
             self.assert_new(&tags);
             return;
         }
-        let again = self.env.quorate(&self.arguments(&tags.join(","), TIMEOUT));
+        let again = self.env.quorate(&self.promote_arguments(&tags.join(","), TIMEOUT));
         assert_eq!(again.code, 0, "{what}: again: {}{}", again.stdout, again.stderr);
         self.assert_new(&tags);
     }
@@ -167,21 +167,21 @@ impl Setup {
     /// Kills the process when its request at `position` has arrived, then runs it again.
     fn kill_and_repeat(&self, case: usize, position: usize) {
         let what = format!("killed at {position}");
-        let tags = self.tags(case);
-        self.env.bed.registry.fault(Fault::new(FaultAction::Hang).skip(position).times(1));
+        let tags = self.prepare_tags(case);
+        self.env.bed.registry.add_fault(Fault::new(FaultAction::Hang).skip(position).times(1));
         let joined = tags.join(",");
-        let mut command = self.env.command(&self.arguments(&joined, TIMEOUT));
+        let mut command = self.env.command(&self.promote_arguments(&joined, TIMEOUT));
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         wait_until(&what, || {
-            self.env.bed.registry.log().len() > position || child.try_wait().unwrap().is_some()
+            self.env.bed.registry.requests().len() > position || child.try_wait().unwrap().is_some()
         });
         // Equal concurrent requests are merged, so a run may send fewer than the counted requests.
-        let ended = self.env.bed.registry.log().len() <= position;
+        let ended = self.env.bed.registry.requests().len() <= position;
         child.kill().unwrap();
         assert_eq!(child.wait().unwrap().success(), ended, "{what}");
         self.env.bed.registry.clear_faults();
-        self.old_or_new(&tags, &what);
-        let again = self.env.quorate(&self.arguments(&joined, TIMEOUT));
+        self.assert_old_or_new(&tags, &what);
+        let again = self.env.quorate(&self.promote_arguments(&joined, TIMEOUT));
         assert_eq!(again.code, 0, "{what}: again: {}{}", again.stdout, again.stderr);
         self.assert_new(&tags);
     }
@@ -202,25 +202,25 @@ fn assert_reported(report: &Value, now: &[Option<String>; 3], what: &str) {
 }
 
 /// The embedded registry, with the referrers API and without it.
-pub fn embedded(number: usize) -> (Registry, bool) {
+pub fn start_embedded_registry(number: usize) -> (Registry, bool) {
     let referrers = number.is_multiple_of(2);
     (Registry::start(RegistryOptions { referrers, ..Default::default() }), referrers)
 }
 
-/// Runs the cases on several registries at the same time. `open` starts each registry, and returns
+/// Runs the cases on several registries at the same time. `start_registry` starts each registry, and returns
 /// whether it has the referrers API.
 fn on_all_registries(
-    open: &(dyn Fn(usize) -> (Registry, bool) + Sync),
-    cases: impl Fn(&Setup, &mut dyn FnMut() -> usize, usize) + Sync,
+    start_registry: &(dyn Fn(usize) -> (Registry, bool) + Sync),
+    cases: impl Fn(&PromotionFixture, &mut dyn FnMut() -> usize, usize) + Sync,
 ) {
     let next = [AtomicUsize::new(0), AtomicUsize::new(0)];
     std::thread::scope(|scope| {
-        for number in 0..REGISTRIES {
+        for number in 0..CONCURRENT_REGISTRIES {
             let (next, cases) = (&next, &cases);
             scope.spawn(move || {
-                let (registry, referrers) = open(number);
-                let setup = Setup::open(registry, referrers);
-                let requests = setup.requests();
+                let (registry, referrers) = start_registry(number);
+                let setup = PromotionFixture::start(registry, referrers);
+                let requests = setup.count_requests();
                 // Registries of the same kind share their cases.
                 let next = &next[usize::from(referrers)];
                 cases(&setup, &mut || next.fetch_add(1, Ordering::Relaxed), requests);
@@ -229,14 +229,14 @@ fn on_all_registries(
     });
 }
 
-pub fn every_request_fails_in_every_way(open: &(dyn Fn(usize) -> (Registry, bool) + Sync)) {
-    let actions = actions();
-    on_all_registries(open, |setup, next, requests| {
+pub fn every_request_fails_in_every_way(start_registry: &(dyn Fn(usize) -> (Registry, bool) + Sync)) {
+    let actions = all_fault_actions();
+    on_all_registries(start_registry, |setup, next, requests| {
         let mut cases = Vec::new();
         for position in 0..requests {
             // Without the referrers API there are many more requests, all of them reads. So
             // each gets a third of the faults.
-            let every = if setup.referrers { 1 } else { 3 };
+            let every = if setup.has_referrers_api { 1 } else { 3 };
             let due = |(at, _): &(usize, _)| (at + position) % every == 0;
             let due = actions.iter().enumerate().filter(due);
             cases.extend(due.map(|(_, action)| (position, action.clone())));
@@ -247,9 +247,9 @@ pub fn every_request_fails_in_every_way(open: &(dyn Fn(usize) -> (Registry, bool
     });
 }
 
-pub fn requests_fail_in_pairs(open: &(dyn Fn(usize) -> (Registry, bool) + Sync)) {
-    let actions = actions();
-    on_all_registries(open, |setup, next, requests| {
+pub fn requests_fail_in_pairs(start_registry: &(dyn Fn(usize) -> (Registry, bool) + Sync)) {
+    let actions = all_fault_actions();
+    on_all_registries(start_registry, |setup, next, requests| {
         while let Some(case) = Some(next()).filter(|case| *case < FAULT_PAIRS / 2) {
             // The pairs are the same in every run.
             let mut seed = case as u64 + 1;
@@ -264,11 +264,13 @@ pub fn requests_fail_in_pairs(open: &(dyn Fn(usize) -> (Registry, bool) + Sync))
 }
 
 /// Promotes three releases at the same moment.
-pub fn promotions_at_the_same_moment_end_on_the_newest(open: &(dyn Fn(usize) -> (Registry, bool) + Sync)) {
+pub fn promotions_at_the_same_moment_end_on_the_newest(
+    start_registry: &(dyn Fn(usize) -> (Registry, bool) + Sync),
+) {
     for round in 0..4 {
-        let env = start_env(open(round).0);
+        let env = start_env(start_registry(round).0);
         let releases = [("1.4.3", "30"), ("1.5.0", "20"), ("1.4.2", "10")]
-            .map(|(version, at)| release(&env, version, at));
+            .map(|(version, at)| approved_release(&env, version, at));
         let promote = |release: &crate::Release| env.quorate(&["promote", &release.reference]);
         std::thread::scope(|scope| {
             for release in &releases {
@@ -280,7 +282,7 @@ pub fn promotions_at_the_same_moment_end_on_the_newest(open: &(dyn Fn(usize) -> 
                 });
             }
         });
-        let names = |tag: &str| env.named(tag).unwrap_or_default();
+        let names = |tag: &str| env.tag_digest(tag).unwrap_or_default();
         assert_eq!(names("latest"), releases[1].digest, "round {round}");
         for (tag, release) in ["1.4.3", "1.5.0", "1.4.2"].into_iter().zip(&releases) {
             assert_eq!(names(tag), release.digest, "round {round}: {tag}");
@@ -288,8 +290,8 @@ pub fn promotions_at_the_same_moment_end_on_the_newest(open: &(dyn Fn(usize) -> 
     }
 }
 
-pub fn the_process_is_killed_at_every_request(open: &(dyn Fn(usize) -> (Registry, bool) + Sync)) {
-    on_all_registries(open, |setup, next, requests| {
+pub fn the_process_is_killed_at_every_request(start_registry: &(dyn Fn(usize) -> (Registry, bool) + Sync)) {
+    on_all_registries(start_registry, |setup, next, requests| {
         while let Some(position) = Some(next()).filter(|position| *position < requests) {
             setup.kill_and_repeat(position + 1, position);
         }

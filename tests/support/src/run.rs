@@ -26,22 +26,22 @@ pub fn quorate_program() -> &'static Path {
 }
 
 /// The result of a program run.
-pub struct Run {
+pub struct ProgramOutput {
     pub code: i32,
     pub stdout: String,
     pub stderr: String,
 }
 
-impl Run {
+impl ProgramOutput {
     /// Runs a command, and waits until it exits.
     #[track_caller]
-    pub fn of(command: &mut Command) -> Self {
+    pub fn from_command(command: &mut Command) -> Self {
         Self::from(command.stdin(Stdio::null()).output().expect("it runs"))
     }
 
     /// Waits until a process exits. Its stdout and stderr must be pipes.
     #[track_caller]
-    pub fn finished(child: Child) -> Self {
+    pub fn wait_for(child: Child) -> Self {
         Self::from(child.wait_with_output().unwrap())
     }
 
@@ -50,7 +50,7 @@ impl Run {
     pub fn json(&self) -> Value {
         let document = serde_json::from_str(&self.stdout)
             .unwrap_or_else(|error| panic!("{error}\nstdout: {}\nstderr: {}", self.stdout, self.stderr));
-        if let Err(why) = schema::check(&schema::file_of(&document), &document) {
+        if let Err(why) = schema::validate_document(&schema::schema_file_for(&document), &document) {
             panic!("{why}\nstdout: {}", self.stdout);
         }
         document
@@ -72,7 +72,7 @@ impl Run {
 
     /// Asserts that stderr begins with `error:` and contains `text`.
     #[track_caller]
-    pub fn says(self, text: &str) -> Self {
+    pub fn fails_with(self, text: &str) -> Self {
         assert!(self.stderr.starts_with("error: "), "no `error:` first: {}", self.stderr);
         assert!(self.stderr.contains(text), "{text:?} is not in: {}", self.stderr);
         self
@@ -86,7 +86,7 @@ impl Run {
     }
 }
 
-impl From<Output> for Run {
+impl From<Output> for ProgramOutput {
     fn from(output: Output) -> Self {
         Self {
             code: output.status.code().unwrap_or(-1),
@@ -97,7 +97,7 @@ impl From<Output> for Run {
 }
 
 /// Runs git in a folder, without the settings of the user.
-pub fn git(folder: &Path, arguments: &[&str]) -> String {
+pub fn run_git(folder: &Path, arguments: &[&str]) -> String {
     let output = Command::new("git")
         .args(["-c", "user.name=a", "-c", "user.email=a@r.example"])
         .args(arguments)

@@ -8,7 +8,7 @@ use boon::{Compiler, SchemaIndex, Schemas};
 use serde_json::Value;
 
 /// The prefix of each schema's `$id`.
-pub const BASE: &str = "https://quorate.dev/schemas/";
+pub const SCHEMA_ID_PREFIX: &str = "https://quorate.dev/schemas/";
 
 thread_local! {
     static SCHEMAS: RefCell<Validator> = RefCell::new(Validator::load());
@@ -22,15 +22,15 @@ struct Validator {
 impl Validator {
     fn load() -> Self {
         let mut compiler = Compiler::new();
-        for (name, schema) in files() {
-            compiler.add_resource(&format!("{BASE}{name}"), schema).unwrap();
+        for (name, schema) in read_schemas() {
+            compiler.add_resource(&format!("{SCHEMA_ID_PREFIX}{name}"), schema).unwrap();
         }
         Self { schemas: Schemas::new(), compiler }
     }
 }
 
 /// All schemas with their file names, sorted.
-pub fn files() -> Vec<(String, Value)> {
+pub fn read_schemas() -> Vec<(String, Value)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../schemas");
     let read = |entry: fs::DirEntry| {
         let text = fs::read_to_string(entry.path()).unwrap();
@@ -44,16 +44,17 @@ pub fn files() -> Vec<(String, Value)> {
 }
 
 /// Validates a document with the schema in the file `name`.
-pub fn check(name: &str, document: &Value) -> Result<(), String> {
+pub fn validate_document(name: &str, document: &Value) -> Result<(), String> {
     SCHEMAS.with_borrow_mut(|Validator { schemas, compiler }| {
-        let index: SchemaIndex =
-            compiler.compile(&format!("{BASE}{name}"), schemas).map_err(|error| format!("{error:#}"))?;
+        let index: SchemaIndex = compiler
+            .compile(&format!("{SCHEMA_ID_PREFIX}{name}"), schemas)
+            .map_err(|error| format!("{error:#}"))?;
         schemas.validate(document, index).map_err(|error| format!("{error:#}"))
     })
 }
 
 /// The schema file for the output of a command, according to its `mediaType`. Only predicates have none.
-pub fn file_of(document: &Value) -> String {
+pub fn schema_file_for(document: &Value) -> String {
     let Some(stated) = document["mediaType"].as_str() else { return "build-predicate.v1.json".to_owned() };
     let name = stated.strip_prefix("application/vnd.quorate.").and_then(|rest| rest.strip_suffix("+json"));
     format!("{}.json", name.unwrap_or_else(|| panic!("unknown media type: {stated}")))

@@ -9,17 +9,17 @@ use quorate_bed::{Bed, RegistryOptions, client};
 use serde_json::Value;
 
 use crate::keys::write_builder_keys;
-use crate::{Run, quorate_program};
+use crate::{ProgramOutput, quorate_program};
 
 pub const COMMIT: &str = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 pub const OTHER_COMMIT: &str = "00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 /// The OIDC issuer of GitHub Actions.
-pub const GITHUB: &str = "https://token.actions.githubusercontent.com";
+pub const GITHUB_ISSUER: &str = "https://token.actions.githubusercontent.com";
 /// The OIDC issuer of GitLab CI/CD.
-pub const GITLAB: &str = "https://gitlab.com";
+pub const GITLAB_ISSUER: &str = "https://gitlab.com";
 /// The source repository of the builds.
 pub const SOURCE: &str = "git+https://github.com/acme/app";
-pub const MAIN: &str = "refs/heads/main";
+pub const MAIN_REF: &str = "refs/heads/main";
 pub const AMD64: (&str, &str) = ("amd64", "x86_64-linux");
 pub const ARM64: (&str, &str) = ("arm64", "aarch64-linux");
 pub const LAYER_ZSTD: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
@@ -34,30 +34,30 @@ pub struct TestEnv {
 impl TestEnv {
     /// Starts servers, and creates a trusted root, keys of three builders, and a policy with a quorum of two.
     pub fn new(options: RegistryOptions) -> Self {
-        Self::on(Bed::start(options))
+        Self::with_bed(Bed::start(options))
     }
 
     /// Creates the project for running servers.
-    pub fn on(bed: Bed) -> Self {
+    pub fn with_bed(bed: Bed) -> Self {
         let env = Self { bed, folder: tempfile::tempdir().unwrap() };
         env.write("root.json", env.bed.trusted_root().to_string());
         write_builder_keys(env.folder());
-        env.write("quorate.toml", env.policy(2));
+        env.write("quorate.toml", env.policy_text(2));
         env
     }
 
-    pub fn open() -> Self {
+    pub fn start() -> Self {
         Self::new(RegistryOptions::default())
     }
 
     /// Creates a project with forward-only tags `f*` and immutable tags `v*`. Of its two releases, the first
     /// is promoted to `f1` and `f2`. `more` are additional options for that promotion.
     pub fn with_forward_tags(more: &[&str]) -> (Self, Release, Release) {
-        let env = Self::open();
+        let env = Self::start();
         let rules = "[[image.tag]]\nname = \"f*\"\nrule = \"forward\"\n\n\
                      [[image.tag]]\nname = \"v*\"\nrule = \"immutable\"\n\n[[builder]]";
-        env.write("quorate.toml", env.policy(2).replacen("[[builder]]", rules, 1));
-        let (first, second) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
+        env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", rules, 1));
+        let (first, second) = (env.approved_release("git-1", "1"), env.approved_release("git-2", "2"));
         env.quorate(&[&["promote", &first.reference, "--tag", "f1,f2"], more].concat()).exits(0);
         (env, first, second)
     }
@@ -72,7 +72,7 @@ impl TestEnv {
     }
 
     /// Copies the policy, its keys and the trusted root to the folder `etc`, as on a node.
-    pub fn settings(&self) {
+    pub fn install_node_settings(&self) {
         fs::create_dir(self.path("etc")).unwrap();
         for entry in fs::read_dir(self.folder()).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
@@ -84,7 +84,7 @@ impl TestEnv {
     }
 
     /// A reference to a tag in the policy's repository.
-    pub fn at(&self, tag: &str) -> String {
+    pub fn reference(&self, tag: &str) -> String {
         format!("{}:{tag}", self.repository())
     }
 
@@ -96,7 +96,7 @@ impl TestEnv {
         fs::write(self.path(name), content).unwrap();
     }
 
-    pub fn policy(&self, quorum: u32) -> String {
+    pub fn policy_text(&self, quorum: u32) -> String {
         let builder = |name: &str, operator: &str| {
             format!("\n[[builder]]\nname = \"{name}\"\noperator = \"{operator}\"\nkey = \"{name}.key.pub\"\n")
         };
@@ -111,21 +111,21 @@ impl TestEnv {
     }
 
     /// Runs `quorate` in the project's folder, with the servers in its environment.
-    pub fn quorate(&self, arguments: &[&str]) -> Run {
+    pub fn quorate(&self, arguments: &[&str]) -> ProgramOutput {
         self.quorate_with(arguments, &[])
     }
 
-    pub fn quorate_with(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Run {
-        Run::of(self.command(arguments).envs(environment.iter().copied()))
+    pub fn quorate_with(&self, arguments: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
+        ProgramOutput::from_command(self.command(arguments).envs(environment.iter().copied()))
     }
 
     pub fn command(&self, arguments: &[&str]) -> Command {
-        self.program(quorate_program(), arguments)
+        self.program_command(quorate_program(), arguments)
     }
 
     /// Runs a script in the project's folder, with `quorate` on its `PATH`.
-    pub fn script(&self, script: &Path, arguments: &[&str]) -> Command {
-        let mut command = self.program(script, arguments);
+    pub fn script_command(&self, script: &Path, arguments: &[&str]) -> Command {
+        let mut command = self.program_command(script, arguments);
         let ours = quorate_program().parent().unwrap().to_owned();
         let path = std::env::var_os("PATH").unwrap_or_default();
         let all = [ours].into_iter().chain(std::env::split_paths(&path));
@@ -133,7 +133,7 @@ impl TestEnv {
         command
     }
 
-    fn program(&self, program: &Path, arguments: &[&str]) -> Command {
+    fn program_command(&self, program: &Path, arguments: &[&str]) -> Command {
         let mut command = Command::new(program);
         command.args(arguments).current_dir(self.folder.path());
         for (name, _) in std::env::vars_os() {
@@ -170,42 +170,57 @@ impl TestEnv {
 
     /// Pushes the image of one architecture. `message` is a file in it.
     pub fn push(&self, tag: &str, architecture: &str, message: &str) -> Image {
-        let image = build(architecture, message);
-        image.push_as(self.bed.registry.authorization().as_deref(), &self.host(), "acme/app", tag).unwrap();
+        let image = build_image(architecture, message);
+        image
+            .push_with_authorization(
+                self.bed.registry.authorization().as_deref(),
+                &self.host(),
+                "acme/app",
+                tag,
+            )
+            .unwrap();
         image
     }
 
     /// Pushes images for both architectures, and assembles them under the tag `candidate`.
-    pub fn release(&self, candidate: &str, message: &str) -> Release {
+    pub fn assemble_candidate(&self, candidate: &str, message: &str) -> Release {
         let images = [AMD64, ARM64].map(|(architecture, _)| {
             self.push(&format!("{candidate}-{architecture}"), architecture, message)
         });
         let [amd64, arm64] =
-            [AMD64, ARM64].map(|(architecture, _)| self.at(&format!("{candidate}-{architecture}")));
-        let run = self.quorate(&["assemble", &self.at(candidate), &amd64, &arm64, "-o", "json"]).exits(0);
+            [AMD64, ARM64].map(|(architecture, _)| self.reference(&format!("{candidate}-{architecture}")));
+        let run =
+            self.quorate(&["assemble", &self.reference(candidate), &amd64, &arm64, "-o", "json"]).exits(0);
         let digest = run.json()["image"]["digest"].as_str().unwrap().to_owned();
-        Release { reference: self.at(candidate), digest, images }
+        Release { reference: self.reference(candidate), digest, images }
     }
 
     /// Pushes images for both architectures, and assembles them without a tag, for policies with rules for
     /// all tags.
-    pub fn release_by_digest(&self, name: &str) -> Release {
+    pub fn assemble_untagged(&self, name: &str) -> Release {
         let images = [AMD64, ARM64]
             .map(|(architecture, _)| self.push(&format!("{name}-{architecture}"), architecture, name));
         let [amd64, arm64] =
-            [AMD64, ARM64].map(|(architecture, _)| self.at(&format!("{name}-{architecture}")));
+            [AMD64, ARM64].map(|(architecture, _)| self.reference(&format!("{name}-{architecture}")));
         let run = self.quorate(&["assemble", &self.repository(), &amd64, &arm64, "-o", "json"]).exits(0);
         let digest = run.json()["image"]["digest"].as_str().unwrap().to_owned();
         Release { reference: format!("{}@{digest}", self.repository()), digest, images }
     }
 
     /// Runs `attest` as one builder for one platform. `more` are additional options.
-    pub fn attest(&self, release: &Release, builder: &str, system: &str, more: &[&str]) -> Run {
+    pub fn attest(&self, release: &Release, builder: &str, system: &str, more: &[&str]) -> ProgramOutput {
         let image = &release.images[usize::from(system == ARM64.1)];
         self.attest_as(&release.reference, builder, system, &image.config_digest, more)
     }
 
-    pub fn attest_as(&self, image: &str, builder: &str, system: &str, config: &str, more: &[&str]) -> Run {
+    pub fn attest_as(
+        &self,
+        image: &str,
+        builder: &str,
+        system: &str,
+        config: &str,
+        more: &[&str],
+    ) -> ProgramOutput {
         let key = format!("{builder}.key");
         let mut arguments = vec![
             "attest",
@@ -239,8 +254,8 @@ impl TestEnv {
 
     /// Creates a release with votes of two builders. Releases with the sequence 1 have another commit than
     /// later ones.
-    pub fn agreed(&self, name: &str, sequence: &str) -> Release {
-        let release = self.release(name, name);
+    pub fn approved_release(&self, name: &str, sequence: &str) -> Release {
+        let release = self.assemble_candidate(name, name);
         let commit = if sequence == "1" { COMMIT } else { OTHER_COMMIT };
         for builder in ["github", "garnix"] {
             for (_, system) in [AMD64, ARM64] {
@@ -252,8 +267,8 @@ impl TestEnv {
     }
 
     /// The digest to which a tag points, read without `quorate`.
-    pub fn named(&self, tag: &str) -> Option<String> {
-        let answer = client::manifest(&self.host(), "acme/app", tag).unwrap();
+    pub fn tag_digest(&self, tag: &str) -> Option<String> {
+        let answer = client::get_manifest(&self.host(), "acme/app", tag).unwrap();
         (answer.status == 200).then(|| image::digest(&answer.body))
     }
 
@@ -271,12 +286,12 @@ pub struct Release {
 }
 
 /// Compresses the layer of an image with zstd.
-pub fn zstd(image: &Image) -> Image {
+pub fn with_zstd_layer(image: &Image) -> Image {
     let fastest = ruzstd::encoding::CompressionLevel::Fastest;
     image.with_layer(ruzstd::encoding::compress_to_vec(&image.layer[..], fastest), LAYER_ZSTD)
 }
 
-pub fn build(architecture: &str, message: &str) -> Image {
+pub fn build_image(architecture: &str, message: &str) -> Image {
     // Other architectures get the program for amd64, because no test runs it.
     let program = image::minimal_elf(if architecture == "arm64" { "arm64" } else { "amd64" });
     Image::build(
@@ -288,7 +303,7 @@ pub fn build(architecture: &str, message: &str) -> Image {
 }
 
 /// The status and reason of a builder's cell in the JSON of a verdict.
-pub fn cell(document: &Value, platform: &str, builder: &str) -> String {
+pub fn describe_cell(document: &Value, platform: &str, builder: &str) -> String {
     let row =
         document["platforms"].as_array().unwrap().iter().find(|row| row["platform"] == platform).unwrap();
     let cell = row["cells"].as_array().unwrap().iter().find(|cell| cell["builder"] == builder).unwrap();

@@ -4,15 +4,15 @@ use std::fs;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-pub struct Timed {
-    pub took: Duration,
+pub struct Measurement {
+    pub elapsed: Duration,
     /// The peak memory in MiB.
-    pub memory: u64,
+    pub peak_memory_mib: u64,
     pub output: Output,
 }
 
 /// Runs a command with GNU time, in the command's folder and environment.
-pub fn run(command: &Command) -> Timed {
+pub fn measure_command(command: &Command) -> Measurement {
     let file = tempfile::NamedTempFile::new().unwrap();
     let mut timed = Command::new("/usr/bin/time");
     timed.args(["-q", "-f", "%M", "-o"]).arg(file.path());
@@ -28,5 +28,5 @@ pub fn run(command: &Command) -> Timed {
     let output = timed.output().unwrap();
     let took = begun.elapsed();
     let memory = fs::read_to_string(file.path()).unwrap().trim().parse::<u64>().unwrap() >> 10;
-    Timed { took, memory, output }
+    Measurement { elapsed: took, peak_memory_mib: memory, output }
 }

@@ -5,18 +5,18 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use crate::{AMD64, Run, SOURCE, TestEnv, git};
+use crate::{AMD64, ProgramOutput, SOURCE, TestEnv, run_git};
 
-pub struct Upstream {
+pub struct UpstreamProject {
     pub env: TestEnv,
 }
 
-impl Upstream {
+impl UpstreamProject {
     /// The policy requires two votes for `linux/amd64`, from one source and for the target `app`.
     #[expect(clippy::new_without_default, reason = "it starts servers")]
     pub fn new() -> Self {
-        let env = TestEnv::open();
-        git(env.folder(), &["init", "--quiet", "--initial-branch", "main", "origin"]);
+        let env = TestEnv::start();
+        run_git(env.folder(), &["init", "--quiet", "--initial-branch", "main", "origin"]);
         let (origin, address) = (env.path("origin"), SOURCE.trim_start_matches("git+"));
         env.write(".gitconfig", format!("[url \"{}\"]\ninsteadOf = {address}\n", origin.display()));
         fs::create_dir(env.path("bin")).unwrap();
@@ -38,18 +38,18 @@ impl Upstream {
     }
 
     /// Puts a shell script on the rebuilder's `PATH`.
-    pub fn install(&self, name: &str, script: &str) {
+    pub fn install_script(&self, name: &str, script: &str) {
         let path = self.env.path("bin").join(name);
         fs::write(&path, format!("#!/bin/sh\nset -eu\n{script}\n")).unwrap();
         fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
     }
 
     pub fn git(&self, arguments: &[&str]) -> String {
-        git(&self.env.path("origin"), arguments)
+        run_git(&self.env.path("origin"), arguments)
     }
 
     /// Commits the files in `origin`, and returns the commit.
-    pub fn commit(&self, tag: &str) -> String {
+    pub fn commit_and_tag(&self, tag: &str) -> String {
         self.git(&["add", "--all"]);
         self.git(&["commit", "--quiet", "--allow-empty", "--message", tag]);
         self.git(&["tag", "--force", "--annotate", "--message", tag, tag]);
@@ -59,13 +59,13 @@ impl Upstream {
     /// Commits `image.tar` as `v1.0.0`, and publishes it with the first vote.
     pub fn release_image(&self, archive: &[u8]) {
         self.env.write("origin/image.tar", archive);
-        let commit = self.commit("v1.0.0");
+        let commit = self.commit_and_tag("v1.0.0");
         self.publish(&commit, &["origin/image.tar"]);
         self.vote(&commit, "refs/tags/v1.0.0", "origin/image.tar", &[]);
     }
 
     pub fn candidate(&self, commit: &str) -> String {
-        self.env.at(&format!("git-{commit}"))
+        self.env.reference(&format!("git-{commit}"))
     }
 
     /// Pushes and assembles the candidate of a commit.
@@ -74,7 +74,8 @@ impl Upstream {
             let run = self.env.quorate(&["push", result, &self.env.repository(), "-o", "json"]).exits(0);
             format!("{}@{}", self.env.repository(), run.json()["image"]["digest"].as_str().unwrap())
         });
-        Run::of(self.env.command(&["assemble", &self.candidate(commit)]).args(pushed)).exits(0);
+        ProgramOutput::from_command(self.env.command(&["assemble", &self.candidate(commit)]).args(pushed))
+            .exits(0);
     }
 
     /// Votes as the first builder. `more` replaces options.
@@ -94,8 +95,8 @@ impl Upstream {
     }
 
     /// A program with the settings of the rebuilder, but without its key.
-    pub fn program(&self, program: &Path, arguments: &[&str]) -> Command {
-        let mut command = self.env.script(program, arguments);
+    pub fn rebuilder_command(&self, program: &Path, arguments: &[&str]) -> Command {
+        let mut command = self.env.script_command(program, arguments);
         let path = command.get_envs().find(|(name, _)| *name == "PATH").unwrap().1.unwrap().to_owned();
         let path = [self.env.path("bin")].into_iter().chain(std::env::split_paths(&path));
         command.env("PATH", std::env::join_paths(path).unwrap()).envs([
@@ -111,8 +112,8 @@ impl Upstream {
         command
     }
 
-    pub fn without_key(&self, more: &[&str]) -> Command {
-        self.program(crate::quorate_program(), &[&["rebuild"], more].concat())
+    pub fn rebuild_command_without_key(&self, more: &[&str]) -> Command {
+        self.rebuilder_command(crate::quorate_program(), &[&["rebuild"], more].concat())
     }
 
     /// Runs the building half as in a container that has no key files.
@@ -133,18 +134,20 @@ impl Upstream {
     }
 
     /// Runs the building half, with the folder `builds`.
-    pub fn build_only(&self, more: &[&str]) -> Run {
+    pub fn build_only(&self, more: &[&str]) -> ProgramOutput {
         self.without_key_files(|| {
-            Run::of(&mut self.without_key(&[&["--build-only", "builds"], more].concat()))
+            ProgramOutput::from_command(
+                &mut self.rebuild_command_without_key(&[&["--build-only", "builds"], more].concat()),
+            )
         })
     }
 
-    pub fn with_key(&self, more: &[&str]) -> Command {
-        self.without_key(&[&["--key", "basement.key"], more].concat())
+    pub fn rebuild_command(&self, more: &[&str]) -> Command {
+        self.rebuild_command_without_key(&[&["--key", "basement.key"], more].concat())
     }
 
-    pub fn rebuild(&self, more: &[&str]) -> Run {
-        Run::of(&mut self.with_key(more))
+    pub fn rebuild(&self, more: &[&str]) -> ProgramOutput {
+        ProgramOutput::from_command(&mut self.rebuild_command(more))
     }
 
     pub fn is_approved(&self, commit: &str) -> bool {
@@ -155,7 +158,7 @@ impl Upstream {
 }
 
 /// The ref and status of each row of a report, sorted.
-pub fn statuses(run: &Run) -> Vec<String> {
+pub fn list_build_statuses(run: &ProgramOutput) -> Vec<String> {
     let report = run.json();
     let rows = report["builds"].as_array().unwrap().iter().map(|row| {
         let name = row["ref"].as_str().unwrap_or("-").rsplit('/').next().unwrap();
@@ -167,6 +170,6 @@ pub fn statuses(run: &Run) -> Vec<String> {
 }
 
 /// The detail of the first row of a report.
-pub fn detail(run: &Run) -> String {
+pub fn first_build_detail(run: &ProgramOutput) -> String {
     run.json()["builds"][0]["detail"].as_str().unwrap().to_owned()
 }

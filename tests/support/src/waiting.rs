@@ -5,7 +5,7 @@ use std::process::Child;
 use std::time::{Duration, Instant, SystemTime};
 
 /// After this, an event is not going to come.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(300);
 /// The pause between two checks that each take a request or a process.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -14,7 +14,7 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !holds() {
-        assert!(begun.elapsed() < PATIENCE, "waited in vain: {what}");
+        assert!(begun.elapsed() < MAX_WAIT, "waited in vain: {what}");
         std::thread::sleep(Duration::from_millis(2));
     }
 }

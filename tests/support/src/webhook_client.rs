@@ -8,25 +8,25 @@ use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 
 use crate::TestEnv;
-use crate::waiting::{PATIENCE, POLL_INTERVAL};
+use crate::waiting::{MAX_WAIT, POLL_INTERVAL};
 use crate::webhook_process::WebhookProcess;
 
-pub const NAME: &str = "quorate.quorate.svc";
+pub const WEBHOOK_SERVICE_NAME: &str = "quorate.quorate.svc";
 
 /// A running webhook, and a client that trusts its certificate.
 pub struct WebhookClient {
-    pub serving: WebhookProcess,
+    pub process: WebhookProcess,
     pub client: reqwest::Client,
-    pub reviews: String,
-    status: String,
+    pub reviews_url: String,
+    status_url: String,
 }
 
 impl WebhookClient {
     pub fn start(env: &TestEnv) -> Self {
-        Self::with(env, &[])
+        Self::start_with(env, &[])
     }
 
-    pub fn with(env: &TestEnv, more: &[&str]) -> Self {
+    pub fn start_with(env: &TestEnv, more: &[&str]) -> Self {
         if !env.path("hook").exists() {
             env.quorate(&["webhook", "certificate", "hook"]).exits(0);
         }
@@ -35,33 +35,33 @@ impl WebhookClient {
 
     /// Starts a webhook with the certificate in `folder`, and a client that trusts only `authority`.
     pub fn with_certificate(folder: &str, authority: &str, env: &TestEnv, more: &[&str]) -> Self {
-        Self::of(WebhookProcess::with_certificate(folder, env, more), &env.path(authority))
+        Self::connect(WebhookProcess::with_certificate(folder, env, more), &env.path(authority))
     }
 
     /// Makes a client for a running webhook. It trusts only the authorities in a file.
-    pub fn of(serving: WebhookProcess, authorities: &Path) -> Self {
-        let (reviews, status) = (serving.reviews, serving.status);
-        let client = trusting(authorities).resolve(NAME, reviews);
+    pub fn connect(process: WebhookProcess, authorities: &Path) -> Self {
+        let (reviews, status) = (process.reviews_address, process.status_address);
+        let client = client_trusting(authorities).resolve(WEBHOOK_SERVICE_NAME, reviews);
         Self {
-            serving,
+            process,
             client: client.build().unwrap(),
-            reviews: format!("https://{NAME}:{}", reviews.port()),
-            status: format!("http://{status}"),
+            reviews_url: format!("https://{WEBHOOK_SERVICE_NAME}:{}", reviews.port()),
+            status_url: format!("http://{status}"),
         }
     }
 
     pub async fn post(&self, path: &str, body: String) -> (u16, String) {
-        let answer = self.client.post(format!("{}{path}", self.reviews)).body(body).send().await.unwrap();
+        let answer = self.client.post(format!("{}{path}", self.reviews_url)).body(body).send().await.unwrap();
         (answer.status().as_u16(), answer.text().await.unwrap())
     }
 
     /// Sends an admission review, and returns its `response`.
-    pub async fn ask(&self, path: &str, namespace: &str, object: &Value) -> Value {
-        self.ask_about_change(path, namespace, &Value::Null, object).await
+    pub async fn review(&self, path: &str, namespace: &str, object: &Value) -> Value {
+        self.review_update(path, namespace, &Value::Null, object).await
     }
 
     /// Repeats an admission review until its `response` has a property, and returns this response.
-    pub async fn ask_until(
+    pub async fn review_until(
         &self,
         path: &str,
         namespace: &str,
@@ -70,17 +70,17 @@ impl WebhookClient {
     ) -> Value {
         let start = Instant::now();
         loop {
-            let response = self.ask(path, namespace, object).await;
+            let response = self.review(path, namespace, object).await;
             if holds(&response) {
                 return response;
             }
-            assert!(start.elapsed() < PATIENCE, "waited in vain: {response}");
+            assert!(start.elapsed() < MAX_WAIT, "waited in vain: {response}");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Like [`Self::ask`], for an object that was there before.
-    pub async fn ask_about_change(&self, path: &str, namespace: &str, old: &Value, object: &Value) -> Value {
+    /// Like [`Self::review`], for an object that was there before.
+    pub async fn review_update(&self, path: &str, namespace: &str, old: &Value, object: &Value) -> Value {
         let operation = if old.is_null() { "CREATE" } else { "UPDATE" };
         let review = json!({
             "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
@@ -102,23 +102,23 @@ impl WebhookClient {
     }
 
     pub async fn get(&self, path: &str) -> (u16, String) {
-        let answer = self.client.get(format!("{}{path}", self.reviews)).send().await.unwrap();
+        let answer = self.client.get(format!("{}{path}", self.reviews_url)).send().await.unwrap();
         (answer.status().as_u16(), answer.text().await.unwrap())
     }
 
-    pub async fn status(&self, path: &str) -> (u16, String) {
-        let answer = self.client.get(format!("{}{path}", self.status)).send().await.unwrap();
+    pub async fn get_status_page(&self, path: &str) -> (u16, String) {
+        let answer = self.client.get(format!("{}{path}", self.status_url)).send().await.unwrap();
         (answer.status().as_u16(), answer.text().await.unwrap())
     }
 }
 
 /// A Pod with one container.
-pub fn pod(image: &str) -> Value {
+pub fn pod_with_image(image: &str) -> Value {
     json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" }, "spec": { "containers": [{ "name": "app", "image": image }] } })
 }
 
 /// A client that trusts only the certificate authorities in a file.
-pub fn trusting(authorities: &Path) -> reqwest::ClientBuilder {
+pub fn client_trusting(authorities: &Path) -> reqwest::ClientBuilder {
     let mut roots = rustls::RootCertStore::empty();
     for authority in CertificateDer::pem_file_iter(authorities).unwrap() {
         roots.add(authority.unwrap()).unwrap();

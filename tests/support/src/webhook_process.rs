@@ -11,18 +11,18 @@ use super::TestEnv;
 pub struct WebhookProcess {
     child: Child,
     /// The address for admission reviews, with TLS.
-    pub reviews: SocketAddr,
+    pub reviews_address: SocketAddr,
     /// The address for health checks and metrics.
-    pub status: SocketAddr,
+    pub status_address: SocketAddr,
 }
 
 impl WebhookProcess {
     pub fn start(env: &TestEnv) -> Self {
-        Self::with(env, &[])
+        Self::start_with(env, &[])
     }
 
     /// Starts the webhook with additional options, and the certificate in `hook/`.
-    pub fn with(env: &TestEnv, more: &[&str]) -> Self {
+    pub fn start_with(env: &TestEnv, more: &[&str]) -> Self {
         Self::with_certificate("hook", env, more)
     }
 
@@ -33,11 +33,11 @@ impl WebhookProcess {
         let addresses = ["--listen", "127.0.0.1:0", "--status", "127.0.0.1:0"];
         let arguments =
             [&["webhook", "serve", "--cluster", "cluster.toml"][..], &certificate, &addresses, more].concat();
-        Self::of(&mut env.command(&arguments))
+        Self::spawn(&mut env.command(&arguments))
     }
 
     /// Starts the webhook with a command, and reads its addresses from stderr.
-    pub fn of(command: &mut Command) -> Self {
+    pub fn spawn(command: &mut Command) -> Self {
         let mut child =
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
         let mut stderr = BufReader::new(child.stderr.take().unwrap());
@@ -53,7 +53,7 @@ impl WebhookProcess {
         let (reviews, status) = (address("reviews"), address("status"));
         // Read the rest of stderr, so that the webhook never blocks on a full pipe.
         std::thread::spawn(move || stderr.read_to_end(&mut Vec::new()));
-        Self { child, reviews, status }
+        Self { child, reviews_address: reviews, status_address: status }
     }
 
     /// Sends SIGTERM.
@@ -63,14 +63,14 @@ impl WebhookProcess {
     }
 
     /// The resident memory in MiB.
-    pub fn memory(&self) -> u64 {
+    pub fn memory_mib(&self) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
         line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() >> 10
     }
 
     /// Waits until the webhook exits, and returns the exit code.
-    pub fn ended(&mut self) -> Option<i32> {
+    pub fn wait_for_exit(&mut self) -> Option<i32> {
         self.child.wait().unwrap().code()
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use tokio::runtime::Runtime;
 
 use crate::TestEnv;
-use crate::webhook_client::{WebhookClient, pod};
+use crate::webhook_client::{WebhookClient, pod_with_image};
 use crate::webhook_process::WebhookProcess;
 
 /// A running replica. Like a Pod, it has its own folders for votes and for the TUF cache.
@@ -32,12 +32,12 @@ impl WebhookReplica {
         // The worker answers the pings of the server between requests.
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        Self { client: WebhookClient::of(WebhookProcess::of(command), &authority), runtime }
+        Self { client: WebhookClient::connect(WebhookProcess::spawn(command), &authority), runtime }
     }
 
     /// The response of `/validate` for a Pod in the namespace `shop`.
     pub fn validate(&self, image: &str) -> Value {
-        self.runtime.block_on(self.client.ask("/validate", "shop", &pod(image)))
+        self.runtime.block_on(self.client.review("/validate", "shop", &pod_with_image(image)))
     }
 
     /// The answer for an image: `met`, `refused`, `undecided` or `exempt`.
@@ -48,7 +48,7 @@ impl WebhookReplica {
     /// The value of a metric without labels.
     #[track_caller]
     pub fn metric(&self, name: &str) -> u64 {
-        let (_, text) = self.runtime.block_on(self.client.status("/metrics"));
+        let (_, text) = self.runtime.block_on(self.client.get_status_page("/metrics"));
         let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         value.unwrap_or_else(|| panic!("no `{name}` in\n{text}")).parse().unwrap()
     }

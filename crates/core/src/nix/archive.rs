@@ -542,7 +542,7 @@ fn truncate_path(path: &str) -> String {
 mod tests {
     use super::*;
     use crate::oci::tar::TarAttributes;
-    use quorate_bed::image::{Image, archive};
+    use quorate_bed::image::{Image, build_archive};
 
     fn sample_image() -> Image {
         Image::build("linux", "arm64", None, &[("bin/app", b"app", 0o755)])
@@ -556,7 +556,7 @@ mod tests {
 
     fn tar_archive(files: &[(&str, &[u8])]) -> Vec<u8> {
         let files: Vec<_> = files.iter().map(|(path, content)| (*path, *content, 0o644)).collect();
-        archive(&files)
+        build_archive(&files)
     }
 
     const MANIFEST: &str = r#"[{"Config":"c.json","RepoTags":["app:latest"],"Layers":["a/layer.tar"]}]"#;

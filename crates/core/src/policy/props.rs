@@ -11,8 +11,8 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
 use super::vectors::{
-    Foreign, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
-    sample_nar_hash,
+    ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit,
+    sample_key, sample_nar_hash,
 };
 use super::{
     Candidate, ImageEvidence, Policy, PolicyError, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus,
@@ -122,7 +122,7 @@ fn any_provenance() -> impl Strategy<Value = GeneratedProvenance> {
 impl GeneratedProvenance {
     fn to_attestation(&self) -> Attestation<Provenance> {
         let platform: crate::oci::Platform = PLATFORMS[self.manifest_platform].parse().unwrap();
-        let payload = Foreign {
+        let payload = ForeignStatement {
             kind: Provenance::TYPES[usize::from(self.nar_hash_number.is_some())],
             name: REPOSITORY,
             manifest: image_for_platform(self.manifest_platform, self.push_number).digest().to_hex(),

@@ -12,8 +12,8 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::vectors::{
-    Foreign, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
-    sample_nar_hash,
+    ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit,
+    sample_key, sample_nar_hash,
 };
 use super::{
     Candidate, ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VerdictPurpose, decide,
@@ -120,7 +120,7 @@ fn random_provenance(rng: &mut SeededRng, builders: usize, images: &[ModelChild]
     let git = "https://git.example/";
     let (nar, system) =
         (if rng.chance_percent(8) { "other" } else { image.system.as_str() }, image.system.as_str());
-    let payload = Foreign {
+    let payload = ForeignStatement {
         kind: match rng.next_below(20) {
             0 => Provenance::TYPES[2],
             n if n % 2 == 0 => Provenance::TYPES[0],

@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use jiff::Timestamp;
-pub(super) use quorate_vectors::Foreign;
-use quorate_vectors::{Absent, Case, Claim, Expect, Kind};
+pub(super) use quorate_vectors::ForeignStatement;
+use quorate_vectors::{Case, Claim, ExpectedResult, ForeignPredicate, MissingPart};
 
 use super::{Candidate, ImageEvidence, Policy, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::attestation::{
@@ -179,7 +179,7 @@ fn signed_by_stranger(attestation: &Attestation) -> Attestation {
 }
 
 /// The expected verdict, in the format of [`describe_verdict`].
-fn expected_text(expect: &Expect) -> String {
+fn expected_text(expect: &ExpectedResult) -> String {
     let mut text = format!("verdict {}\n", expect.verdict);
     append_sorted_list(&mut text, "refusals", expect.refusals.clone());
     if let (Some(letter), Some(sequence)) = (expect.commit, expect.sequence) {
@@ -368,9 +368,9 @@ fn candidate_for_case(case: &Case) -> Candidate {
         let Some((child, pushed)) = contents.iter().find(|(_, p)| p.digest() == descriptor.digest) else {
             continue;
         };
-        let manifest = (child.absent != Some(Absent::Manifest)).then(|| pushed.manifest.clone());
+        let manifest = (child.absent != Some(MissingPart::Manifest)).then(|| pushed.manifest.clone());
         if candidate.add_manifest(&descriptor, manifest).is_some() {
-            let config = (child.absent != Some(Absent::Config)).then_some(&pushed.config[..]);
+            let config = (child.absent != Some(MissingPart::Config)).then_some(&pushed.config[..]);
             candidate.add_config(&descriptor, config);
         }
     }
@@ -404,10 +404,10 @@ fn evidence_for_case(case: &Case) -> ImageEvidence {
 fn provenance_for_case(
     case: &Case,
     spec: &quorate_vectors::Statement,
-    kind: Kind,
+    kind: ForeignPredicate,
 ) -> Attestation<Provenance> {
     let subject_image = image_for_case(case, &spec.image, spec.push, &spec.system);
-    let foreign = Foreign {
+    let foreign = ForeignStatement {
         kind: kind.as_str(),
         name: spec.name.as_ref().unwrap_or(&case.repository),
         manifest: subject_image.digest().to_hex(),
@@ -458,11 +458,11 @@ fn attestation_for_case(case: &Case, spec: &quorate_vectors::Statement) -> Attes
             git_ref: spec.git_ref.clone(),
             target: spec.target.clone(),
             remarks: BuildRemarks {
-                built_at: spec.says("builtAt").map(|_| spec.signed_at.parse().unwrap()),
-                flake_lock_hash: spec.says("flakeLockHash"),
-                closure_manifest: spec.says("closureManifest"),
-                substituters: spec.says("substituters").map(|cache| vec![cache]),
-                invocation: spec.says("invocation"),
+                built_at: spec.stated_value("builtAt").map(|_| spec.signed_at.parse().unwrap()),
+                flake_lock_hash: spec.stated_value("flakeLockHash"),
+                closure_manifest: spec.stated_value("closureManifest"),
+                substituters: spec.stated_value("substituters").map(|cache| vec![cache]),
+                invocation: spec.stated_value("invocation"),
                 vote: None,
             },
         },

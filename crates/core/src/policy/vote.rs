@@ -529,8 +529,8 @@ fn check_age_and_sequence(
 #[cfg(test)]
 mod tests {
     use super::super::vectors::{
-        Foreign, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
-        sample_nar_hash,
+        ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit,
+        sample_key, sample_nar_hash,
     };
     use super::super::{Candidate, ImageEvidence, ReleaseExpectations, decide};
     use super::*;
@@ -581,7 +581,7 @@ mod tests {
                 remarks: BuildRemarks::default(),
             },
         };
-        let payload = Foreign {
+        let payload = ForeignStatement {
             kind: "https://slsa.dev/provenance/v1",
             name: "ghcr.io/acme/app",
             manifest: image.digest().to_hex(),

@@ -24,7 +24,7 @@ use x509_cert::serial_number::SerialNumber;
 use x509_cert::spki::{SubjectPublicKeyInfoOwned, SubjectPublicKeyInfoRef};
 use x509_cert::time::{Time, Validity};
 
-use super::Misissue;
+use super::CertificateFault;
 use super::identity::{Identity, San};
 use crate::sha256;
 use crate::tsa::{VALID_FROM, VALID_UNTIL, distinguished_name, key_identifier};
@@ -33,10 +33,10 @@ const CODE_SIGNING: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5
 const SERVER_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1");
 /// The extension with log timestamps (RFC 6962, section 3.3).
 const SCT_LIST: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.4.1.11129.2.4.2");
-const FULCIO: &str = "1.3.6.1.4.1.57264.1";
+const FULCIO_OID_PREFIX: &str = "1.3.6.1.4.1.57264.1";
 
 /// A root certificate, an intermediate certificate, and the key of the certificate transparency log.
-pub(crate) struct Authority {
+pub(crate) struct FulcioAuthority {
     root: Certificate,
     intermediate: Certificate,
     key: SigningKey,
@@ -47,17 +47,17 @@ pub(super) fn new_key() -> SigningKey {
     SigningKey::generate()
 }
 
-impl Authority {
-    pub(super) fn generate(name: &str) -> Authority {
+impl FulcioAuthority {
+    pub(super) fn generate(name: &str) -> FulcioAuthority {
         let (root_key, key) = (new_key(), new_key());
         let root_name = distinguished_name(&format!("{name} root"));
         let fixed = |text: &str| text.parse::<DateTime>().expect("a time as in RFC 3339");
         let issue = |issuer: &SigningKey, subject: &SigningKey, role| {
             let key = spki(subject);
-            build(issuer, &key, (fixed(VALID_FROM), fixed(VALID_UNTIL)), &serial(), role)
+            build_certificate(issuer, &key, (fixed(VALID_FROM), fixed(VALID_UNTIL)), &random_serial(), role)
                 .expect("the authority has all a certificate needs")
         };
-        Authority {
+        FulcioAuthority {
             root: issue(
                 &root_key,
                 &root_key,
@@ -95,11 +95,11 @@ impl Authority {
         key: &[u8],
         identity: &Identity,
         lifetime: Duration,
-        misissue: Option<Misissue>,
+        misissue: Option<CertificateFault>,
     ) -> Certificate {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is past 1970");
         let start = match misissue {
-            Some(Misissue::Expired) => now - Duration::from_secs(30 * 24 * 60 * 60),
+            Some(CertificateFault::Expired) => now - Duration::from_secs(30 * 24 * 60 * 60),
             _ => now,
         };
         let whole_seconds = |time: Duration| {
@@ -107,17 +107,18 @@ impl Authority {
         };
         let validity = (whole_seconds(start), whole_seconds(start + lifetime));
         let other = new_key();
-        let signer = if misissue == Some(Misissue::OtherAuthority) { &other } else { &self.key };
-        let log = if misissue == Some(Misissue::OtherLog) { &other } else { &self.ct_key };
-        let usage = if misissue == Some(Misissue::OtherUse) { SERVER_AUTH } else { CODE_SIGNING };
-        let serial = serial();
+        let signer = if misissue == Some(CertificateFault::OtherAuthority) { &other } else { &self.key };
+        let log = if misissue == Some(CertificateFault::OtherLog) { &other } else { &self.ct_key };
+        let usage = if misissue == Some(CertificateFault::OtherUse) { SERVER_AUTH } else { CODE_SIGNING };
+        let serial = random_serial();
         let certificate = |timestamps: Option<Vec<u8>>| {
             let issuer = self.intermediate.tbs_certificate().subject().clone();
             let role = Role::Leaf { issuer, identity, usage, timestamps };
-            build(signer, key, validity, &serial, role).expect("the leaf has all a certificate needs")
+            build_certificate(signer, key, validity, &serial, role)
+                .expect("the leaf has all a certificate needs")
         };
         let without_timestamp = certificate(None);
-        if matches!(misissue, Some(Misissue::NoTimestamp | Misissue::NoLog)) {
+        if matches!(misissue, Some(CertificateFault::NoTimestamp | CertificateFault::NoLog)) {
             return without_timestamp;
         }
         let tbs = without_timestamp.tbs_certificate().to_der().expect("a certificate has a DER form");
@@ -135,12 +136,13 @@ fn timestamp_list(log: &SigningKey, issuer_key_hash: &[u8], tbs: &[u8], time: u6
     let signature: DerSignature = log.sign(&signed);
     // SHA-256, ECDSA
     let timestamp =
-        [&[0][..], &sha256(&spki(log)), &time, &[0, 0], &[4, 3], &prefixed(signature.as_bytes())].concat();
-    prefixed(&prefixed(&timestamp))
+        [&[0][..], &sha256(&spki(log)), &time, &[0, 0], &[4, 3], &with_length_prefix(signature.as_bytes())]
+            .concat();
+    with_length_prefix(&with_length_prefix(&timestamp))
 }
 
 /// Adds the length before the bytes, in 16 bits.
-fn prefixed(bytes: &[u8]) -> Vec<u8> {
+fn with_length_prefix(bytes: &[u8]) -> Vec<u8> {
     let length = u16::try_from(bytes.len()).expect("a timestamp is short").to_be_bytes();
     [&length[..], bytes].concat()
 }
@@ -149,7 +151,7 @@ fn spki(key: &SigningKey) -> Vec<u8> {
     key.verifying_key().to_public_key_der().expect("a P-256 key has a DER form").into_vec()
 }
 
-fn serial() -> [u8; 16] {
+fn random_serial() -> [u8; 16] {
     let mut serial = [0; 16];
     getrandom::fill(&mut serial).expect("the system has randomness");
     // The first byte keeps the number positive and its length constant.
@@ -157,7 +159,7 @@ fn serial() -> [u8; 16] {
     serial
 }
 
-fn build(
+fn build_certificate(
     issuer: &SigningKey,
     key: &[u8],
     (start, end): (DateTime, DateTime),
@@ -233,10 +235,10 @@ impl BuilderProfile for Role<'_> {
                 extensions.push((false, &authority).to_extension(subject, &[])?);
                 extensions.push((true, &SubjectAltName(vec![name])).to_extension(subject, &[])?);
                 // The deprecated extension with the issuer is raw text.
-                extensions.push(extension(1, identity.issuer.as_bytes().to_vec())?);
-                extensions.push(claim(8, &identity.issuer)?);
+                extensions.push(fulcio_extension(1, identity.issuer.as_bytes().to_vec())?);
+                extensions.push(claim_extension(8, &identity.issuer)?);
                 for (number, value) in &identity.claims {
-                    extensions.push(claim(*number, value)?);
+                    extensions.push(claim_extension(*number, value)?);
                 }
                 if let Some(list) = timestamps {
                     let list = OctetString::new(list.as_slice())?.to_der()?;
@@ -252,11 +254,11 @@ impl BuilderProfile for Role<'_> {
     }
 }
 
-fn claim(number: u32, value: &str) -> Result<Extension> {
-    extension(number, Utf8StringRef::new(value)?.to_der()?)
+fn claim_extension(number: u32, value: &str) -> Result<Extension> {
+    fulcio_extension(number, Utf8StringRef::new(value)?.to_der()?)
 }
 
-fn extension(number: u32, value: Vec<u8>) -> Result<Extension> {
-    let extn_id = format!("{FULCIO}.{number}").parse().expect("an object identifier");
+fn fulcio_extension(number: u32, value: Vec<u8>) -> Result<Extension> {
+    let extn_id = format!("{FULCIO_OID_PREFIX}.{number}").parse().expect("an object identifier");
     Ok(Extension { extn_id, critical: false, extn_value: OctetString::new(value)? })
 }

@@ -21,7 +21,7 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    pub(super) fn of(claims: &Value) -> Result<Identity, String> {
+    pub(super) fn from_claims(claims: &Value) -> Result<Identity, String> {
         let text = |name: &str| claims[name].as_str().unwrap_or_default().to_owned();
         let under = |base: &str, name: &str| format!("{base}/{}", text(name));
         let (san, extensions) = if claims["job_workflow_ref"].is_string() {

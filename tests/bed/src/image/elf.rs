@@ -3,8 +3,8 @@
 /// A static ELF64 executable that exits with status 0, for `x86_64` (`amd64`) or `aarch64` (`arm64`).
 pub fn minimal_elf(architecture: &str) -> Vec<u8> {
     match architecture {
-        "x86_64" | "amd64" => executable(EM_X86_64, &X86_64_EXIT),
-        "aarch64" | "arm64" => executable(EM_AARCH64, &AARCH64_EXIT),
+        "x86_64" | "amd64" => build_executable(EM_X86_64, &X86_64_EXIT),
+        "aarch64" | "arm64" => build_executable(EM_AARCH64, &AARCH64_EXIT),
         other => panic!("unsupported architecture: {other}"),
     }
 }
@@ -24,7 +24,7 @@ const BASE: u64 = 0x40_0000;
 /// The largest page of the two architectures.
 const ALIGNMENT: u64 = 0x1_0000;
 
-fn executable(machine: u16, code: &[u8]) -> Vec<u8> {
+fn build_executable(machine: u16, code: &[u8]) -> Vec<u8> {
     let start = u64::from(FILE_HEADER + PROGRAM_HEADER);
     let size = start + code.len() as u64;
     let mut file = Vec::new();

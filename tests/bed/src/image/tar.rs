@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 const BLOCK: usize = 512;
 
 /// An archive of files, given as path, content and mode, with their parent directories.
-pub fn archive(files: &[(&str, &[u8], u32)]) -> Vec<u8> {
+pub fn build_archive(files: &[(&str, &[u8], u32)]) -> Vec<u8> {
     let mut tar = Vec::new();
     let mut directories = BTreeSet::new();
     for (path, content, mode) in files {
@@ -13,16 +13,16 @@ pub fn archive(files: &[(&str, &[u8], u32)]) -> Vec<u8> {
         for (end, _) in path.match_indices('/') {
             let directory = &path[..=end];
             if directories.insert(directory) {
-                entry(&mut tar, directory, b'5', 0o755, &[]);
+                append_entry(&mut tar, directory, b'5', 0o755, &[]);
             }
         }
-        entry(&mut tar, path, b'0', *mode, content);
+        append_entry(&mut tar, path, b'0', *mode, content);
     }
     tar.resize(tar.len() + 2 * BLOCK, 0);
     tar
 }
 
-fn entry(tar: &mut Vec<u8>, path: &str, kind: u8, mode: u32, content: &[u8]) {
+fn append_entry(tar: &mut Vec<u8>, path: &str, kind: u8, mode: u32, content: &[u8]) {
     assert!(path.len() < 100, "{path} is too long for a plain header");
     let mut header = [0; BLOCK];
     let mut field = |offset: usize, text: &str| {

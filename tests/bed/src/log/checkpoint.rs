@@ -14,22 +14,22 @@ const LOG_KEY_TYPE: u8 = 1;
 const WITNESS_KEY_TYPE: u8 = 4;
 
 /// The name and private key of a log or a witness.
-pub(crate) struct Signer {
+pub(crate) struct NoteSigner {
     origin: String,
     key: SigningKey,
     /// If set, signs checkpoints instead of `key`.
     ecdsa: Option<p256::ecdsa::SigningKey>,
 }
 
-impl Signer {
-    pub(crate) fn generate(origin: String) -> Signer {
+impl NoteSigner {
+    pub(crate) fn generate(origin: String) -> NoteSigner {
         let mut seed = [0; 32];
         getrandom::fill(&mut seed).expect("the system has randomness");
-        Signer { origin, key: SigningKey::from_bytes(&seed), ecdsa: None }
+        NoteSigner { origin, key: SigningKey::from_bytes(&seed), ecdsa: None }
     }
 
-    pub(crate) fn generate_ecdsa(origin: String) -> Signer {
-        Signer { ecdsa: Some(p256::ecdsa::SigningKey::generate()), ..Signer::generate(origin) }
+    pub(crate) fn generate_ecdsa(origin: String) -> NoteSigner {
+        NoteSigner { ecdsa: Some(p256::ecdsa::SigningKey::generate()), ..NoteSigner::generate(origin) }
     }
 
     pub(crate) fn origin(&self) -> &str {

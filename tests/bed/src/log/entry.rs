@@ -20,7 +20,7 @@ struct CreateEntryRequest {
 #[derive(Deserialize)]
 struct HashedRekordRequest {
     digest: String,
-    signature: Signed,
+    signature: EntrySignature,
 }
 
 // The fields of serialized structs are sorted by name. Without white space and escapes, this is the canonical
@@ -43,7 +43,7 @@ struct Spec {
 #[derive(Serialize)]
 struct HashedRekord {
     data: Data,
-    signature: Signed,
+    signature: EntrySignature,
 }
 
 #[derive(Serialize)]
@@ -53,7 +53,7 @@ struct Data {
 }
 
 #[derive(Deserialize, Serialize)]
-struct Signed {
+struct EntrySignature {
     content: String,
     verifier: Verifier,
 }
@@ -63,14 +63,14 @@ struct Signed {
 struct Verifier {
     key_details: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    public_key: Option<Raw>,
+    public_key: Option<RawBytes>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    x509_certificate: Option<Raw>,
+    x509_certificate: Option<RawBytes>,
 }
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Raw {
+struct RawBytes {
     raw_bytes: String,
 }
 
@@ -82,7 +82,7 @@ pub(super) fn canonical_body(request: &[u8], skips_validation: bool) -> Result<S
         return Err("invalid type, must be hashedrekord".to_owned());
     };
     if !skips_validation {
-        check(&request).map_err(|reason| format!("invalid hashedrekord request: {reason}"))?;
+        check_request(&request).map_err(|reason| format!("invalid hashedrekord request: {reason}"))?;
     }
     let body = Body {
         api_version: "0.0.2",
@@ -97,8 +97,8 @@ pub(super) fn canonical_body(request: &[u8], skips_validation: bool) -> Result<S
     Ok(serde_json::to_string(&body).expect("strings have a JSON form"))
 }
 
-fn check(request: &HashedRekordRequest) -> Result<(), &'static str> {
-    let digest = bytes(&request.digest)?;
+fn check_request(request: &HashedRekordRequest) -> Result<(), &'static str> {
+    let digest = decode_base64(&request.digest)?;
     if digest.len() != 32 {
         return Err("the digest is not a SHA-256 digest");
     }
@@ -107,18 +107,18 @@ fn check(request: &HashedRekordRequest) -> Result<(), &'static str> {
         return Err("unsupported key details");
     }
     let key = match (&verifier.public_key, &verifier.x509_certificate) {
-        (Some(key), None) => bytes(&key.raw_bytes)?,
-        (None, Some(certificate)) => Certificate::from_der(&bytes(&certificate.raw_bytes)?)
+        (Some(key), None) => decode_base64(&key.raw_bytes)?,
+        (None, Some(certificate)) => Certificate::from_der(&decode_base64(&certificate.raw_bytes)?)
             .and_then(|c| c.tbs_certificate().subject_public_key_info().to_der())
             .map_err(|_| "the certificate is not an X.509 certificate")?,
         _ => return Err("exactly one of public key and certificate is needed"),
     };
     let key = VerifyingKey::from_public_key_der(&key).map_err(|_| "the key is not a P-256 key")?;
-    let signature = Signature::from_der(&bytes(&request.signature.content)?)
+    let signature = Signature::from_der(&decode_base64(&request.signature.content)?)
         .map_err(|_| "the signature is not an ECDSA signature")?;
     key.verify_prehash(&digest, &signature).map_err(|_| "the signature does not verify")
 }
 
-fn bytes(base64: &str) -> Result<Vec<u8>, &'static str> {
+fn decode_base64(base64: &str) -> Result<Vec<u8>, &'static str> {
     STANDARD.decode(base64).map_err(|_| "not base64")
 }

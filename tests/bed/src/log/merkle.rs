@@ -42,18 +42,18 @@ impl Tree {
 
     /// The root over a range of leaves.
     pub fn root_of(&self, leaves: std::ops::Range<usize>) -> Option<Hash> {
-        self.0.get(leaves).map(root)
+        self.0.get(leaves).map(tree_hash)
     }
 
     /// The root of the whole tree.
     pub fn root(&self) -> Hash {
-        root(&self.0)
+        tree_hash(&self.0)
     }
 
     /// The inclusion proof for the leaf at `index`, lowest hash first.
     pub fn inclusion_proof(&self, index: u64) -> Vec<Hash> {
         let mut proof = Vec::new();
-        path(&self.0, index as usize, &mut proof);
+        append_audit_path(&self.0, index as usize, &mut proof);
         proof
     }
 
@@ -65,29 +65,29 @@ impl Tree {
     }
 }
 
-fn root(leaves: &[Hash]) -> Hash {
+fn tree_hash(leaves: &[Hash]) -> Hash {
     match leaves {
         [] => sha256(b""),
         [leaf] => *leaf,
         _ => {
-            let (left, right) = leaves.split_at(split(leaves.len()));
-            node_hash(&root(left), &root(right))
+            let (left, right) = leaves.split_at(split_point(leaves.len()));
+            node_hash(&tree_hash(left), &tree_hash(right))
         }
     }
 }
 
-fn path(leaves: &[Hash], index: usize, proof: &mut Vec<Hash>) {
+fn append_audit_path(leaves: &[Hash], index: usize, proof: &mut Vec<Hash>) {
     if leaves.len() < 2 {
         return;
     }
-    let split = split(leaves.len());
+    let split = split_point(leaves.len());
     let (left, right) = leaves.split_at(split);
     if index < split {
-        path(left, index, proof);
-        proof.push(root(right));
+        append_audit_path(left, index, proof);
+        proof.push(tree_hash(right));
     } else {
-        path(right, index - split, proof);
-        proof.push(root(left));
+        append_audit_path(right, index - split, proof);
+        proof.push(tree_hash(left));
     }
 }
 
@@ -95,24 +95,24 @@ fn path(leaves: &[Hash], index: usize, proof: &mut Vec<Hash>) {
 fn subproof(leaves: &[Hash], size: usize, is_root_known: bool, proof: &mut Vec<Hash>) {
     if size == leaves.len() {
         if !is_root_known {
-            proof.push(root(leaves));
+            proof.push(tree_hash(leaves));
         }
         return;
     }
-    let split = split(leaves.len());
+    let split = split_point(leaves.len());
     let (left, right) = leaves.split_at(split);
     if size <= split {
         subproof(left, size, is_root_known, proof);
-        proof.push(root(right));
+        proof.push(tree_hash(right));
     } else {
         subproof(right, size - split, false, proof);
-        proof.push(root(left));
+        proof.push(tree_hash(left));
     }
 }
 
 /// Verifies a consistency proof between an old and a new tree, each with size and root (RFC 9162, section
 /// 2.1.4.2).
-pub fn has_grown((old, from): (u64, &Hash), (new, to): (u64, &Hash), proof: &[Hash]) -> bool {
+pub fn is_consistent((old, from): (u64, &Hash), (new, to): (u64, &Hash), proof: &[Hash]) -> bool {
     if old == 0 || old == new {
         return proof.is_empty() && (old == 0 || from == to);
     }
@@ -146,7 +146,7 @@ pub fn has_grown((old, from): (u64, &Hash), (new, to): (u64, &Hash), proof: &[Ha
 }
 
 /// The largest power of two smaller than `size`.
-fn split(size: usize) -> usize {
+fn split_point(size: usize) -> usize {
     size.next_power_of_two() / 2
 }
 
@@ -154,7 +154,7 @@ fn split(size: usize) -> usize {
 mod tests {
     use super::*;
 
-    fn hex(bytes: &[u8]) -> String {
+    fn to_hex(bytes: &[u8]) -> String {
         bytes.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn roots_match_the_reference_implementation() {
         assert_eq!(
-            hex(&Tree::default().root()),
+            to_hex(&Tree::default().root()),
             "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
         );
         let leaves: [(&[u8], &str); 8] = [
@@ -184,13 +184,13 @@ mod tests {
         let mut tree = Tree::default();
         for (leaf, root) in leaves {
             tree.add(leaf_hash(leaf));
-            assert_eq!(hex(&tree.root()), root, "size {}", tree.size());
+            assert_eq!(to_hex(&tree.root()), root, "size {}", tree.size());
         }
     }
 
     /// Verifies an inclusion proof with the iterative algorithm of RFC 9162, section 2.1.3.2, which is
     /// independent of the recursion that makes the proofs.
-    fn verifies(index: u64, size: u64, leaf: Hash, proof: &[Hash], root: Hash) -> bool {
+    fn is_included(index: u64, size: u64, leaf: Hash, proof: &[Hash], root: Hash) -> bool {
         if index >= size {
             return false;
         }
@@ -227,11 +227,17 @@ mod tests {
             for (old, from) in (0..).zip(&roots).skip(1) {
                 let proof = tree.consistency_proof(old);
                 let to = &roots[roots.len() - 1];
-                assert!(has_grown((old, from), (new, to), &proof), "{old} to {new}");
-                assert!(!has_grown((old, &[7; 32]), (new, to), &proof), "{old} to {new}, another old root");
+                assert!(is_consistent((old, from), (new, to), &proof), "{old} to {new}");
+                assert!(
+                    !is_consistent((old, &[7; 32]), (new, to), &proof),
+                    "{old} to {new}, another old root"
+                );
                 if old < new {
-                    assert!(!has_grown((old, from), (new, from), &proof), "{old} to {new}, another new root");
-                    assert!(!has_grown((old, from), (new, to), &[]), "{old} to {new}, no proof");
+                    assert!(
+                        !is_consistent((old, from), (new, from), &proof),
+                        "{old} to {new}, another new root"
+                    );
+                    assert!(!is_consistent((old, from), (new, to), &[]), "{old} to {new}, no proof");
                 }
             }
         }
@@ -248,14 +254,14 @@ mod tests {
             let root = tree.root();
             for (index, leaf) in (0..).zip(&leaves) {
                 let proof = tree.inclusion_proof(index);
-                assert!(verifies(index, size, *leaf, &proof, root), "{index} of {size}");
+                assert!(is_included(index, size, *leaf, &proof, root), "{index} of {size}");
                 assert!(
-                    !verifies(index, size, leaf_hash(b"other"), &proof, root),
+                    !is_included(index, size, leaf_hash(b"other"), &proof, root),
                     "{index} of {size}, another leaf"
                 );
                 if size > 1 {
                     assert!(
-                        !verifies((index + 1) % size, size, *leaf, &proof, root),
+                        !is_included((index + 1) % size, size, *leaf, &proof, root),
                         "{index} of {size}, another index"
                     );
                 }

@@ -1,10 +1,10 @@
 //! Tiles of the log (C2SP `tlog-tiles`).
 
-use super::State;
+use super::LogState;
 
 const TILE_WIDTH: usize = 256;
 
-impl State {
+impl LogState {
     /// The content of the tile at a path such as `0/x001/067.p/12` or `entries/000`. A full tile has no
     /// partial versions.
     pub(super) fn tile(&self, path: &str) -> Option<Vec<u8>> {

@@ -9,8 +9,8 @@ use http::header::{AUTHORIZATION, HOST, WWW_AUTHENTICATE};
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::json;
 
-use crate::server::{OverTls, answer};
-use crate::{base64, basic};
+use crate::server::{OverTls, typed_response};
+use crate::{base64, basic_auth};
 
 /// The credentials that a registry requires.
 #[derive(Clone, Debug)]
@@ -47,24 +47,28 @@ struct Token {
     valid_until: Instant,
 }
 
-pub(super) struct Access {
+pub(super) struct AccessControl {
     auth: Auth,
     tokens: Mutex<HashMap<String, Token>>,
     /// The identity token, which replaces the user's password in POST requests for tokens.
     identity: String,
 }
 
-impl Access {
-    pub(super) fn new(auth: Auth) -> Access {
-        Access { auth, tokens: Mutex::default(), identity: random() }
+impl AccessControl {
+    pub(super) fn new(auth: Auth) -> AccessControl {
+        AccessControl { auth, tokens: Mutex::default(), identity: random_token() }
     }
 
-    pub(super) fn identity(&self) -> &str {
+    pub(super) fn identity_token(&self) -> &str {
         &self.identity
     }
 
     /// Returns a challenge, unless the request has sufficient credentials.
-    pub(super) fn refuse(&self, request: &Request<Bytes>, host: &str) -> Option<Response<Bytes>> {
+    pub(super) fn challenge_if_needed(
+        &self,
+        request: &Request<Bytes>,
+        host: &str,
+    ) -> Option<Response<Bytes>> {
         let sent = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         match &self.auth {
             Auth::None => None,
@@ -72,16 +76,16 @@ impl Access {
                 if sent.is_some_and(|sent| is_basic(sent, user, password)) {
                     return None;
                 }
-                Some(challenge("Basic realm=\"quorate-bed\""))
+                Some(challenge_response("Basic realm=\"quorate-bed\""))
             }
             Auth::Bearer { .. } => {
-                let needed = needed(request);
+                let needed = needed_scopes(request);
                 let refusal = match sent.and_then(|sent| sent.strip_prefix("Bearer ")) {
                     None => "",
-                    Some(token) => match self.valid(token) {
+                    Some(token) => match self.find_valid_token(token) {
                         None => ",error=\"invalid_token\"",
                         Some(token) if token.everything => return None,
-                        Some(token) if token.grants.is_superset(&split(&needed)) => return None,
+                        Some(token) if token.grants.is_superset(&to_grants(&needed)) => return None,
                         Some(_) => ",error=\"insufficient_scope\"",
                     },
                 };
@@ -90,16 +94,18 @@ impl Access {
                 } else {
                     format!(",scope=\"{}\"", needed.join(" "))
                 };
-                let realm = realm(request, host);
-                Some(challenge(&format!("Bearer realm=\"{realm}\",service=\"{host}\"{scope}{refusal}")))
+                let realm = realm_url(request, host);
+                Some(challenge_response(&format!(
+                    "Bearer realm=\"{realm}\",service=\"{host}\"{scope}{refusal}"
+                )))
             }
         }
     }
 
     /// Handles a request to the token endpoint.
-    pub(super) fn token(&self, request: &Request<Bytes>) -> Response<Bytes> {
+    pub(super) fn serve_token(&self, request: &Request<Bytes>) -> Response<Bytes> {
         let Auth::Bearer { user, password, lifetime, anonymous_pull } = &self.auth else {
-            return error(StatusCode::NOT_FOUND, "UNSUPPORTED", "no tokens are needed");
+            return error_response(StatusCode::NOT_FOUND, "UNSUPPORTED", "no tokens are needed");
         };
         if request.method() == Method::POST {
             return self.token_for_identity(request, *lifetime);
@@ -108,20 +114,26 @@ impl Access {
             None if *anonymous_pull => false,
             Some(sent) if sent.to_str().is_ok_and(|s| is_basic(s, user, password)) => true,
             _ => {
-                return error(StatusCode::UNAUTHORIZED, "UNAUTHORIZED", "wrong user name or password");
+                return error_response(
+                    StatusCode::UNAUTHORIZED,
+                    "UNAUTHORIZED",
+                    "wrong user name or password",
+                );
             }
         };
         let query = request.uri().query().unwrap_or_default();
         // Scopes that the user lacks are silently omitted, as the protocol requires.
-        let grants =
-            scopes(query.as_bytes()).into_iter().filter(|(_, action)| known || action == "pull").collect();
-        let token = self.issue(grants, false, *lifetime);
+        let grants = parse_scopes(query.as_bytes())
+            .into_iter()
+            .filter(|(_, action)| known || action == "pull")
+            .collect();
+        let token = self.issue_token(grants, false, *lifetime);
         let body = json!({
             "token": token,
             "access_token": token,
             "expires_in": lifetime.as_secs().max(1),
         });
-        answer(StatusCode::OK, "application/json", body.to_string())
+        typed_response(StatusCode::OK, "application/json", body.to_string())
     }
 
     /// Issues a token for an identity token (OAuth2). The response has only `access_token`, not `token`.
@@ -131,73 +143,73 @@ impl Access {
         if given("grant_type") != "refresh_token"
             || ["service", "client_id"].iter().any(|n| given(n).is_empty())
         {
-            return error(StatusCode::BAD_REQUEST, "UNSUPPORTED", "invalid_request");
+            return error_response(StatusCode::BAD_REQUEST, "UNSUPPORTED", "invalid_request");
         }
         if given("refresh_token") != self.identity {
-            return error(StatusCode::UNAUTHORIZED, "UNAUTHORIZED", "wrong identity token");
+            return error_response(StatusCode::UNAUTHORIZED, "UNAUTHORIZED", "wrong identity token");
         }
-        let token = self.issue(scopes(request.body()), false, lifetime);
+        let token = self.issue_token(parse_scopes(request.body()), false, lifetime);
         let body = json!({
             "access_token": token,
             "refresh_token": self.identity,
             "scope": given("scope"),
             "expires_in": lifetime.as_secs().max(1),
         });
-        answer(StatusCode::OK, "application/json", body.to_string())
+        typed_response(StatusCode::OK, "application/json", body.to_string())
     }
 
     /// An `Authorization` header with full access.
-    pub(super) fn full(&self) -> Option<String> {
+    pub(super) fn full_authorization(&self) -> Option<String> {
         match &self.auth {
             Auth::None => None,
-            Auth::Basic { user, password } => Some(basic(user, password)),
+            Auth::Basic { user, password } => Some(basic_auth(user, password)),
             Auth::Bearer { .. } => {
                 let hour = Duration::from_secs(3600);
-                Some(format!("Bearer {}", self.issue(HashSet::new(), true, hour)))
+                Some(format!("Bearer {}", self.issue_token(HashSet::new(), true, hour)))
             }
         }
     }
 
-    pub(super) fn expire(&self) {
+    pub(super) fn expire_tokens(&self) {
         self.tokens.lock().expect("no token panics").clear();
     }
 
-    fn issue(&self, grants: HashSet<Grant>, everything: bool, lifetime: Duration) -> String {
-        let name = random();
+    fn issue_token(&self, grants: HashSet<Grant>, everything: bool, lifetime: Duration) -> String {
+        let name = random_token();
         let token = Token { grants, everything, valid_until: Instant::now() + lifetime };
         let mut tokens = self.tokens.lock().expect("no token panics");
         tokens.insert(name.clone(), token);
         name
     }
 
-    fn valid(&self, name: &str) -> Option<Token> {
+    fn find_valid_token(&self, name: &str) -> Option<Token> {
         let tokens = self.tokens.lock().expect("no token panics");
         let token = tokens.get(name)?;
         (Instant::now() < token.valid_until).then(|| token.clone())
     }
 }
 
-fn random() -> String {
+fn random_token() -> String {
     let mut random = [0; 24];
     getrandom::fill(&mut random).expect("the system has randomness");
     base64(random)
 }
 
 /// The scopes in a query or form. One parameter can have several.
-fn scopes(parameters: &[u8]) -> HashSet<Grant> {
+fn parse_scopes(parameters: &[u8]) -> HashSet<Grant> {
     let scopes: Vec<String> = form_urlencoded::parse(parameters)
         .filter(|(name, _)| name == "scope")
         .flat_map(|(_, value)| value.split(' ').map(str::to_owned).collect::<Vec<_>>())
         .collect();
-    split(&scopes)
+    to_grants(&scopes)
 }
 
 fn is_basic(sent: &str, user: &str, password: &str) -> bool {
-    sent == basic(user, password)
+    sent == basic_auth(user, password)
 }
 
 /// The URL of the token endpoint: on the host of the request if it came over TLS.
-fn realm(request: &Request<Bytes>, host: &str) -> String {
+fn realm_url(request: &Request<Bytes>, host: &str) -> String {
     if request.extensions().get::<OverTls>().is_none() {
         return format!("http://{host}/token");
     }
@@ -208,8 +220,8 @@ fn realm(request: &Request<Bytes>, host: &str) -> String {
 }
 
 /// The scopes that a request needs, in the form of a challenge.
-fn needed(request: &Request<Bytes>) -> Vec<String> {
-    let Some(repository) = repository(request.uri().path()) else {
+fn needed_scopes(request: &Request<Bytes>) -> Vec<String> {
+    let Some(repository) = find_repository(request.uri().path()) else {
         return Vec::new();
     };
     let actions = match *request.method() {
@@ -228,14 +240,14 @@ fn needed(request: &Request<Bytes>) -> Vec<String> {
     scopes
 }
 
-fn repository(path: &str) -> Option<&str> {
+fn find_repository(path: &str) -> Option<&str> {
     let rest = path.strip_prefix("/v2/")?;
     let end =
         ["/manifests/", "/blobs/", "/tags/list", "/referrers/"].iter().find_map(|part| rest.rfind(part))?;
     Some(&rest[..end])
 }
 
-fn split(scopes: &[String]) -> HashSet<Grant> {
+fn to_grants(scopes: &[String]) -> HashSet<Grant> {
     let mut grants = HashSet::new();
     for scope in scopes {
         // Repository names can contain a colon before a registry's port.
@@ -249,14 +261,14 @@ fn split(scopes: &[String]) -> HashSet<Grant> {
     grants
 }
 
-fn challenge(value: &str) -> Response<Bytes> {
-    let mut response = error(StatusCode::UNAUTHORIZED, "UNAUTHORIZED", "authentication required");
+fn challenge_response(value: &str) -> Response<Bytes> {
+    let mut response = error_response(StatusCode::UNAUTHORIZED, "UNAUTHORIZED", "authentication required");
     let value = HeaderValue::from_str(value).expect("a challenge is a header value");
     response.headers_mut().insert(WWW_AUTHENTICATE, value);
     response
 }
 
-fn error(status: StatusCode, code: &str, message: &str) -> Response<Bytes> {
+fn error_response(status: StatusCode, code: &str, message: &str) -> Response<Bytes> {
     let body = json!({"errors": [{"code": code, "message": message, "detail": null}]});
-    answer(status, "application/json", body.to_string())
+    typed_response(status, "application/json", body.to_string())
 }

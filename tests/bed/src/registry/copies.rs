@@ -7,18 +7,18 @@ use axum::Router;
 use http::{Method, Request, Response};
 
 use super::extras::without_body;
-use crate::server::call;
+use crate::server::call_service;
 
 /// The path of each copy, and the path of its manifest by digest. Both are `/v2/<name>/manifests/<reference>`.
 #[derive(Default)]
-pub(super) struct Copies(Mutex<HashMap<String, String>>);
+pub(super) struct ManifestCopies(Mutex<HashMap<String, String>>);
 
-impl Copies {
+impl ManifestCopies {
     /// Records the copies that a request made or deleted. Deletes each manifest that lost its last copy.
     pub(super) async fn update<B>(&self, router: &Router, request: &Request<()>, response: &Response<B>) {
         if response.status().is_success() {
             for manifest in self.record(request, response) {
-                call(router.clone(), without_body(Method::DELETE, &manifest)).await;
+                call_service(router.clone(), without_body(Method::DELETE, &manifest)).await;
             }
         }
     }

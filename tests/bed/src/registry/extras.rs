@@ -11,19 +11,19 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 
 use super::RegistryOptions;
-use super::copies::Copies;
-use crate::server::{answer, call};
+use super::copies::ManifestCopies;
+use crate::server::{call_service, typed_response};
 
 /// The state that these features need.
 #[derive(Default)]
-pub(super) struct Extras {
+pub(super) struct OptionalFeatures {
     /// The paths `/v2/<name>/manifests/<tag>` of deleted tags.
     removed: Mutex<HashSet<String>>,
-    pub(super) copies: Copies,
+    pub(super) copies: ManifestCopies,
 }
 
-impl Extras {
-    pub(super) async fn answer(
+impl OptionalFeatures {
+    pub(super) async fn serve(
         &self,
         router: &Router,
         options: &RegistryOptions,
@@ -40,25 +40,27 @@ impl Extras {
             && options.mount
         {
             let blob = format!("/v2/{repository}/blobs/{digest}");
-            if call(router.clone(), without_body(Method::HEAD, &blob)).await.status() == StatusCode::OK {
+            if call_service(router.clone(), without_body(Method::HEAD, &blob)).await.status()
+                == StatusCode::OK
+            {
                 // The blob store is shared by all repositories, so there is nothing to copy.
-                let mut response = answer(StatusCode::CREATED, "text/plain", "");
+                let mut response = typed_response(StatusCode::CREATED, "text/plain", "");
                 let here = path.replace("uploads/", digest);
-                response.headers_mut().insert(LOCATION, value(&here));
-                response.headers_mut().insert("docker-content-digest", value(digest));
+                response.headers_mut().insert(LOCATION, header_value(&here));
+                response.headers_mut().insert("docker-content-digest", header_value(digest));
                 return response;
             }
         }
         let tags = parameters("tag");
         if *request.method() == Method::PUT && options.tag_parameters && !tags.is_empty() {
-            let mut response = call(router.clone(), with_path(&request, &path)).await;
+            let mut response = call_service(router.clone(), with_path(&request, &path)).await;
             if response.status() == StatusCode::CREATED {
                 let (manifests, _) = path.rsplit_once('/').expect("a manifest has a path");
                 for tag in tags {
                     let path = format!("{manifests}/{tag}");
-                    call(router.clone(), with_path(&request, &path)).await;
+                    call_service(router.clone(), with_path(&request, &path)).await;
                     self.removed().remove(&path);
-                    response.headers_mut().append("oci-tag", value(&tag));
+                    response.headers_mut().append("oci-tag", header_value(&tag));
                 }
             }
             return response;
@@ -66,30 +68,30 @@ impl Extras {
         let is_tag = path.contains("/manifests/") && !path.contains("/manifests/sha256:");
         if is_tag && *request.method() == Method::PUT {
             let exists = !self.removed().contains(&path)
-                && call(router.clone(), without_body(Method::GET, &path)).await.status().is_success();
+                && call_service(router.clone(), without_body(Method::GET, &path)).await.status().is_success();
             if options.immutable_tags && exists {
                 let why = "it cannot be overwritten because the repository is immutable";
                 let body = json!({"errors": [{"code": "TAG_INVALID", "message": why}]});
-                return answer(StatusCode::BAD_REQUEST, "application/json", body.to_string());
+                return typed_response(StatusCode::BAD_REQUEST, "application/json", body.to_string());
             }
             self.removed().remove(&path);
         }
         if is_tag && self.removed().contains(&path) {
-            return unknown();
+            return manifest_unknown();
         }
         if is_tag && *request.method() == Method::DELETE && options.tag_deletion {
-            let found = call(router.clone(), without_body(Method::GET, &path)).await;
+            let found = call_service(router.clone(), without_body(Method::GET, &path)).await;
             if !found.status().is_success() {
-                return unknown();
+                return manifest_unknown();
             }
             if options.tag_deletion_removes_manifest {
                 let digest = found.headers()["docker-content-digest"].to_str().expect("a digest is text");
                 delete_with_referrers(router, &path, digest).await;
             }
             self.removed().insert(path);
-            return answer(StatusCode::ACCEPTED, "text/plain", "");
+            return typed_response(StatusCode::ACCEPTED, "text/plain", "");
         }
-        let mut response = call(router.clone(), request).await;
+        let mut response = call_service(router.clone(), request).await;
         if let Some(repository) = path.strip_suffix("/tags/list")
             && response.status() == StatusCode::OK
         {
@@ -119,13 +121,14 @@ impl Extras {
 async fn delete_with_referrers(router: &Router, path: &str, digest: &str) {
     let (manifests, _) = path.rsplit_once('/').expect("a manifest has a path");
     let list = format!("{}/referrers/{digest}", manifests.trim_end_matches("/manifests"));
-    let list = call(router.clone(), without_body(Method::GET, &list)).await;
+    let list = call_service(router.clone(), without_body(Method::GET, &list)).await;
     let list: Value = serde_json::from_slice(list.body()).expect("a list of referrers is JSON");
     let referrers =
         list["manifests"].as_array().into_iter().flatten().filter_map(|entry| entry["digest"].as_str());
     for digest in referrers.chain([digest]) {
         let response =
-            call(router.clone(), without_body(Method::DELETE, &format!("{manifests}/{digest}"))).await;
+            call_service(router.clone(), without_body(Method::DELETE, &format!("{manifests}/{digest}")))
+                .await;
         assert!(response.status().is_success(), "{digest}: {}", response.status());
     }
 }
@@ -144,11 +147,11 @@ pub(super) fn without_body(method: Method, path: &str) -> Request<Bytes> {
     request
 }
 
-fn value(text: &str) -> HeaderValue {
+fn header_value(text: &str) -> HeaderValue {
     HeaderValue::from_str(text).expect("a path, digest or tag is a header value")
 }
 
-fn unknown() -> Response<Bytes> {
+fn manifest_unknown() -> Response<Bytes> {
     let body = json!({"errors": [{"code": "MANIFEST_UNKNOWN", "message": "manifest unknown"}]});
-    answer(StatusCode::NOT_FOUND, "application/json", body.to_string())
+    typed_response(StatusCode::NOT_FOUND, "application/json", body.to_string())
 }

@@ -6,24 +6,27 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::{Value, json};
 
 use super::RegistryOptions;
-use crate::server::answer;
+use crate::server::typed_response;
 
 const OCI_INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const OCI_MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
 /// Returns the response to a request that must not reach the registry.
-pub(super) fn before(request: &Request<Bytes>, options: &RegistryOptions) -> Option<Response<Bytes>> {
+pub(super) fn intercept_request(
+    request: &Request<Bytes>,
+    options: &RegistryOptions,
+) -> Option<Response<Bytes>> {
     if is_upload(request) && options.upload_limit.is_some_and(|most| request.body().len() > most) {
-        return Some(answer(StatusCode::PAYLOAD_TOO_LARGE, "text/plain", ""));
+        return Some(typed_response(StatusCode::PAYLOAD_TOO_LARGE, "text/plain", ""));
     }
     (!options.referrers && is_referrers(request)).then(|| {
         // Plain text instead of a JSON error, because distribution 2.8.2 has no such route.
-        answer(StatusCode::NOT_FOUND, "text/plain; charset=utf-8", "404 page not found\n")
+        typed_response(StatusCode::NOT_FOUND, "text/plain; charset=utf-8", "404 page not found\n")
     })
 }
 
 /// Changes the registry's response according to the options.
-pub(super) fn after(
+pub(super) fn adjust_response(
     request: &Request<()>,
     mut response: Response<Bytes>,
     options: &RegistryOptions,
@@ -38,7 +41,7 @@ pub(super) fn after(
         response.headers_mut().insert("oci-chunk-max-length", HeaderValue::from(most));
     }
     if options.strict_accept
-        && let Some(refusal) = unacceptable(request, &response)
+        && let Some(refusal) = refuse_unaccepted_type(request, &response)
     {
         return refusal;
     }
@@ -46,7 +49,7 @@ pub(super) fn after(
         && is_referrers(request)
         && response.status() == StatusCode::OK
     {
-        return page(request, response, size);
+        return paginate_referrers(request, response, size);
     }
     response
 }
@@ -59,7 +62,7 @@ fn is_upload<B>(request: &Request<B>) -> bool {
     request.uri().path().contains("/blobs/uploads/")
 }
 
-fn unacceptable(request: &Request<()>, response: &Response<Bytes>) -> Option<Response<Bytes>> {
+fn refuse_unaccepted_type(request: &Request<()>, response: &Response<Bytes>) -> Option<Response<Bytes>> {
     let read = matches!(*request.method(), Method::GET | Method::HEAD);
     if !read || !request.uri().path().contains("/manifests/") || !response.status().is_success() {
         return None;
@@ -79,10 +82,11 @@ fn unacceptable(request: &Request<()>, response: &Response<Bytes>) -> Option<Res
         // distribution 2.8.2 does not support wildcards.
         .any(|range| range.split(';').next().unwrap_or_default().trim() == media_type);
     let body = json!({"errors": [{"code": "MANIFEST_UNKNOWN", "message": message}]});
-    (!accepted).then(|| answer(StatusCode::NOT_FOUND, "application/json; charset=utf-8", body.to_string()))
+    (!accepted)
+        .then(|| typed_response(StatusCode::NOT_FOUND, "application/json; charset=utf-8", body.to_string()))
 }
 
-fn page(request: &Request<()>, response: Response<Bytes>, size: usize) -> Response<Bytes> {
+fn paginate_referrers(request: &Request<()>, response: Response<Bytes>, size: usize) -> Response<Bytes> {
     let (mut head, body) = response.into_parts();
     let mut index: Value = serde_json::from_slice(&body).expect("a referrers answer is an index");
     let all = index["manifests"].as_array().cloned().unwrap_or_default();

@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::{Store, StoredManifest};
-use crate::fault::Answer;
+use crate::fault::CannedResponse;
 use crate::image::digest;
-use crate::manual::Exchange;
+use crate::manual_server::Exchange;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
@@ -44,37 +44,37 @@ impl<'a> Resource<'a> {
 
 impl Store {
     /// Processes a request, and returns the response.
-    pub fn serve(&mut self, request: &Exchange) -> Answer {
+    pub fn serve(&mut self, request: &Exchange) -> CannedResponse {
         let found = Resource::parse(&request.path).filter(|(name, _)| self.repositories.contains_key(*name));
-        let Some((name, resource)) = found else { return error(404, "NAME_UNKNOWN") };
+        let Some((name, resource)) = found else { return error_response(404, "NAME_UNKNOWN") };
         let repository = self.repository(name);
         match (request.method.as_str(), resource) {
             ("GET" | "HEAD", Resource::Tag(reference) | Resource::Manifest(reference)) => {
                 match repository.find(reference) {
-                    Some(found) => content(&found.digest, &found.media_type, &found.bytes),
-                    None => error(404, "MANIFEST_UNKNOWN"),
+                    Some(found) => content_response(&found.digest, &found.media_type, &found.bytes),
+                    None => error_response(404, "MANIFEST_UNKNOWN"),
                 }
             }
             ("GET" | "HEAD", Resource::Blob(digest)) => match repository.blobs.get(digest) {
-                Some(bytes) => content(digest, "application/octet-stream", bytes),
-                None => error(404, "BLOB_UNKNOWN"),
+                Some(bytes) => content_response(digest, "application/octet-stream", bytes),
+                None => error_response(404, "BLOB_UNKNOWN"),
             },
             ("GET", Resource::Tags) => {
                 let list = json!({"name": name, "tags": repository.tags.keys().collect::<Vec<_>>()});
-                Answer::status(200).body("application/json", list.to_string())
+                CannedResponse::status(200).body("application/json", list.to_string())
             }
             ("GET", Resource::Referrers(subject)) => self.list_referrers(name, subject),
             ("PUT", Resource::Tag(reference) | Resource::Manifest(reference)) => {
                 self.push_manifest(name, reference, request)
             }
             ("POST" | "PUT", Resource::Upload) => self.push_blob(name, request),
-            _ => error(405, "UNSUPPORTED"),
+            _ => error_response(405, "UNSUPPORTED"),
         }
     }
 
-    fn list_referrers(&self, name: &str, subject: &str) -> Answer {
+    fn list_referrers(&self, name: &str, subject: &str) -> CannedResponse {
         if !self.has_referrers_api() {
-            return Answer::status(404).body("text/plain", "404 page not found\n");
+            return CannedResponse::status(404).body("text/plain", "404 page not found\n");
         }
         let manifests = self.repository(name).manifests.values();
         let referrers: Vec<Value> = manifests
@@ -90,58 +90,59 @@ impl Store {
             })
             .collect();
         let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": referrers});
-        Answer::status(200).body(INDEX, index.to_string())
+        CannedResponse::status(200).body(INDEX, index.to_string())
     }
 
-    fn push_manifest(&mut self, name: &str, reference: &str, request: &Exchange) -> Answer {
+    fn push_manifest(&mut self, name: &str, reference: &str, request: &Exchange) -> CannedResponse {
         let has_referrers = self.has_referrers_api();
         let repository = self.repository_mut(name);
         let manifest = StoredManifest::new(&request.content_type, request.body.clone());
         if !manifest.json.is_object() || reference.contains(':') && reference != manifest.digest {
-            return error(400, "MANIFEST_INVALID");
+            return error_response(400, "MANIFEST_INVALID");
         }
         let mut blobs = manifest.config().into_iter().chain(manifest.list_digests("layers"));
         if !blobs.all(|blob| repository.blobs.contains_key(blob))
             || !manifest.children().all(|child| repository.manifests.contains_key(child))
         {
-            return error(400, "MANIFEST_BLOB_UNKNOWN");
+            return error_response(400, "MANIFEST_BLOB_UNKNOWN");
         }
         repository.put_manifest(reference, manifest.clone());
-        let response = created(name, "manifests", &manifest.digest);
+        let response = created_response(name, "manifests", &manifest.digest);
         match manifest.subject() {
             Some(subject) if has_referrers => response.header("oci-subject", subject),
             _ => response,
         }
     }
 
-    fn push_blob(&mut self, name: &str, request: &Exchange) -> Answer {
+    fn push_blob(&mut self, name: &str, request: &Exchange) -> CannedResponse {
         let mount = request.parameter("from").zip(request.parameter("mount"));
         let mounted = mount.and_then(|(from, blob)| self.repositories.get(&from)?.blobs.get(&blob).cloned());
         let bytes = match (mounted, request.parameter("digest")) {
             (Some(bytes), _) => bytes,
             (None, Some(stated)) if stated == digest(&request.body) => request.body.clone(),
-            (None, Some(_)) => return error(400, "DIGEST_INVALID"),
+            (None, Some(_)) => return error_response(400, "DIGEST_INVALID"),
             (None, None) => {
-                return Answer::status(202).header("location", &format!("/v2/{name}/blobs/uploads/1"));
+                return CannedResponse::status(202)
+                    .header("location", &format!("/v2/{name}/blobs/uploads/1"));
             }
         };
         let digest = digest(&bytes);
         self.repository_mut(name).blobs.insert(digest.clone(), bytes);
-        created(name, "blobs", &digest)
+        created_response(name, "blobs", &digest)
     }
 }
 
-fn content(digest: &str, media_type: &str, bytes: &[u8]) -> Answer {
-    let response = Answer::status(200).header("docker-content-digest", digest);
+fn content_response(digest: &str, media_type: &str, bytes: &[u8]) -> CannedResponse {
+    let response = CannedResponse::status(200).header("docker-content-digest", digest);
     response.header("content-length", &bytes.len().to_string()).body(media_type, bytes)
 }
 
-fn created(name: &str, kind: &str, digest: &str) -> Answer {
+fn created_response(name: &str, kind: &str, digest: &str) -> CannedResponse {
     let location = format!("/v2/{name}/{kind}/{digest}");
-    Answer::status(201).header("location", &location).header("docker-content-digest", digest)
+    CannedResponse::status(201).header("location", &location).header("docker-content-digest", digest)
 }
 
-fn error(status: u16, code: &str) -> Answer {
+fn error_response(status: u16, code: &str) -> CannedResponse {
     let body = json!({"errors": [{"code": code, "message": code.to_lowercase().replace('_', " ")}]});
-    Answer::status(status).body("application/json", body.to_string())
+    CannedResponse::status(status).body("application/json", body.to_string())
 }

@@ -41,8 +41,8 @@ impl Chain {
         let root_key = SigningKey::generate();
         let key = SigningKey::generate();
         let root_name = distinguished_name(&format!("{name} root"));
-        let root = issue(&root_key, &root_key, Role::Root(root_name.clone()));
-        let leaf = issue(&root_key, &key, Role::Leaf(root_name, distinguished_name(name)));
+        let root = issue_certificate(&root_key, &root_key, Role::Root(root_name.clone()));
+        let leaf = issue_certificate(&root_key, &key, Role::Leaf(root_name, distinguished_name(name)));
         Chain {
             root: root.expect("the root has all a certificate needs"),
             leaf: leaf.expect("the leaf has all a certificate needs"),
@@ -60,7 +60,7 @@ pub(crate) fn distinguished_name(common_name: &str) -> Name {
     Name::from_str(&format!("CN={common_name},O=quorate-bed")).expect("a name without commas")
 }
 
-fn issue(issuer: &SigningKey, subject: &SigningKey, role: Role) -> Result<Certificate> {
+fn issue_certificate(issuer: &SigningKey, subject: &SigningKey, role: Role) -> Result<Certificate> {
     let mut serial = [0; 16];
     getrandom::fill(&mut serial).expect("the system has randomness");
     // The first byte keeps the number positive and its length constant.

@@ -132,16 +132,16 @@ pub(super) fn respond(
 ) -> Result<Vec<u8>, String> {
     let request =
         TimeStampReq::from_der(request).map_err(|error| format!("not a timestamp request: {error}"))?;
-    check(&request)?;
+    check_request(&request)?;
     let reply = TimeStampResp {
         status: PkiStatusInfo { status: 0 },
-        time_stamp_token: sign(request, chain, serial, time)
+        time_stamp_token: sign_token(request, chain, serial, time)
             .map_err(|error| format!("this time cannot be certified: {error}"))?,
     };
     Ok(reply.to_der().expect("a token has a DER form"))
 }
 
-fn check(request: &TimeStampReq) -> Result<(), String> {
+fn check_request(request: &TimeStampReq) -> Result<(), String> {
     let imprint = &request.message_imprint;
     let length = match imprint.hash_algorithm.oid {
         SHA_256 => 32,
@@ -164,7 +164,12 @@ fn check(request: &TimeStampReq) -> Result<(), String> {
     Ok(())
 }
 
-fn sign(request: TimeStampReq, chain: &Chain, serial: u64, time: SystemTime) -> der::Result<ContentInfo> {
+fn sign_token(
+    request: TimeStampReq,
+    chain: &Chain,
+    serial: u64,
+    time: SystemTime,
+) -> der::Result<ContentInfo> {
     let info = TstInfo {
         version: 1,
         policy: POLICY,

@@ -6,8 +6,8 @@ use super::{Feature, Generator, order_builders};
 use crate::histories::faults::{Failure, Fault, LASTING, Requests, Trigger};
 use crate::histories::git::{Commit, GitRef, Version};
 use crate::histories::steps::{
-    Action, BUILDERS, Build, Checker, Meanwhile, Place, PolicyEdit, PromoteOption, Promotion, PushMethod,
-    RegistryEdit, Step,
+    Action, BUILDERS, Build, Checker, ConcurrentEvent, PolicyEdit, PromoteOption, Promotion, PushMethod,
+    RegistryEdit, RepositoryRole, Step,
 };
 
 /// A false vote can state this version, or this commit. Both are newer than all builds.
@@ -61,7 +61,7 @@ impl Generator {
         let other = self.pick_other_build(build);
         self.edit_registry(build, RegistryEdit::DeleteTag("latest".to_owned()));
         let step = Box::new(Step::new(other, Action::Promote(Promotion::of_candidate(other))));
-        let meanwhile = Meanwhile::Rival { step, after: self.random.draw_below(30) };
+        let meanwhile = ConcurrentEvent::Rival { step, after: self.random.draw_below(30) };
         self.add_with_fault(
             build,
             Action::Promote(Promotion { meanwhile, ..Promotion::of_candidate(build) }),
@@ -74,7 +74,10 @@ impl Generator {
         if self.random.has_chance(60) {
             self.add(
                 build,
-                Action::Promote(Promotion { target: Place::Mirror, ..Promotion::of_candidate(build) }),
+                Action::Promote(Promotion {
+                    target: RepositoryRole::Mirror,
+                    ..Promotion::of_candidate(build)
+                }),
             );
         } else {
             self.edit_registry(build, RegistryEdit::CopyToMirror(tag.clone()));
@@ -88,13 +91,14 @@ impl Generator {
         let fault =
             self.random.has_chance(35).then_some(Fault::Failure { trigger, failure, attempts: LASTING });
         let checker = self.random.pick(&[Checker::Verify, Checker::Verify, Checker::Node, Checker::Webhook]);
-        self.add_with_fault(build, Action::Check { checker, place: Place::Mirror, tag }, fault);
+        self.add_with_fault(build, Action::Check { checker, place: RepositoryRole::Mirror, tag }, fault);
     }
 
     /// Asks a cluster about one image several times, so that its kept votes matter.
     fn deploy(&mut self, build: Build) {
         let checker = self.random.pick(&[Checker::Node, Checker::Webhook]);
-        let check = Action::Check { checker, place: Place::Origin, tag: build.commit.candidate_tag() };
+        let check =
+            Action::Check { checker, place: RepositoryRole::Origin, tag: build.commit.candidate_tag() };
         let [voter, _, dissenter] = order_builders(build);
         let has_dissent = self.random.has_chance(40);
         if has_dissent {
@@ -154,7 +158,7 @@ impl Generator {
         } else {
             let other = self.pick_other_build(build);
             self.edit_registry(other, RegistryEdit::MoveTag(tag.clone()));
-            self.check_tag(other, Place::Origin, tag);
+            self.check_tag(other, RepositoryRole::Origin, tag);
         }
         self.promote(build);
     }

@@ -12,8 +12,8 @@ use super::git::{Commit, GitRef, Version};
 use super::model::TagRules;
 use super::random::Random;
 use super::steps::{
-    Action, BUILDERS, Build, Checker, History, Meanwhile, PLATFORMS, Place, PromoteOption, Promotion,
-    PushMethod, RegistryEdit, Setup, Step, Tool,
+    Action, BUILDERS, Build, Checker, ConcurrentEvent, History, PLATFORMS, PromoteOption, Promotion,
+    PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
 
 /// Builds get these versions in random order, so many are hotfixes for an older line.
@@ -178,7 +178,7 @@ impl Generator {
             promotion.options.extend(self.random.has_chance(30).then_some(option));
         }
         let are_slow = promotion.options.contains(&PromoteOption::Record);
-        promotion.meanwhile = Meanwhile::LateSteps { steps, are_slow };
+        promotion.meanwhile = ConcurrentEvent::LateSteps { steps, are_slow };
         let trigger = Trigger { requests: Requests::All, skip: self.random.draw_below(10) };
         let outage = Fault::Failure { trigger, failure: self.random.pick(&Failure::OUTAGES), attempts: 5 };
         let fault = self.random.has_chance(30).then_some(outage);
@@ -206,7 +206,7 @@ impl Generator {
             promotion.options.extend(self.uses(Feature::Options, percent).then_some(option));
         }
         if self.uses(Feature::Mirrors, 5) {
-            promotion.target = Place::Mirror;
+            promotion.target = RepositoryRole::Mirror;
         }
         self.add(build, Action::Promote(promotion));
     }
@@ -216,12 +216,12 @@ impl Generator {
             if self.random.has_chance(30) { build.commit.candidate_tag() } else { self.pick_tag(build) };
         let mirrored = self.mirrored.iter().rfind(|(mirrored, _)| *mirrored == build).cloned();
         match mirrored.filter(|_| self.random.has_chance(70)) {
-            Some((_, tag)) => self.check_tag(build, Place::Mirror, tag),
-            None => self.check_tag(build, Place::Origin, tag),
+            Some((_, tag)) => self.check_tag(build, RepositoryRole::Mirror, tag),
+            None => self.check_tag(build, RepositoryRole::Origin, tag),
         }
     }
 
-    fn check_tag(&mut self, build: Build, place: Place, tag: String) {
+    fn check_tag(&mut self, build: Build, place: RepositoryRole, tag: String) {
         let checker = if self.uses(Feature::Clusters, 10) {
             Checker::Node
         } else {

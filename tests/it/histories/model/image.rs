@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::{Fit, Model, Position, TagRules, Vote};
 use crate::histories::git::{Commit, GitRef, Version};
-use crate::histories::steps::Place;
+use crate::histories::steps::RepositoryRole;
 
 #[derive(Clone)]
 pub struct Image {
@@ -52,7 +52,7 @@ impl Model {
     /// The image with this tag or digest, judged by these votes.
     pub fn judge_image<'a>(
         &self,
-        place: Place,
+        place: RepositoryRole,
         reference: &str,
         votes: impl IntoIterator<Item = &'a Vote>,
     ) -> Option<Image> {

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use quorate_bed::{Store, StoredRepository};
 
 use super::git::{Commit, Version};
-use super::steps::{Place, Setup};
+use super::steps::{RepositoryRole, Setup};
 
 pub use image::{Completeness, Image};
 pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote};
@@ -54,22 +54,24 @@ pub struct Model {
 }
 
 impl Model {
-    pub fn repository(&self, place: Place) -> &StoredRepository {
+    pub fn repository(&self, place: RepositoryRole) -> &StoredRepository {
         self.store.repository(place.path())
     }
 
     /// The stored votes that count for images in a place. A mirror also has the votes of its origin.
-    pub fn list_votes(&self, place: Place) -> impl Iterator<Item = &StoredVote> {
-        self.votes.iter().filter(move |stored| stored.place == place || stored.place == Place::Origin)
+    pub fn list_votes(&self, place: RepositoryRole) -> impl Iterator<Item = &StoredVote> {
+        self.votes
+            .iter()
+            .filter(move |stored| stored.place == place || stored.place == RepositoryRole::Origin)
     }
 
     /// The image with this tag or digest, judged by all its votes.
-    pub fn find_image(&self, place: Place, reference: &str) -> Option<Image> {
+    pub fn find_image(&self, place: RepositoryRole, reference: &str) -> Option<Image> {
         self.judge_image(place, reference, self.list_votes(place).map(|stored| &stored.vote))
     }
 
     /// The tags of a place that have a rule, and their digests.
-    pub fn list_release_tags(&self, place: Place) -> impl Iterator<Item = (&String, &String)> {
+    pub fn list_release_tags(&self, place: RepositoryRole) -> impl Iterator<Item = (&String, &String)> {
         self.repository(place).tags.iter().filter(|(tag, _)| self.classify(tag) != TagKind::Unruled)
     }
 
@@ -78,7 +80,7 @@ impl Model {
     }
 
     /// The highest version tag that names a valid release of its version, of the versions that `tag` accepts.
-    pub fn find_highest_version_tag(&self, place: Place, tag: &str) -> Option<Version> {
+    pub fn find_highest_version_tag(&self, place: RepositoryRole, tag: &str) -> Option<Version> {
         let versions = self.repository(place).tags.keys().filter_map(|other| Version::parse(other));
         let is_released = |version: &Version| {
             let image = self.find_image(place, &version.to_string());

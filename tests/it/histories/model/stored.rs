@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{Model, Policy};
 use crate::histories::git::{Commit, GitRef};
-use crate::histories::steps::Place;
+use crate::histories::steps::RepositoryRole;
 
 pub const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
 pub const VOTE_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
@@ -35,7 +35,7 @@ pub struct Vote {
 /// A vote that clients can find.
 pub struct StoredVote {
     pub vote: Vote,
-    pub place: Place,
+    pub place: RepositoryRole,
     /// The digest of the manifest that contains the vote.
     pub manifest: String,
     pub tag_count: usize,
@@ -46,7 +46,7 @@ pub struct StoredVote {
 pub struct LogEntry {
     /// The digest of the index.
     pub image: String,
-    pub place: Place,
+    pub place: RepositoryRole,
     pub commit: Commit,
     pub git_ref: GitRef,
 }
@@ -64,7 +64,7 @@ impl StoreReader {
     }
 
     pub fn read_model(&mut self, store: &Store, policy: &Policy) -> Model {
-        let votes = Place::ALL.into_iter().flat_map(|place| self.read_votes(store, place)).collect();
+        let votes = RepositoryRole::ALL.into_iter().flat_map(|place| self.read_votes(store, place)).collect();
         Model {
             store: store.clone(),
             policy: policy.clone(),
@@ -73,7 +73,7 @@ impl StoreReader {
         }
     }
 
-    fn read_votes(&mut self, store: &Store, place: Place) -> Vec<StoredVote> {
+    fn read_votes(&mut self, store: &Store, place: RepositoryRole) -> Vec<StoredVote> {
         let repository = store.repository(place.path());
         let mut votes = Vec::new();
         for (digest, manifest) in &repository.manifests {
@@ -98,7 +98,9 @@ impl StoreReader {
     fn read_release_log(&self, store: &Store) -> Vec<LogEntry> {
         let origin = digest(self.origin.as_bytes());
         let tag = format!("{}.q-log", origin.replace(':', "-"));
-        let Some(manifest) = store.repository(Place::Origin.path()).find(&tag) else { return Vec::new() };
+        let Some(manifest) = store.repository(RepositoryRole::Origin.path()).find(&tag) else {
+            return Vec::new();
+        };
         // The last layer has all records, because a history has fewer than 256.
         let layer = decode_base64(&manifest.json["layers"].as_array().unwrap().last().unwrap()["data"]);
         let (mut records, mut entries) = (Fields(&layer), Vec::new());
@@ -136,7 +138,7 @@ fn parse_log_entry(record: &[u8], origin: &str) -> LogEntry {
     let commit = Commit::from_sequence(u64::from_be_bytes(leaf.take(8).try_into().unwrap()));
     let _commit_source_and_target = [leaf.take_text(), leaf.take_text(), leaf.take_text()];
     let image = leaf.take_digest();
-    let place = if leaf.take_digest() == origin { Place::Origin } else { Place::Mirror };
+    let place = if leaf.take_digest() == origin { RepositoryRole::Origin } else { RepositoryRole::Mirror };
     let _count_and_quorum = leaf.take(2 + 2);
     LogEntry { image, place, commit, git_ref: GitRef::parse(str::from_utf8(leaf.take_text()).unwrap()) }
 }

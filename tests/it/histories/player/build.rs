@@ -2,7 +2,7 @@
 
 use super::{Player, split_arguments};
 use crate::histories::promises::build::{Attestation, check_assemble, check_attest, check_push};
-use crate::histories::steps::{Build, DISSENT_CONTENT, Place, Platform, PushMethod, Step};
+use crate::histories::steps::{Build, DISSENT_CONTENT, Platform, PushMethod, RepositoryRole, Step};
 
 impl Player<'_> {
     pub(super) fn push(&mut self, step: &Step, method: PushMethod) {
@@ -10,13 +10,21 @@ impl Player<'_> {
         for &platform in self.policy.setup.platforms {
             let (tag, image) = (step.build.platform_tag(platform), fixtures.image(content, platform));
             let options = if method == PushMethod::Uncompressed { "--compress none" } else { "" };
-            let operands = [fixtures.archive(content, platform), self.project.reference(Place::Origin, &tag)];
+            let operands =
+                [fixtures.archive(content, platform), self.project.reference(RepositoryRole::Origin, &tag)];
             let arguments = split_arguments(&format!("push {options}"), &[&operands[0], &operands[1]]);
             self.run_to_completion(step, |player, fault| {
                 let before = player.read_model();
                 let outcome = player.run(&arguments, fault);
                 let after = player.read_model();
-                player.note(check_push(&before, &after, method, &tag, &image.config_digest, &outcome));
+                player.record_violation(check_push(
+                    &before,
+                    &after,
+                    method,
+                    &tag,
+                    &image.config_digest,
+                    &outcome,
+                ));
                 outcome
             });
         }
@@ -26,11 +34,11 @@ impl Player<'_> {
         let tag = step.build.commit.candidate_tag();
         let platforms = self.policy.setup.platforms.iter();
         let sources: Vec<String> = platforms.map(|platform| step.build.platform_tag(*platform)).collect();
-        let arguments = split_arguments("assemble", &[&self.project.reference(Place::Origin, &tag)]);
+        let arguments = split_arguments("assemble", &[&self.project.reference(RepositoryRole::Origin, &tag)]);
         self.run_to_completion(step, |player, fault| {
             let outcome = player.run(&arguments, fault);
             let after = player.read_model();
-            player.note(check_assemble(&after, &tag, &sources, &outcome));
+            player.record_violation(check_assemble(&after, &tag, &sources, &outcome));
             outcome
         });
     }
@@ -63,7 +71,7 @@ impl Player<'_> {
         };
         let line = format!(
             "attest {} --builder {builder} --ref {} --commit {} --sequence {} --no-infer {}",
-            self.project.reference(Place::Origin, &attestation.tag),
+            self.project.reference(RepositoryRole::Origin, &attestation.tag),
             git_ref.full_name(),
             commit.hash(),
             commit.sequence(),
@@ -78,7 +86,7 @@ impl Player<'_> {
             let before = player.read_model();
             let outcome = player.run(&arguments, fault);
             let after = player.read_model();
-            player.note(check_attest(&before, &after, &attestation, &outcome));
+            player.record_violation(check_attest(&before, &after, &attestation, &outcome));
             outcome
         });
     }

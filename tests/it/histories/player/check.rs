@@ -1,6 +1,6 @@
 //! The commands that ask whether an image is approved.
 
-use quorate_support::webhook_client::{WebhookClient, pod};
+use quorate_support::webhook_client::{WebhookClient, pod_with_image};
 use quorate_support::webhook_process::WebhookProcess;
 use serde_json::Value;
 
@@ -8,31 +8,31 @@ use super::{Player, split_arguments};
 use crate::histories::faults::Fault;
 use crate::histories::process::Outcome;
 use crate::histories::promises::check::{Question, check_admission, check_missing_image, check_verification};
-use crate::histories::steps::{Checker, Place};
+use crate::histories::steps::{Checker, RepositoryRole};
 
 impl Player<'_> {
-    pub(super) fn check(&mut self, checker: Checker, place: Place, tag: &str, fault: Option<Fault>) {
+    pub(super) fn check(&mut self, checker: Checker, place: RepositoryRole, tag: &str, fault: Option<Fault>) {
         let image = self.project.reference(place, tag);
         let line = match checker {
             Checker::Verify => format!("verify {image}"),
             Checker::Pack => format!("pack {image} --out pack.json"),
             Checker::Audit => {
                 self.log(&format!("pod.json: {image}"));
-                self.project.write("pod.json", &pod(&image).to_string());
+                self.project.write("pod.json", &pod_with_image(&image).to_string());
                 "audit pod.json".to_owned()
             }
             Checker::Node | Checker::Webhook => return self.admit(checker, place, tag, fault),
         };
         let model = self.read_model();
         let outcome = self.run(&split_arguments(&line, &[]), fault);
-        self.note(match model.repository(place).tags.get(tag) {
+        self.record_violation(match model.repository(place).tags.get(tag) {
             Some(digest) => check_verification(&model, &Question { place, digest, tag: Some(tag) }, &outcome),
             None => check_missing_image(&outcome),
         });
     }
 
     /// Asks a node or the webhook about the digest that a tag names.
-    fn admit(&mut self, checker: Checker, place: Place, tag: &str, fault: Option<Fault>) {
+    fn admit(&mut self, checker: Checker, place: RepositoryRole, tag: &str, fault: Option<Fault>) {
         let model = self.read_model();
         let Some(digest) = model.repository(place).tags.get(tag) else { return };
         let image = format!("{}@{digest}", self.project.repository(place));
@@ -51,7 +51,7 @@ impl Player<'_> {
         let kept = self.kept_votes.entry((checker, place, digest.clone())).or_default();
         let checked = check_admission(&model, &question, kept, outcome.fault, is_admitted);
         kept.learn(&model, &question, outcome.fault, is_admitted);
-        self.note(checked);
+        self.record_violation(checked);
     }
 
     /// Starts a new replica for one review. So no answer comes from a cache that expires with time.
@@ -64,9 +64,9 @@ impl Player<'_> {
         let arguments = split_arguments(line, &["--certificate", &certificate, "--certificate-key", &key]);
         let process =
             self.switchboard.spawn_server(self.project.command(&arguments), fault, move |mut command| {
-                let hook = WebhookClient::of(WebhookProcess::of(&mut command), authority.as_ref());
+                let hook = WebhookClient::connect(WebhookProcess::spawn(&mut command), authority.as_ref());
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-                runtime.block_on(hook.ask("/validate", "shop", &pod(&image))).to_string()
+                runtime.block_on(hook.review("/validate", "shop", &pod_with_image(&image))).to_string()
             });
         self.finish(process)
     }

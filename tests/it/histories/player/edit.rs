@@ -2,7 +2,7 @@
 
 use super::Player;
 use crate::histories::model::{Completeness, Model, Withdrawal};
-use crate::histories::steps::{Build, Place, PolicyEdit, RegistryEdit};
+use crate::histories::steps::{Build, PolicyEdit, RegistryEdit, RepositoryRole};
 
 impl Player<'_> {
     pub(super) fn edit_policy(&mut self, build: Build, edit: PolicyEdit) {
@@ -34,10 +34,10 @@ impl Player<'_> {
         let candidate = build.commit.candidate_tag();
         self.log(&format!("by hand: {edit:?} ({candidate})"));
         let before = self.read_model();
-        let old = before.repository(Place::Origin);
+        let old = before.repository(RepositoryRole::Origin);
         let index = old.find(&candidate);
         let platforms: Vec<&str> = index.iter().flat_map(|index| index.children()).collect();
-        let origin = self.store.repository_mut(Place::Origin.path());
+        let origin = self.store.repository_mut(RepositoryRole::Origin.path());
         match edit {
             RegistryEdit::MoveTag(tag) => {
                 if let Some(index) = index {
@@ -59,7 +59,7 @@ impl Player<'_> {
                 self.forget_incomplete_releases(&after);
             }
             RegistryEdit::DeleteVotes(builder) => {
-                for stored in before.list_votes(Place::Origin) {
+                for stored in before.list_votes(RepositoryRole::Origin) {
                     if stored.vote.builder == *builder && platforms.contains(&stored.vote.subject.as_str()) {
                         origin.delete_manifest(&stored.manifest);
                         // This tag has the list of referrers, on registries without the API.
@@ -68,7 +68,7 @@ impl Player<'_> {
                 }
             }
             RegistryEdit::CopyToMirror(tag) => {
-                self.store.repository_mut(Place::Mirror.path()).copy_tag(old, tag);
+                self.store.repository_mut(RepositoryRole::Mirror.path()).copy_tag(old, tag);
             }
             RegistryEdit::ListAllReferrers => origin.unlisted.clear(),
         }

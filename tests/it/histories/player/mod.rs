@@ -14,15 +14,15 @@ use quorate_bed::Store;
 use super::faults::Fault;
 use super::fixtures::Fixtures;
 use super::model::{Model, Policy, StoreReader};
-use super::process::{Outcome, Process, Switchboard};
+use super::process::{Outcome, Process, RequestRouter};
 use super::project::Project;
 use super::promises::check::KeptVotes;
-use super::promises::{self, Checked, Promise, Violation, recovery};
-use super::steps::{Action, Checker, History, Place, PushMethod, Step, Tool};
+use super::promises::{self, CheckResult, Promise, Violation, recovery};
+use super::steps::{Action, Checker, History, PushMethod, RepositoryRole, Step, Tool};
 
 /// The factors for the time limits. A history is played again with the next factor if a command that broke a
 /// promise also reached a time limit. So a busy machine only makes the test slower.
-const PATIENCE: [u64; 3] = [1, 4, 16];
+const TIME_LIMIT_FACTORS: [u64; 3] = [1, 4, 16];
 /// The `--timeout` of commands that must not reach it, in seconds.
 const LONG_TIMEOUT: u64 = 600;
 
@@ -45,7 +45,7 @@ impl Playback {
 
 pub fn play_history(fixtures: &Fixtures, history: &History) -> Playback {
     let mut playback = Playback::default();
-    for patience in PATIENCE {
+    for patience in TIME_LIMIT_FACTORS {
         playback = Player::new(fixtures, history, patience).play(&history.steps);
         if !playback.needs_more_time {
             break;
@@ -56,13 +56,13 @@ pub fn play_history(fixtures: &Fixtures, history: &History) -> Playback {
 
 struct Player<'a> {
     project: Project<'a>,
-    switchboard: Switchboard,
+    switchboard: RequestRouter,
     store: Store,
     policy: Policy,
     reader: StoreReader,
     /// The promoted images, by place and digest.
-    releases: BTreeSet<(Place, String)>,
-    kept_votes: BTreeMap<(Checker, Place, String), KeptVotes>,
+    releases: BTreeSet<(RepositoryRole, String)>,
+    kept_votes: BTreeMap<(Checker, RepositoryRole, String), KeptVotes>,
     patience: u64,
     /// The index of the current step.
     step: usize,
@@ -75,11 +75,11 @@ struct Player<'a> {
 
 impl<'a> Player<'a> {
     fn new(fixtures: &'a Fixtures, history: &History, patience: u64) -> Self {
-        let (switchboard, policy) = (Switchboard::start(), Policy::new(history.setup));
+        let (switchboard, policy) = (RequestRouter::start(), Policy::new(history.setup));
         let project = Project::new(fixtures, switchboard.host(), &policy);
         Self {
-            store: Store::new(history.setup.registry, &Place::ALL.map(Place::path)),
-            reader: StoreReader::new(project.repository(Place::Origin)),
+            store: Store::new(history.setup.registry, &RepositoryRole::ALL.map(RepositoryRole::path)),
+            reader: StoreReader::new(project.repository(RepositoryRole::Origin)),
             project,
             switchboard,
             policy,
@@ -99,9 +99,9 @@ impl<'a> Player<'a> {
             (self.step, self.has_timed_out) = (index, false);
             self.perform(step);
             let model = self.read_model();
-            self.note(promises::build::check_vote_tags(&model));
+            self.record_violation(promises::build::check_vote_tags(&model));
             for (place, digest) in self.releases.clone() {
-                self.note(recovery::check_release_lasts(&model, place, &digest));
+                self.record_violation(recovery::check_release_lasts(&model, place, &digest));
             }
             self.forget_incomplete_releases(&model);
         }
@@ -141,7 +141,7 @@ impl<'a> Player<'a> {
         let (before, log_size) = (self.read_model(), self.project.log.size());
         run(self);
         let after = self.read_model();
-        self.note(recovery::check_repeat(&before, &after, self.project.log.size() - log_size));
+        self.record_violation(recovery::check_repeat(&before, &after, self.project.log.size() - log_size));
     }
 
     fn run(&mut self, arguments: &[String], fault: Option<Fault>) -> Outcome {
@@ -174,7 +174,7 @@ impl<'a> Player<'a> {
     }
 
     /// Records a violation, unless an earlier step has left the same one.
-    fn note(&mut self, checked: Checked) {
+    fn record_violation(&mut self, checked: CheckResult) {
         let Err(violation) = checked else { return };
         if self.playback.violations.iter().any(|(_, known)| *known == violation) {
             return;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::Player;
 use crate::histories::model::{BUNDLE, VOTE_PREDICATE};
-use crate::histories::steps::{Build, Place, Platform};
+use crate::histories::steps::{Build, Platform, RepositoryRole};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const STATEMENT: &str = "application/vnd.in-toto+json";
@@ -20,7 +20,9 @@ impl Player<'_> {
         self.log(&format!("other tool: push image {} for {}", build.content, build.commit.candidate_tag()));
         for &platform in self.policy.setup.platforms {
             let image = self.project.fixtures.image(build.content, platform);
-            self.store.repository_mut(Place::Origin.path()).put_image(&build.platform_tag(platform), image);
+            self.store
+                .repository_mut(RepositoryRole::Origin.path())
+                .put_image(&build.platform_tag(platform), image);
         }
     }
 
@@ -28,7 +30,7 @@ impl Player<'_> {
     pub(super) fn assemble_with_other_tool(&mut self, build: Build) {
         let tag = build.commit.candidate_tag();
         self.log(&format!("other tool: assemble {tag}"));
-        let origin = self.store.repository_mut(Place::Origin.path());
+        let origin = self.store.repository_mut(RepositoryRole::Origin.path());
         let entries = self.policy.setup.platforms.iter().map(|&platform @ (architecture, _)| {
             let manifest = origin.find(&build.platform_tag(platform))?;
             let (digest, size) = (&manifest.digest, manifest.bytes.len());
@@ -50,10 +52,12 @@ impl Player<'_> {
             "other tool: {builder} votes for {tag} as c{} {}",
             stated.commit.0, stated.git_ref
         ));
-        let Some(index) = self.store.repository(Place::Origin.path()).find(&tag).cloned() else { return };
+        let Some(index) = self.store.repository(RepositoryRole::Origin.path()).find(&tag).cloned() else {
+            return;
+        };
         for (child, &platform) in index.children().zip(self.policy.setup.platforms) {
             let config = self.project.fixtures.image(stated.content, platform).config_digest.as_str();
-            let image = self.store.repository(Place::Origin.path()).find(child).cloned();
+            let image = self.store.repository(RepositoryRole::Origin.path()).find(child).cloned();
             if let Some(image) = image.filter(|image| image.config() == Some(config)) {
                 let bundle = self.sign_vote(&image, platform, builder, stated);
                 self.attach_vote(&image, builder, &bundle);
@@ -65,7 +69,7 @@ impl Player<'_> {
     fn sign_vote(&self, image: &StoredManifest, platform: Platform, builder: &str, stated: Build) -> String {
         let fixtures = self.project.fixtures;
         let subject = json!({
-            "name": self.project.repository(Place::Origin),
+            "name": self.project.repository(RepositoryRole::Origin),
             "digest": {"sha256": image.digest.trim_start_matches("sha256:")},
         });
         let predicate = json!({
@@ -106,7 +110,7 @@ impl Player<'_> {
         });
         let manifest = StoredManifest::new(MANIFEST, manifest.to_string());
         let needs_tag = !self.store.has_referrers_api();
-        let origin = self.store.repository_mut(Place::Origin.path());
+        let origin = self.store.repository_mut(RepositoryRole::Origin.path());
         origin.put_manifest(&manifest.digest, manifest.clone());
         if needs_tag {
             let mut tags =

@@ -11,13 +11,13 @@ use crate::histories::process::Outcome;
 use crate::histories::promises::promote::{Request, check_newest_tags, check_result, check_success};
 use crate::histories::promises::recovery::{Attempt, check_dry_run_is_dry, check_prediction, check_recovery};
 use crate::histories::promises::tag_writes::check_tag_write;
-use crate::histories::steps::{Meanwhile, Place, PromoteOption, Promotion, Step};
+use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole, Step};
 
 /// Everything that a promotion changes, except for the transparency log.
 struct SavedState {
     store: Store,
     witness: WitnessMemory,
-    releases: BTreeSet<(Place, String)>,
+    releases: BTreeSet<(RepositoryRole, String)>,
 }
 
 impl Player<'_> {
@@ -25,11 +25,13 @@ impl Player<'_> {
         let before = self.read_model();
         let request = Request::new(promotion, step.build.commit, &before);
         match &promotion.meanwhile {
-            Meanwhile::Nothing => self.promote_alone(&before, &request, step),
-            Meanwhile::LateSteps { steps, are_slow } => {
+            ConcurrentEvent::Nothing => self.promote_alone(&before, &request, step),
+            ConcurrentEvent::LateSteps { steps, are_slow } => {
                 self.promote_and_wait(&before, &request, step.fault, steps, *are_slow);
             }
-            Meanwhile::Rival { step, after } => self.promote_with_rival(&before, &request, step, *after),
+            ConcurrentEvent::Rival { step, after } => {
+                self.promote_with_rival(&before, &request, step, *after)
+            }
         }
     }
 
@@ -43,7 +45,7 @@ impl Player<'_> {
         if let Some((dry_run, release)) =
             dry_run.zip(request.find_release(before)).filter(|_| request.is_predictable(before))
         {
-            self.note(check_prediction(&dry_run, &first.outcome, &release.digest));
+            self.record_violation(check_prediction(&dry_run, &first.outcome, &release.digest));
         }
         if step.is_repeated && first.outcome.is_success() {
             self.repeat(|player| drop(player.attempt_promotion(request, None)));
@@ -53,7 +55,7 @@ impl Player<'_> {
     fn run_dry(&mut self, before: &Model, request: &Request<'_>) -> Outcome {
         let outcome = self.run(&self.list_arguments(request, "--dry-run --output json"), None);
         let after = self.read_model();
-        self.note(check_dry_run_is_dry(before, &after));
+        self.record_violation(check_dry_run_is_dry(before, &after));
         outcome
     }
 
@@ -66,7 +68,7 @@ impl Player<'_> {
         self.log("for comparison, from the state before the fault:");
         self.restore_state(start);
         let undisturbed = self.attempt_promotion(request, None);
-        self.note(check_recovery(request.promotion.target, disturbed, &repeat, &undisturbed));
+        self.record_violation(check_recovery(request.promotion.target, disturbed, &repeat, &undisturbed));
 
         let point = if request.has(PromoteOption::Abandon) { "fault" } else { "repeat" };
         self.log(&format!("the history goes on from the state after the {point}"));
@@ -84,7 +86,7 @@ impl Player<'_> {
         let outcome = self.finish(process);
         self.check_writes(request, &outcome);
         let after = self.read_model();
-        self.note(check_newest_tags(before, &after, request, &outcome));
+        self.record_violation(check_newest_tags(before, &after, request, &outcome));
         self.remember_release(before, request, &outcome);
         self.attempt_promotion(request, None);
     }
@@ -103,9 +105,9 @@ impl Player<'_> {
     ) -> Attempt {
         let after = self.read_model();
         self.check_writes(request, &outcome);
-        self.note(check_result(before, request, &outcome));
-        self.note(check_success(before, &after, request, &outcome));
-        self.note(check_newest_tags(before, &after, request, &outcome));
+        self.record_violation(check_result(before, request, &outcome));
+        self.record_violation(check_success(before, &after, request, &outcome));
+        self.record_violation(check_newest_tags(before, &after, request, &outcome));
         self.remember_release(before, request, &outcome);
         Attempt { outcome, after }
     }
@@ -113,7 +115,7 @@ impl Player<'_> {
     fn check_writes(&mut self, request: &Request<'_>, outcome: &Outcome) {
         for (index, write) in outcome.tag_writes.iter().enumerate() {
             let model = self.reader.read_model(&write.store_before, &self.policy);
-            self.note(check_tag_write(&model, request, write, &outcome.tag_writes[..index]));
+            self.record_violation(check_tag_write(&model, request, write, &outcome.tag_writes[..index]));
         }
     }
 
@@ -130,7 +132,7 @@ impl Player<'_> {
     pub(super) fn list_arguments(&self, request: &Request<'_>, more_options: &str) -> Vec<String> {
         let Promotion { source, target, tags, .. } = request.promotion;
         let mut arguments = split_arguments(
-            &format!("promote {} {more_options}", self.project.reference(Place::Origin, source)),
+            &format!("promote {} {more_options}", self.project.reference(RepositoryRole::Origin, source)),
             &[],
         );
         let mut add = |words: &[&str]| arguments.extend(split_arguments("", words));
@@ -140,8 +142,8 @@ impl Player<'_> {
         for digest in &request.adopted {
             add(&["--adopt", digest]);
         }
-        if *target == Place::Mirror {
-            add(&["--to", &self.project.repository(Place::Mirror)]);
+        if *target == RepositoryRole::Mirror {
+            add(&["--to", &self.project.repository(RepositoryRole::Mirror)]);
         }
         if let Some(commit) = request.expected_commit() {
             add(&["--expect-commit", &commit.hash()]);

@@ -8,7 +8,7 @@ use crate::histories::model::Model;
 use crate::histories::process::{Outcome, Process};
 use crate::histories::promises::promote::Request;
 use crate::histories::promises::wait::{Waiting, check_waiting, expect_waiting};
-use crate::histories::steps::{Place, Step};
+use crate::histories::steps::{RepositoryRole, Step};
 
 /// `--wait` in seconds. This is the longest wait that still looks for votes every second.
 const WAIT: u64 = 40;
@@ -37,7 +37,7 @@ impl Player<'_> {
         let must_wait = expect_waiting(before, request) == Waiting::Required;
         let mut promotion = self.start_waiting(request, fault.filter(|_| must_wait), are_slow);
         let WaitingPromotion { process, start, timeout, .. } = &mut promotion;
-        let index = before.repository(Place::Origin).find(&request.promotion.source);
+        let index = before.repository(RepositoryRole::Origin).find(&request.promotion.source);
         // The votes of other images are also read several times, by the searches for newer releases.
         let is_about_release = |path: &str| {
             let mut images = index.iter().flat_map(|index| index.children());
@@ -51,7 +51,7 @@ impl Player<'_> {
         });
         let checked = check_waiting(before, request, process, is_waiting);
         if is_waiting {
-            self.note(checked);
+            self.record_violation(checked);
             return self.end_wait(before, request, promotion, late);
         }
         let outcome = self.finish(promotion.process);
@@ -59,7 +59,7 @@ impl Player<'_> {
         if checked.is_ok() {
             self.check_promotion(before, request, outcome);
         }
-        self.note(checked);
+        self.record_violation(checked);
         for step in late {
             self.perform(step);
         }

@@ -1,10 +1,10 @@
 //! The promises of `push`, `assemble` and `attest`.
 
-use super::{ANY_RESULT, Checked, check_exit_code};
+use super::{ANY_RESULT, CheckResult, check_exit_code};
 use crate::histories::faults::{Failure, Fault};
 use crate::histories::model::{Model, Vote};
 use crate::histories::process::Outcome;
-use crate::histories::steps::{Build, Place, PushMethod};
+use crate::histories::steps::{Build, PushMethod, RepositoryRole};
 
 /// Checks the push of the image with this configuration to a tag.
 pub fn check_push(
@@ -14,10 +14,10 @@ pub fn check_push(
     tag: &str,
     config: &str,
     outcome: &Outcome,
-) -> Checked {
+) -> CheckResult {
     check_exit_code(outcome, &[0], "push")?;
     let find_own = |model: &Model| {
-        let manifest = model.repository(Place::Origin).find(tag)?;
+        let manifest = model.repository(RepositoryRole::Origin).find(tag)?;
         (manifest.config() == Some(config)).then(|| manifest.digest.clone())
     };
     let (old, new) = (find_own(before), find_own(after));
@@ -34,8 +34,8 @@ pub fn check_push(
 }
 
 /// Checks the assembly of the images under the `sources` tags.
-pub fn check_assemble(after: &Model, tag: &str, sources: &[String], outcome: &Outcome) -> Checked {
-    let repository = after.repository(Place::Origin);
+pub fn check_assemble(after: &Model, tag: &str, sources: &[String], outcome: &Outcome) -> CheckResult {
+    let repository = after.repository(RepositoryRole::Origin);
     let images: Option<Vec<&str>> =
         sources.iter().map(|source| repository.tags.get(source).map(String::as_str)).collect();
     let Some(images) = images else {
@@ -67,9 +67,9 @@ pub fn check_attest(
     after: &Model,
     attestation: &Attestation<'_>,
     outcome: &Outcome,
-) -> Checked {
+) -> CheckResult {
     let Attestation { tag, builder, stated, configs, is_dissent } = attestation;
-    let repository = before.repository(Place::Origin);
+    let repository = before.repository(RepositoryRole::Origin);
     let children = repository.find(tag).into_iter().flat_map(|index| index.children()).take(configs.len());
     let manifests: Vec<_> = children.filter_map(|digest| repository.find(digest)).collect();
     let is_own = |vote: &Vote, subject: &str| {
@@ -77,7 +77,7 @@ pub fn check_attest(
     };
     let has_stated_the_opposite = manifests.iter().any(|manifest| {
         before
-            .list_votes(Place::Origin)
+            .list_votes(RepositoryRole::Origin)
             .any(|stored| is_own(&stored.vote, &manifest.digest) && stored.vote.is_dissent != *is_dissent)
     });
     if manifests.len() < configs.len() || has_stated_the_opposite {
@@ -88,7 +88,7 @@ pub fn check_attest(
     check_exit_code(outcome, if is_same_image || *is_dissent { &[0] } else { &[1] }, "attest")?;
     for manifest in manifests.iter().filter(|_| outcome.is_success()) {
         // A builder's dissent about a commit counts for all refs.
-        let is_stored = after.list_votes(Place::Origin).any(|stored| {
+        let is_stored = after.list_votes(RepositoryRole::Origin).any(|stored| {
             is_own(&stored.vote, &manifest.digest) && (*is_dissent || stored.vote.git_ref == stated.git_ref)
         });
         require!(is_stored, VoteIsStored, "the registry has no statement of `{builder}` about `{tag}`");
@@ -96,7 +96,7 @@ pub fn check_attest(
     Ok(())
 }
 
-pub fn check_vote_tags(model: &Model) -> Checked {
+pub fn check_vote_tags(model: &Model) -> CheckResult {
     for stored in &model.votes {
         require!(stored.tag_count <= 1, VoteIsStored, "a vote of `{}` has several tags", stored.vote.builder);
     }

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use super::{Checked, check_exit_code};
+use super::{CheckResult, check_exit_code};
 use crate::histories::faults::Fault;
 use crate::histories::git::GitRef;
 use crate::histories::model::{
     Completeness, Fit, Image, LogEntry, Model, Policy, Position, StoredVote, TagKind, Vote,
 };
 use crate::histories::process::Outcome;
-use crate::histories::steps::Place;
+use crate::histories::steps::RepositoryRole;
 
 /// An image that a command is asked about.
 pub struct Question<'a> {
-    pub place: Place,
+    pub place: RepositoryRole,
     pub digest: &'a str,
     /// The tag in the request, if the request names the image by its tag.
     pub tag: Option<&'a str>,
@@ -37,12 +37,12 @@ enum Answer {
     Unspecified,
 }
 
-pub fn check_missing_image(outcome: &Outcome) -> Checked {
+pub fn check_missing_image(outcome: &Outcome) -> CheckResult {
     check_exit_code(outcome, &[1, 2], "a missing image")
 }
 
 /// Checks a command that keeps no votes.
-pub fn check_verification(model: &Model, question: &Question<'_>, outcome: &Outcome) -> Checked {
+pub fn check_verification(model: &Model, question: &Question<'_>, outcome: &Outcome) -> CheckResult {
     let answer = question.expect_answer(model, &KeptVotes::default(), outcome.fault);
     let subject = question.describe(model);
     require!(answer != Answer::Refused || !outcome.is_success(), NoWrongApproval, "{subject} was approved");
@@ -64,7 +64,7 @@ pub fn check_admission(
     kept: &KeptVotes,
     fault: Option<Fault>,
     is_admitted: bool,
-) -> Checked {
+) -> CheckResult {
     let answer = question.expect_answer(model, kept, fault);
     let subject = question.describe(model);
     if is_admitted {

@@ -60,13 +60,13 @@ pub struct Violation {
     pub detail: String,
 }
 
-pub type Checked = Result<(), Violation>;
+pub type CheckResult = Result<(), Violation>;
 
 /// The exit codes of a command whose result is not specified.
 const ANY_RESULT: &[i32] = &[0, 1, 2, 3];
 
 /// Checks the exit code. `subject` describes the image of the command.
-fn check_exit_code(outcome: &Outcome, expected: &[i32], subject: &str) -> Checked {
+fn check_exit_code(outcome: &Outcome, expected: &[i32], subject: &str) -> CheckResult {
     let Outcome { code, fault, .. } = outcome;
     require!(
         outcome.has_given_up() || code.is_some_and(|code| expected.contains(&code)),

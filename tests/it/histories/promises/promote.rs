@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{ANY_RESULT, Checked, check_exit_code};
+use super::{ANY_RESULT, CheckResult, check_exit_code};
 use crate::histories::git::{Commit, GitRef};
 use crate::histories::model::{Completeness, Fit, Image, Model, Position, TagKind};
 use crate::histories::process::Outcome;
-use crate::histories::steps::{Meanwhile, Place, PromoteOption, Promotion};
+use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole};
 
 /// A promotion with the values of its options.
 pub struct Request<'a> {
@@ -19,7 +19,7 @@ pub struct Request<'a> {
 
 /// What must happen to a tag.
 #[derive(Clone, Copy, PartialEq)]
-enum Prospect {
+enum ExpectedTagChange {
     NamesTheRelease,
     StaysOnNewer,
     /// Another tag names a newer release. The tag moves there, or the exit code is 3.
@@ -48,7 +48,7 @@ impl<'a> Request<'a> {
     /// The image to promote, judged by the votes that count in the target.
     pub fn find_release(&self, model: &Model) -> Option<Image> {
         let votes = model.list_votes(self.promotion.target).map(|stored| &stored.vote);
-        model.judge_image(Place::Origin, &self.promotion.source, votes)
+        model.judge_image(RepositoryRole::Origin, &self.promotion.source, votes)
     }
 
     fn approves(&self, release: &Image) -> bool {
@@ -78,11 +78,11 @@ impl<'a> Request<'a> {
             .collect()
     }
 
-    fn predict_tag(&self, model: &Model, release: &Image, tag: &str) -> Prospect {
+    fn predict_tag(&self, model: &Model, release: &Image, tag: &str) -> ExpectedTagChange {
         match release.fit_tag_by(tag, self.expected_commit()) {
             Fit::Accepted(_) => {}
-            Fit::Refused => return Prospect::Blocked,
-            Fit::Prerelease | Fit::Unspecified => return Prospect::Unspecified,
+            Fit::Refused => return ExpectedTagChange::Blocked,
+            Fit::Prerelease | Fit::Unspecified => return ExpectedTagChange::Unspecified,
         }
         let (place, kind) = (self.promotion.target, model.classify(tag));
         let current = model.find_image(place, tag);
@@ -92,28 +92,30 @@ impl<'a> Request<'a> {
             !self.has(PromoteOption::AllowRollback) && image.is_approved() && fit > release.fit_tag(tag)
         };
         let prospect = match &current {
-            Some(image) if image.digest == release.digest => Prospect::NamesTheRelease,
-            Some(_) if kind == TagKind::Immutable => return Prospect::Blocked,
-            Some(image) if image.completeness == Completeness::Some => return Prospect::Unspecified,
+            Some(image) if image.digest == release.digest => ExpectedTagChange::NamesTheRelease,
+            Some(_) if kind == TagKind::Immutable => return ExpectedTagChange::Blocked,
+            Some(image) if image.completeness == Completeness::Some => return ExpectedTagChange::Unspecified,
             Some(image) if image.is_withdrawn || image.completeness == Completeness::None => {
-                Prospect::NamesTheRelease
+                ExpectedTagChange::NamesTheRelease
             }
             Some(image) if !image.is_approved() && !self.adopted.contains(&image.digest) => {
-                return Prospect::Blocked;
+                return ExpectedTagChange::Blocked;
             }
             Some(image) if is_newer(image) && !image.is_logged && !self.adopted.contains(&image.digest) => {
-                return Prospect::Blocked;
+                return ExpectedTagChange::Blocked;
             }
-            Some(image) if image.is_approved() && !image.is_valid_release() => return Prospect::Unspecified,
-            Some(image) if is_newer(image) && kind == TagKind::Forward => return Prospect::Blocked,
-            Some(image) if is_newer(image) => Prospect::StaysOnNewer,
-            _ => Prospect::NamesTheRelease,
+            Some(image) if image.is_approved() && !image.is_valid_release() => {
+                return ExpectedTagChange::Unspecified;
+            }
+            Some(image) if is_newer(image) && kind == TagKind::Forward => return ExpectedTagChange::Blocked,
+            Some(image) if is_newer(image) => ExpectedTagChange::StaysOnNewer,
+            _ => ExpectedTagChange::NamesTheRelease,
         };
         let others = model.list_release_tags(place).map(|(_, digest)| digest);
         let others = others.filter(|digest| current.as_ref().is_none_or(|image| image.digest != **digest));
         let is_behind = kind.is_mutable()
             && others.filter_map(|digest| model.find_image(place, digest)).any(|image| is_newer(&image));
-        if is_behind { Prospect::Yields } else { prospect }
+        if is_behind { ExpectedTagChange::Yields } else { prospect }
     }
 
     /// The exit codes of an undisturbed promotion.
@@ -125,19 +127,23 @@ impl<'a> Request<'a> {
             return &[1];
         }
         let is_disputed = release.votes.iter().any(|vote| vote.is_dissent && vote.commit == self.commit);
-        if is_disputed && matches!(self.promotion.meanwhile, Meanwhile::LateSteps { .. }) {
+        if is_disputed && matches!(self.promotion.meanwhile, ConcurrentEvent::LateSteps { .. }) {
             // With `--wait`, the commit that the request names can decide, although other commits are approved.
             return ANY_RESULT;
         }
         let tags = self.list_possible_tags(release);
-        let prospects: Vec<Prospect> = tags.iter().map(|tag| self.predict_tag(model, release, tag)).collect();
+        let prospects: Vec<ExpectedTagChange> =
+            tags.iter().map(|tag| self.predict_tag(model, release, tag)).collect();
         let has = |prospect| prospects.contains(&prospect);
-        let gets_no_named_tag = !self.promotion.tags.is_empty() && !has(Prospect::NamesTheRelease);
-        if release.has_pending_version() || has(Prospect::Unspecified) || has(Prospect::Blocked) {
+        let gets_no_named_tag = !self.promotion.tags.is_empty() && !has(ExpectedTagChange::NamesTheRelease);
+        if release.has_pending_version()
+            || has(ExpectedTagChange::Unspecified)
+            || has(ExpectedTagChange::Blocked)
+        {
             // `check_success` finds an exit code 0 that is wrong.
             return &[0, 1, 3];
         }
-        match (gets_no_named_tag, has(Prospect::Yields)) {
+        match (gets_no_named_tag, has(ExpectedTagChange::Yields)) {
             (false, false) => &[0],
             (false, true) => &[0, 3],
             (true, false) => &[1],
@@ -148,7 +154,7 @@ impl<'a> Request<'a> {
     /// Whether the state of the registry determines the result. It does not if the target has other votes than the
     /// origin, or if the release log has another result of the same build.
     pub fn is_predictable(&self, model: &Model) -> bool {
-        let in_origin = model.find_image(Place::Origin, &self.promotion.source);
+        let in_origin = model.find_image(RepositoryRole::Origin, &self.promotion.source);
         let both = in_origin.zip(self.find_release(model));
         both.is_none_or(|(in_origin, release)| {
             in_origin.commits == release.commits && !release.is_contradicted
@@ -156,7 +162,7 @@ impl<'a> Request<'a> {
     }
 }
 
-pub fn check_result(before: &Model, request: &Request<'_>, outcome: &Outcome) -> Checked {
+pub fn check_result(before: &Model, request: &Request<'_>, outcome: &Outcome) -> CheckResult {
     let Some(release) = request.find_release(before) else {
         return check_exit_code(outcome, &[1, 2], "promote of a missing image");
     };
@@ -170,7 +176,7 @@ pub fn check_result(before: &Model, request: &Request<'_>, outcome: &Outcome) ->
 }
 
 /// Checks the tags after exit code 0.
-pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outcome: &Outcome) -> Checked {
+pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outcome: &Outcome) -> CheckResult {
     let Some(release) = request.find_release(before).filter(|_| outcome.is_success()) else { return Ok(()) };
     let (place, named_tags) = (request.promotion.target, &request.promotion.tags);
     // Without `--tag`, the blocked tag of one version does not stop the other versions.
@@ -180,7 +186,7 @@ pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outco
         let fit = release.fit_tag(&tag);
         require!(fit != Fit::Refused, NoWrongApproval, "`{tag}` does not accept {release}");
         if release.fit_tag_by(&tag, request.expected_commit()) == Fit::Prerelease
-            || skips_blocked && request.predict_tag(before, &release, &tag) == Prospect::Blocked
+            || skips_blocked && request.predict_tag(before, &release, &tag) == ExpectedTagChange::Blocked
         {
             continue;
         }
@@ -202,7 +208,12 @@ pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outco
 }
 
 /// Checks that no `newest` tag was written for an older release than a version tag names.
-pub fn check_newest_tags(before: &Model, after: &Model, request: &Request<'_>, outcome: &Outcome) -> Checked {
+pub fn check_newest_tags(
+    before: &Model,
+    after: &Model,
+    request: &Request<'_>,
+    outcome: &Outcome,
+) -> CheckResult {
     if !outcome.is_success() || request.has(PromoteOption::AllowRollback) {
         return Ok(());
     }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::Checked;
+use super::CheckResult;
 use crate::histories::model::{Completeness, Model};
 use crate::histories::process::Outcome;
-use crate::histories::steps::Place;
+use crate::histories::steps::RepositoryRole;
 
 /// A promotion, and the model after it.
 pub struct Attempt {
@@ -16,7 +16,12 @@ pub struct Attempt {
 }
 
 /// Compares a disturbed promotion and its repeat with an undisturbed promotion from the same state.
-pub fn check_recovery(place: Place, disturbed: &Attempt, repeat: &Attempt, undisturbed: &Attempt) -> Checked {
+pub fn check_recovery(
+    place: RepositoryRole,
+    disturbed: &Attempt,
+    repeat: &Attempt,
+    undisturbed: &Attempt,
+) -> CheckResult {
     let describe_tags = |attempt: &Attempt| -> BTreeSet<String> {
         let tags = attempt.after.list_release_tags(place);
         tags.map(|(tag, _)| format!("{tag} -> {}", attempt.after.find_image(place, tag).unwrap())).collect()
@@ -46,19 +51,19 @@ pub fn check_recovery(place: Place, disturbed: &Attempt, repeat: &Attempt, undis
 }
 
 /// Checks a repeat of a successful command. `new_log_entries` counts its entries in the transparency log.
-pub fn check_repeat(before: &Model, after: &Model, new_log_entries: u64) -> Checked {
+pub fn check_repeat(before: &Model, after: &Model, new_log_entries: u64) -> CheckResult {
     require!(before.store == after.store, RepeatChangesNothing, "the repeat changed the registry");
     require!(new_log_entries == 0, RepeatChangesNothing, "the repeat added an entry to the log");
     Ok(())
 }
 
-pub fn check_dry_run_is_dry(before: &Model, after: &Model) -> Checked {
+pub fn check_dry_run_is_dry(before: &Model, after: &Model) -> CheckResult {
     require!(before.store == after.store, DryRunPredicts, "the dry run changed the registry");
     Ok(())
 }
 
 /// Compares the JSON of a dry run with the real run, which promoted the image with this digest.
-pub fn check_prediction(dry_run: &Outcome, real: &Outcome, digest: &str) -> Checked {
+pub fn check_prediction(dry_run: &Outcome, real: &Outcome, digest: &str) -> CheckResult {
     require!(
         dry_run.code == real.code,
         DryRunPredicts,
@@ -88,7 +93,7 @@ pub fn check_prediction(dry_run: &Outcome, real: &Outcome, digest: &str) -> Chec
 }
 
 /// Checks that a promoted index still has its images.
-pub fn check_release_lasts(model: &Model, place: Place, digest: &str) -> Checked {
+pub fn check_release_lasts(model: &Model, place: RepositoryRole, digest: &str) -> CheckResult {
     let Some(image) = model.find_image(place, digest) else { return Ok(()) };
     require!(image.completeness == Completeness::All, ReleasesLast, "the release {image} has lost images");
     Ok(())

@@ -1,10 +1,10 @@
 //! The promises about each single tag write of `promote`, also if a later write takes it back.
 
-use super::Checked;
+use super::CheckResult;
 use super::promote::Request;
 use crate::histories::model::{BUNDLE, Completeness, Fit, Image, Model, TagKind};
 use crate::histories::process::TagWrite;
-use crate::histories::steps::{Meanwhile, Place, PromoteOption};
+use crate::histories::steps::{ConcurrentEvent, PromoteOption, RepositoryRole};
 
 /// Checks a write, by the model just before it. `earlier` has the earlier writes of the same process.
 pub fn check_tag_write(
@@ -12,7 +12,7 @@ pub fn check_tag_write(
     request: &Request<'_>,
     write: &TagWrite,
     earlier: &[TagWrite],
-) -> Checked {
+) -> CheckResult {
     let TagWrite { place, tag, digest, seen, .. } = write;
     let first = earlier.iter().find(|earlier| earlier.tag == *tag);
     let is_restored =
@@ -21,7 +21,7 @@ pub fn check_tag_write(
         return Ok(());
     }
     let image = model.find_image(*place, digest).or_else(|| {
-        model.judge_image(Place::Origin, digest, model.list_votes(*place).map(|stored| &stored.vote))
+        model.judge_image(RepositoryRole::Origin, digest, model.list_votes(*place).map(|stored| &stored.vote))
     });
     let image = image.expect("a tag is written for an image that the origin or the target has");
     check_approval(model, request, write, &image)?;
@@ -30,14 +30,14 @@ pub fn check_tag_write(
         |reference: &str| check_move(model, request, tag, model.find_image(*place, reference), &image);
     // A registry has no conditional writes. So in a race, a move only has to fit the value that the process saw.
     match &request.promotion.meanwhile {
-        Meanwhile::Rival { .. } => {
+        ConcurrentEvent::Rival { .. } => {
             check_move_from(tag).or_else(|_| seen.as_deref().map_or(Ok(()), check_move_from))
         }
         _ => check_move_from(tag),
     }
 }
 
-fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image: &Image) -> Checked {
+fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image: &Image) -> CheckResult {
     let (tag, named_tags) = (&write.tag, &request.promotion.tags);
     let is_requested =
         named_tags.contains(tag) || named_tags.is_empty() && model.classify(tag) != TagKind::Unruled;
@@ -82,7 +82,13 @@ fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image:
     Ok(())
 }
 
-fn check_move(model: &Model, request: &Request<'_>, tag: &str, from: Option<Image>, to: &Image) -> Checked {
+fn check_move(
+    model: &Model,
+    request: &Request<'_>,
+    tag: &str,
+    from: Option<Image>,
+    to: &Image,
+) -> CheckResult {
     let Some(from) = from else { return Ok(()) };
     let is_allowed = if !model.classify(tag).is_mutable() {
         false

@@ -1,6 +1,6 @@
 //! The promises of `promote --wait`. The request names the commit of its job, by the tag of the candidate.
 
-use super::Checked;
+use super::CheckResult;
 use super::promote::Request;
 use crate::histories::model::{Completeness, Model};
 use crate::histories::process::Process;
@@ -30,7 +30,12 @@ pub fn expect_waiting(model: &Model, request: &Request<'_>) -> Waiting {
 }
 
 /// Checks a process that waits, or has ended.
-pub fn check_waiting(before: &Model, request: &Request<'_>, process: &Process, is_waiting: bool) -> Checked {
+pub fn check_waiting(
+    before: &Model,
+    request: &Request<'_>,
+    process: &Process,
+    is_waiting: bool,
+) -> CheckResult {
     let subject =
         request.find_release(before).map_or("a missing image".to_owned(), |image| image.to_string());
     let (commit, fault) = (request.commit.0, process.injector.fired);

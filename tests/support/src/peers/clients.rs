@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::peers::Peer;
-use crate::peers::project::{Project, succeed};
-use crate::peers::registries::Registry;
+use crate::peers::project::{PeerProject, run_successfully};
+use crate::peers::registries::RealRegistry;
 
 /// The clients that put an index together.
 pub const ASSEMBLERS: [Peer; 7] =
@@ -17,7 +17,7 @@ pub const COPIERS: [Peer; 5] = [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Sko
 
 /// Where an image is, or is to be.
 #[derive(Clone, Copy)]
-pub enum Place<'a> {
+pub enum ImageLocation<'a> {
     /// `host/repository:tag`.
     Registry(&'a str),
     /// Under the name `app` in an OCI layout, where the client gives names.
@@ -25,14 +25,14 @@ pub enum Place<'a> {
 }
 
 /// A client, for registries that speak plain http unless it is told otherwise.
-pub struct Client {
+pub struct RegistryTool {
     peer: Peer,
     program: PathBuf,
     home: PathBuf,
     tls: bool,
 }
 
-impl Client {
+impl RegistryTool {
     /// The client keeps what it keeps in the folder `home`, where the login is, in `config.json`.
     pub fn new(peer: Peer, program: &Path, home: &Path) -> Self {
         Self { peer, program: program.to_owned(), home: home.to_owned(), tls: false }
@@ -44,18 +44,18 @@ impl Client {
     }
 
     /// What skopeo and buildah are told.
-    fn verify(&self, which: &str) -> String {
-        format!("--{which}tls-verify={}", self.tls)
+    fn tls_verify_flag(&self, flag_prefix: &str) -> String {
+        format!("--{flag_prefix}tls-verify={}", self.tls)
     }
 
     /// What oras is told.
-    fn plain(&self, which: &str) -> String {
-        format!("--{which}plain-http={}", !self.tls)
+    fn plain_http_flag(&self, flag_prefix: &str) -> String {
+        format!("--{flag_prefix}plain-http={}", !self.tls)
     }
 
     /// Runs that end with an index of `images` at `target`. An image is a platform
     /// (`linux/arm/v7`) and a reference whose tag ends in its architecture and variant (`-armv7`).
-    pub fn assemble(&self, target: &str, images: &[(&str, &str)]) -> Vec<Command> {
+    pub fn assemble_commands(&self, target: &str, images: &[(&str, &str)]) -> Vec<Command> {
         let sources = images.iter().map(|(_, source)| *source);
         let Some((repository, tag)) = target.rsplit_once(':') else { return Vec::new() };
         let mut command = self.command(&[repository]);
@@ -69,7 +69,7 @@ impl Client {
                 command.args(sources.flat_map(|source| ["--ref", source]));
             }
             Peer::Oras => {
-                command.args(["manifest", "index", "create", &self.plain(""), target]);
+                command.args(["manifest", "index", "create", &self.plain_http_flag(""), target]);
                 command.args(sources.filter_map(|source| Some(source.rsplit_once(':')?.1)));
             }
             Peer::ManifestTool => {
@@ -84,7 +84,7 @@ impl Client {
             }
             Peer::Buildah => {
                 let sources: Vec<_> = sources.map(|source| format!("docker://{source}")).collect();
-                return self.through_the_store(tag, &sources, &format!("docker://{target}"));
+                return self.buildah_index_commands(tag, &sources, &format!("docker://{target}"));
             }
             Peer::Docker => {
                 let insecure = (!self.tls).then_some("--insecure");
@@ -99,36 +99,40 @@ impl Client {
     }
 
     /// Runs that end with the image or index of one place at another.
-    pub fn copy(&self, from: Place, to: Place) -> Vec<Command> {
+    pub fn copy_commands(&self, from: ImageLocation, to: ImageLocation) -> Vec<Command> {
         let both = [from, to];
-        let registries = both.iter().filter_map(|place| match place {
-            Place::Registry(reference) => Some(*reference),
-            Place::Layout(_) => None,
+        let registries = both.iter().filter_map(|location| match location {
+            ImageLocation::Registry(reference) => Some(*reference),
+            ImageLocation::Layout(_) => None,
         });
         let mut command = self.command(&registries.collect::<Vec<_>>());
         // As containers/image writes them.
-        let [source, target] = both.map(|place| match place {
-            Place::Registry(reference) => format!("docker://{reference}"),
-            Place::Layout(folder) => format!("oci:{}:app", folder.display()),
+        let [source, target] = both.map(|location| match location {
+            ImageLocation::Registry(reference) => format!("docker://{reference}"),
+            ImageLocation::Layout(folder) => format!("oci:{}:app", folder.display()),
         });
         match (self.peer, from, to) {
-            (Peer::Crane, Place::Registry(from), Place::Registry(to)) => command.args(["copy", from, to]),
-            (Peer::Crane, Place::Registry(from), Place::Layout(to)) => {
+            (Peer::Crane, ImageLocation::Registry(from), ImageLocation::Registry(to)) => {
+                command.args(["copy", from, to])
+            }
+            (Peer::Crane, ImageLocation::Registry(from), ImageLocation::Layout(to)) => {
                 command.args(["pull", "--format", "oci", from]).arg(to)
             }
-            (Peer::Crane, Place::Layout(from), Place::Registry(to)) => command.arg("push").arg(from).arg(to),
-            (Peer::Regctl, ..) => command.args(["image", "copy"]).args(both.map(|place| match place {
-                Place::Registry(reference) => reference.to_owned(),
-                Place::Layout(folder) => format!("ocidir://{}:app", folder.display()),
+            (Peer::Crane, ImageLocation::Layout(from), ImageLocation::Registry(to)) => {
+                command.arg("push").arg(from).arg(to)
+            }
+            (Peer::Regctl, ..) => command.args(["image", "copy"]).args(both.map(|location| match location {
+                ImageLocation::Registry(reference) => reference.to_owned(),
+                ImageLocation::Layout(folder) => format!("ocidir://{}:app", folder.display()),
             })),
             (Peer::Oras, ..) => {
                 command.arg("cp");
-                for (end, place) in ["from", "to"].into_iter().zip(both) {
-                    match place {
-                        Place::Registry(reference) => {
-                            command.args([&self.plain(&format!("{end}-")), reference]);
+                for (end, location) in ["from", "to"].into_iter().zip(both) {
+                    match location {
+                        ImageLocation::Registry(reference) => {
+                            command.args([&self.plain_http_flag(&format!("{end}-")), reference]);
                         }
-                        Place::Layout(folder) => {
+                        ImageLocation::Layout(folder) => {
                             command
                                 .args([format!("--{end}-oci-layout"), format!("{}:app", folder.display())]);
                         }
@@ -137,9 +141,15 @@ impl Client {
                 &mut command
             }
             (Peer::Skopeo, ..) => command
-                .args(["copy", "--all", "--preserve-digests", &self.verify("src-"), &self.verify("dest-")])
+                .args([
+                    "copy",
+                    "--all",
+                    "--preserve-digests",
+                    &self.tls_verify_flag("src-"),
+                    &self.tls_verify_flag("dest-"),
+                ])
                 .args([source, target]),
-            (Peer::Buildah, ..) => return self.through_the_store("copied", &[source], &target),
+            (Peer::Buildah, ..) => return self.buildah_index_commands("copied", &[source], &target),
             _ => return Vec::new(),
         };
         vec![command]
@@ -147,39 +157,42 @@ impl Client {
 
     /// Runs of buildah that make an index of images, or of those in an index, and push it with
     /// them.
-    fn through_the_store(&self, name: &str, sources: &[String], target: &str) -> Vec<Command> {
+    fn buildah_index_commands(&self, name: &str, sources: &[String], target: &str) -> Vec<Command> {
         let run = |arguments: &[&str]| {
             let mut command = self.command(&[]);
             command.arg("manifest").args(arguments);
             command
         };
-        let verify = self.verify("");
+        let verify = self.tls_verify_flag("");
         let add = |source: &String| run(&["add", "--all", &verify, name, source]);
         let push = run(&["push", "--all", &verify, name, target]);
         [run(&["create", name])].into_iter().chain(sources.iter().map(add)).chain([push]).collect()
     }
 
     /// A run that prints the bytes of a manifest or index, perhaps with space after them.
-    pub fn read(&self, place: Place) -> Option<Command> {
-        let reference = match place {
-            Place::Registry(reference) => reference,
-            Place::Layout(folder) => return self.read_layout(&folder.display().to_string()),
+    pub fn read_manifest_command(&self, location: ImageLocation) -> Option<Command> {
+        let reference = match location {
+            ImageLocation::Registry(reference) => reference,
+            ImageLocation::Layout(folder) => return self.read_layout_command(&folder.display().to_string()),
         };
         let mut command = self.command(&[reference]);
         match self.peer {
             Peer::Crane => command.args(["manifest", reference]),
             Peer::Regctl => command.args(["manifest", "get", "--format", "raw-body", reference]),
-            Peer::Oras => command.args(["manifest", "fetch", &self.plain(""), reference]),
+            Peer::Oras => command.args(["manifest", "fetch", &self.plain_http_flag(""), reference]),
             Peer::Buildx => command.args(["imagetools", "inspect", "--raw", reference]),
-            Peer::Skopeo => {
-                command.args(["inspect", "--raw", &self.verify(""), &format!("docker://{reference}")])
-            }
+            Peer::Skopeo => command.args([
+                "inspect",
+                "--raw",
+                &self.tls_verify_flag(""),
+                &format!("docker://{reference}"),
+            ]),
             _ => return None,
         };
         Some(command)
     }
 
-    fn read_layout(&self, folder: &str) -> Option<Command> {
+    fn read_layout_command(&self, folder: &str) -> Option<Command> {
         let mut command = self.command(&[]);
         match self.peer {
             Peer::Regctl => {
@@ -193,9 +206,10 @@ impl Client {
     }
 
     /// A run that pushes a docker-archive, its layers compressed as the client does it by itself.
-    pub fn push(&self, archive: &Path, target: &str) -> Command {
+    pub fn push_command(&self, archive: &Path, target: &str) -> Command {
         let mut command = self.command(&[target]);
-        let (source, verify) = (format!("docker-archive:{}", archive.display()), self.verify("dest-"));
+        let (source, verify) =
+            (format!("docker-archive:{}", archive.display()), self.tls_verify_flag("dest-"));
         match self.peer {
             Peer::Crane => command.arg("push").arg(archive).arg(target),
             _ => command.args(["copy", &verify, &source, &format!("docker://{target}")]),
@@ -205,15 +219,20 @@ impl Client {
 
     /// A run of skopeo that unpacks the layers of an image into a folder, as a node does before it starts
     /// a container.
-    pub fn unpack(&self, source: &str, folder: &Path) -> Command {
+    pub fn unpack_command(&self, source: &str, folder: &Path) -> Command {
         let mut command = self.command(&[source]);
-        command.args(["copy", &self.verify("src-"), "--dest-decompress", &format!("docker://{source}")]);
+        command.args([
+            "copy",
+            &self.tls_verify_flag("src-"),
+            "--dest-decompress",
+            &format!("docker://{source}"),
+        ]);
         command.arg(format!("dir:{}", folder.display()));
         command
     }
 
     /// Runs that end with each of the tags at what a reference by digest names, whatever it is.
-    pub fn tag(&self, reference: &str, tags: &[&str]) -> Vec<Command> {
+    pub fn tag_commands(&self, reference: &str, tags: &[&str]) -> Vec<Command> {
         let Some((repository, _)) = reference.split_once('@') else { return Vec::new() };
         let targets: Vec<_> = tags.iter().map(|tag| format!("{repository}:{tag}")).collect();
         match self.peer {
@@ -227,7 +246,7 @@ impl Client {
             }
             Peer::Oras => {
                 let mut command = self.command(&[repository]);
-                command.args(["tag", &self.plain(""), reference]).args(tags);
+                command.args(["tag", &self.plain_http_flag(""), reference]).args(tags);
                 vec![command]
             }
             Peer::Buildx => {
@@ -237,19 +256,24 @@ impl Client {
                 vec![command]
             }
             Peer::Regctl | Peer::Skopeo => {
-                let from = Place::Registry(reference);
-                targets.iter().flat_map(|target| self.copy(from, Place::Registry(target))).collect()
+                let from = ImageLocation::Registry(reference);
+                targets
+                    .iter()
+                    .flat_map(|target| self.copy_commands(from, ImageLocation::Registry(target)))
+                    .collect()
             }
             _ => Vec::new(),
         }
     }
 
     /// A run that prints the referrers of a manifest, each with its digest, as JSON.
-    pub fn discover(&self, reference: &str) -> Option<Command> {
+    pub fn list_referrers_command(&self, reference: &str) -> Option<Command> {
         let mut command = self.command(&[reference]);
         match self.peer {
             Peer::Regctl => command.args(["artifact", "list", "--format", "{{json .}}", reference]),
-            Peer::Oras => command.args(["discover", &self.plain(""), "--format", "json", reference]),
+            Peer::Oras => {
+                command.args(["discover", &self.plain_http_flag(""), "--format", "json", reference])
+            }
             _ => return None,
         };
         Some(command)
@@ -290,54 +314,56 @@ impl Client {
 /// The client that images are pushed with, and that sees what a registry holds.
 pub struct Skopeo {
     program: PathBuf,
-    auth: PathBuf,
-    trusted: Option<PathBuf>,
+    auth_file: PathBuf,
+    ca_folder: Option<PathBuf>,
     proxy: Option<String>,
 }
 
 impl Skopeo {
     /// The client as the project has it on that registry.
-    pub fn new(program: &Path, registry: &Registry, project: &Project) -> Self {
+    pub fn new(program: &Path, registry: &RealRegistry, project: &PeerProject) -> Self {
         Self {
             program: program.to_owned(),
-            auth: project.login(),
-            trusted: registry.trusted(),
+            auth_file: project.auth_file(),
+            ca_folder: registry.ca_folder(),
             proxy: registry.proxy.clone(),
         }
     }
 
-    fn command(&self, verb: &str, which: &str) -> Command {
+    fn command(&self, verb: &str, flag_prefix: &str) -> Command {
         let mut command = Command::new(&self.program);
-        command.args(["--insecure-policy", verb]).env("REGISTRY_AUTH_FILE", &self.auth);
-        command.envs(self.proxy.iter().map(|proxy| ("HTTPS_PROXY", proxy))).arg(match &self.trusted {
-            None => format!("--{which}tls-verify=false"),
-            Some(folder) => format!("--{which}cert-dir={}", folder.display()),
+        command.args(["--insecure-policy", verb]).env("REGISTRY_AUTH_FILE", &self.auth_file);
+        command.envs(self.proxy.iter().map(|proxy| ("HTTPS_PROXY", proxy))).arg(match &self.ca_folder {
+            None => format!("--{flag_prefix}tls-verify=false"),
+            Some(folder) => format!("--{flag_prefix}cert-dir={}", folder.display()),
         });
         command
     }
 
     /// Pushes the image or index named `app` of an OCI layout.
-    pub fn push(&self, how: &[&str], layout: &Path, target: &str) {
+    pub fn push(&self, options: &[&str], layout: &Path, target: &str) {
         let mut command = self.command("copy", "dest-");
         let source = format!("oci:{}:app", layout.display());
-        succeed(command.args(how).args([source, format!("docker://{target}")]));
+        run_successfully(command.args(options).args([source, format!("docker://{target}")]));
     }
 
     /// Copies a release with all its platforms to an OCI layout, checking every digest.
     pub fn pull(&self, source: &str, layout: &Path) {
         let mut command = self.command("copy", "src-");
         command.args(["--all", "--preserve-digests"]);
-        succeed(command.args([format!("docker://{source}"), format!("oci:{}:app", layout.display())]));
+        run_successfully(
+            command.args([format!("docker://{source}"), format!("oci:{}:app", layout.display())]),
+        );
     }
 
     /// The bytes of a manifest or index.
-    pub fn raw(&self, reference: &str) -> Vec<u8> {
-        succeed(self.command("inspect", "").args(["--raw", &format!("docker://{reference}")]))
+    pub fn fetch_manifest(&self, reference: &str) -> Vec<u8> {
+        run_successfully(self.command("inspect", "").args(["--raw", &format!("docker://{reference}")]))
     }
 
     /// All tags of a repository, sorted.
-    pub fn tags(&self, repository: &str) -> Vec<String> {
-        let listed = succeed(self.command("list-tags", "").arg(format!("docker://{repository}")));
+    pub fn list_tags(&self, repository: &str) -> Vec<String> {
+        let listed = run_successfully(self.command("list-tags", "").arg(format!("docker://{repository}")));
         let list: Value = serde_json::from_slice(&listed).unwrap();
         let tags = list["Tags"].as_array().unwrap().iter();
         let mut tags: Vec<_> = tags.map(|tag| tag.as_str().unwrap().to_owned()).collect();

@@ -293,7 +293,7 @@ impl Peer {
 
     /// Whether finding the program on `PATH` is enough. The others need packages from a registry,
     /// which no test fetches unasked, or are files that only cargo can find.
-    fn stands_alone(self) -> bool {
+    fn is_usable_from_path(self) -> bool {
         !matches!(
             self,
             Self::PythonSigstore
@@ -327,24 +327,24 @@ pub struct Peers {
 
 impl Peers {
     /// Looks for all of them.
-    pub fn find() -> Self {
+    pub fn discover() -> Self {
         let bed = env::var_os("QUORATE_BED").map(|file| {
             let text = fs::read(&file).expect("the file that QUORATE_BED names is there");
             serde_json::from_slice::<BTreeMap<String, PathBuf>>(&text).expect("QUORATE_BED names a JSON file")
         });
         let mut found = BTreeMap::new();
         for &peer in Peer::ALL {
-            let place = match &bed {
+            let path = match &bed {
                 _ if peer == Peer::Vectors => env::var_os("QUORATE_VECTORS").map(PathBuf::from),
                 Some(bed) => bed.get(&peer.name().replace('-', "_")).cloned(),
-                None if peer.stands_alone() => on_path(peer.name()),
+                None if peer.is_usable_from_path() => find_on_path(peer.name()),
                 None => None,
             };
             // Tests change into folders of their own.
-            if let Some(place) = place.and_then(|place| std::path::absolute(place).ok())
-                && place.exists()
+            if let Some(path) = path.and_then(|path| std::path::absolute(path).ok())
+                && path.exists()
             {
-                found.insert(peer, place);
+                found.insert(peer, path);
             }
         }
         let required = env::var("QUORATE_BED_REQUIRE").unwrap_or_default();
@@ -361,7 +361,7 @@ impl Peers {
     }
 
     /// Where a peer is, if it is there.
-    pub fn get(&self, peer: Peer) -> Option<&Path> {
+    pub fn path_of(&self, peer: Peer) -> Option<&Path> {
         self.found.get(&peer).map(PathBuf::as_path)
     }
 
@@ -393,7 +393,7 @@ impl Peers {
     }
 }
 
-fn on_path(program: &str) -> Option<PathBuf> {
+fn find_on_path(program: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH")?;
     env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.is_file())
 }

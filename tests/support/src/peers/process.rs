@@ -10,48 +10,48 @@ use std::time::{Duration, Instant};
 use std::{env, fs};
 
 /// After this, a server is not going to start, even on a busy machine.
-const START: Duration = Duration::from_secs(300);
+const START_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Linux gives away ports from 32768 on.
 const FIRST_PORT: u32 = 12_000;
-const PORTS: u32 = 20_000;
+const PORT_COUNT: u32 = 20_000;
 /// The distance between the ports of test programs with consecutive process IDs. Without it, one program takes the port
 /// of a server that another program has stopped.
 const PORTS_PER_PROCESS: u32 = 1009;
 
 /// A program that runs until this is dropped.
-pub struct Process(Child);
+pub struct ServerProcess(Child);
 
-impl Process {
+impl ServerProcess {
     /// Starts the program and waits until `ready` finds what it looks for, in what the program has
     /// said so far or elsewhere. What it says goes to the file `log`.
     pub fn start<T>(command: &mut Command, log: &Path, ready: impl Fn(&str) -> Option<T>) -> (Self, T) {
         let file = fs::File::create(log).unwrap();
         command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file);
         let mut process = Self(command.spawn().unwrap());
-        let deadline = Instant::now() + START;
+        let deadline = Instant::now() + START_TIMEOUT;
         loop {
-            let said = fs::read_to_string(log).unwrap();
-            if let Some(found) = ready(&said) {
+            let output = fs::read_to_string(log).unwrap();
+            if let Some(found) = ready(&output) {
                 return (process, found);
             }
             let ended = process.0.try_wait().unwrap();
             assert!(
                 ended.is_none() && Instant::now() < deadline,
-                "{command:?} does not start ({ended:?}):\n{said}"
+                "{command:?} does not start ({ended:?}):\n{output}"
             );
             sleep(Duration::from_millis(5));
         }
     }
 
     /// Sends it a signal: `STOP` freezes it, `CONT` lets it go on.
-    pub fn signal(&self, name: &str) {
+    pub fn send_signal(&self, name: &str) {
         let sent = Command::new("kill").arg(format!("-{name}")).arg(self.0.id().to_string()).status();
         assert!(sent.unwrap().success(), "kill -{name}");
     }
 }
 
-impl Drop for Process {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -59,7 +59,7 @@ impl Drop for Process {
 }
 
 /// Creates a folder with links to these programs, and returns a `PATH` that begins with it.
-pub fn path_with(folder: &Path, programs: &[&Path]) -> OsString {
+pub fn path_with_programs(folder: &Path, programs: &[&Path]) -> OsString {
     fs::create_dir_all(folder).unwrap();
     for program in programs {
         std::os::unix::fs::symlink(program, folder.join(program.file_name().unwrap())).unwrap();
@@ -71,9 +71,9 @@ pub fn path_with(folder: &Path, programs: &[&Path]) -> OsString {
 /// An address that was free just now, for a program that has to be told one. Its port is none that the system gives
 /// away by itself, and is given once: whatever else starts meanwhile takes another.
 pub fn free_address() -> SocketAddr {
-    static GIVEN: AtomicU32 = AtomicU32::new(0);
-    let first = std::process::id() % PORTS * PORTS_PER_PROCESS;
-    let ports = (0..PORTS).map(|_| (first + GIVEN.fetch_add(1, Ordering::Relaxed)) % PORTS);
+    static PORTS_TRIED: AtomicU32 = AtomicU32::new(0);
+    let first = std::process::id() % PORT_COUNT * PORTS_PER_PROCESS;
+    let ports = (0..PORT_COUNT).map(|_| (first + PORTS_TRIED.fetch_add(1, Ordering::Relaxed)) % PORT_COUNT);
     let mut ports = ports.map(|port| u16::try_from(FIRST_PORT + port).unwrap());
     let free = ports.find_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok());
     free.expect("a port is free").local_addr().unwrap()

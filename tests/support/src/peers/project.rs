@@ -7,12 +7,12 @@ use std::process::{Command, Output, Stdio};
 use std::{env, fs};
 
 use quorate_bed::image::{self, Image};
-use quorate_bed::{Log, Tsa, trusted_root};
+use quorate_bed::{RekorV2, Tsa, trusted_root};
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::keys::write_builder_keys;
-use crate::peers::registries::Registry;
+use crate::peers::registries::RealRegistry;
 
 /// The commit that is released.
 pub const COMMIT: &str = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
@@ -28,18 +28,18 @@ pub const ARCHITECTURES: [(&str, &str); 2] = [("amd64", "x86_64-linux"), ("arm64
 pub const BUILDERS: [(&str, &str); 3] = [("github", "GitHub"), ("garnix", "Garnix"), ("basement", "Acme")];
 
 /// A project in a scratch folder, with a log and a timestamp authority of its own.
-pub struct Project {
+pub struct PeerProject {
     folder: TempDir,
     registry: String,
     /// What `quorate` is told beyond what holds for every project.
     pub environment: Vec<(&'static str, OsString)>,
     /// Its log.
-    pub log: Log,
+    pub log: RekorV2,
     /// Its timestamp authority.
     pub tsa: Tsa,
 }
 
-impl Project {
+impl PeerProject {
     /// A project whose images lie in the registry at `host`, with keys for all builders and a
     /// policy that wants two of them.
     pub fn new(host: &str) -> Self {
@@ -48,7 +48,7 @@ impl Project {
             folder,
             registry: host.to_owned(),
             environment: Vec::new(),
-            log: Log::start(),
+            log: RekorV2::start(),
             tsa: Tsa::start(),
         };
         let root = trusted_root(&[&project.log], &[&project.tsa]);
@@ -56,7 +56,7 @@ impl Project {
         let mut policy = format!(
             "version = 1\n\n[[image]]\nrepository = \"{}\"\n\
              platforms = [\"linux/amd64\", \"linux/arm64\"]\nquorum = 2\n",
-            project.image()
+            project.repository()
         );
         write_builder_keys(project.folder.path());
         for (name, operator) in BUILDERS {
@@ -70,38 +70,38 @@ impl Project {
     }
 
     /// The same, logged in to that registry, and trusting its certificate.
-    pub fn at(registry: &Registry) -> Self {
+    pub fn logged_in_to(registry: &RealRegistry) -> Self {
         let mut project = Self::new(registry.host());
-        fs::write(project.login(), registry.login()).unwrap();
-        let ca_file = registry.trusted().map(|folder| ("QUORATE_CA_FILE", folder.join("ca.crt").into()));
+        fs::write(project.auth_file(), registry.auth_json()).unwrap();
+        let ca_file = registry.ca_folder().map(|folder| ("QUORATE_CA_FILE", folder.join("ca.crt").into()));
         let proxy = registry.proxy.as_ref().map(|proxy| ("HTTPS_PROXY", proxy.into()));
         project.environment = ca_file.into_iter().chain(proxy).collect();
         project
     }
 
     /// The file of `docker login`.
-    pub fn login(&self) -> PathBuf {
+    pub fn auth_file(&self) -> PathBuf {
         self.path("config.json")
     }
 
     /// `HOST/acme/app`.
-    pub fn image(&self) -> String {
+    pub fn repository(&self) -> String {
         format!("{}/{REPOSITORY}", self.registry)
     }
 
     /// `HOST/acme/app:git-COMMIT`, the candidate of the release.
     pub fn candidate(&self) -> String {
-        format!("{}:{}", self.image(), candidate_tag())
+        format!("{}:{}", self.repository(), candidate_tag())
     }
 
     /// Pushes an image of one architecture under `name`, and an index around it; what was built, and
     /// the name of the index.
-    pub fn pushed(&self, name: &str) -> (Build, String) {
+    pub fn push_and_assemble(&self, name: &str) -> (BuiltImage, String) {
         let (architecture, _) = ARCHITECTURES[0];
-        let build = Build::new(&self.path(""), architecture, name);
-        let image = format!("{}:{name}", self.image());
+        let build = BuiltImage::new(&self.path(""), architecture, name);
+        let image = format!("{}:{name}", self.repository());
         build.image.push(&self.registry, REPOSITORY, &format!("{name}-{architecture}")).unwrap();
-        self.json(0, &["assemble", &image, &format!("{image}-{architecture}")]);
+        self.run_json(0, &["assemble", &image, &format!("{image}-{architecture}")]);
         (build, image)
     }
 
@@ -111,8 +111,8 @@ impl Project {
     }
 
     /// Runs `quorate -o json`, checks the exit code, and returns the document.
-    pub fn json(&self, code: i32, arguments: &[&str]) -> Value {
-        document(&expect(code, self.command(arguments).args(["-o", "json"])))
+    pub fn run_json(&self, code: i32, arguments: &[&str]) -> Value {
+        parse_json(&run_expecting_code(code, self.command(arguments).args(["-o", "json"])))
     }
 
     /// One builder attests what it built for one system.
@@ -122,15 +122,15 @@ impl Project {
         image: &str,
         builder: &str,
         system: &str,
-        built: &Build,
+        built: &BuiltImage,
         more: &[&str],
     ) -> Value {
-        let mut command = self.attesting(image, builder, system, built);
-        document(&expect(code, command.args(more).args(["-o", "json"])))
+        let mut command = self.attest_command(image, builder, system, built);
+        parse_json(&run_expecting_code(code, command.args(more).args(["-o", "json"])))
     }
 
     /// The command of that.
-    pub fn attesting(&self, image: &str, builder: &str, system: &str, built: &Build) -> Command {
+    pub fn attest_command(&self, image: &str, builder: &str, system: &str, built: &BuiltImage) -> Command {
         let mut command = self.command(&["attest", image, "--builder", builder]);
         command
             .args(["--key", &format!("{builder}.key"), "--config-digest", &built.image.config_digest])
@@ -141,12 +141,12 @@ impl Project {
 
     /// Runs `quorate`, checks the exit code, and returns what it printed.
     pub fn run(&self, code: i32, arguments: &[&str]) -> Vec<u8> {
-        expect(code, &mut self.command(arguments))
+        run_expecting_code(code, &mut self.command(arguments))
     }
 
     /// `quorate` with the settings of this project.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = quorate();
+        let mut command = quorate_command();
         command
             .args(arguments)
             .current_dir(self.folder.path())
@@ -164,14 +164,19 @@ impl Project {
 }
 
 /// Runs a command, checks the exit code, and returns what it printed.
-fn expect(code: i32, command: &mut Command) -> Vec<u8> {
+fn run_expecting_code(code: i32, command: &mut Command) -> Vec<u8> {
     let output = command.output().unwrap();
-    assert_eq!(output.status.code(), Some(code), "the exit code of {command:?}\n{}", said(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(code),
+        "the exit code of {command:?}\n{}",
+        combined_output(&output)
+    );
     output.stdout
 }
 
-fn document(stdout: &[u8]) -> Value {
-    serde_json::from_slice(stdout).unwrap_or_else(|error| panic!("no JSON: {error}\n{}", text(stdout)))
+fn parse_json(stdout: &[u8]) -> Value {
+    serde_json::from_slice(stdout).unwrap_or_else(|error| panic!("no JSON: {error}\n{}", to_text(stdout)))
 }
 
 /// The tag of the candidate.
@@ -180,7 +185,7 @@ pub fn candidate_tag() -> String {
 }
 
 /// The binary, with nothing of this process's settings.
-pub fn quorate() -> Command {
+pub fn quorate_command() -> Command {
     let mut command = Command::new(crate::quorate_program());
     for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("QUORATE_")) {
         command.env_remove(name);
@@ -190,30 +195,30 @@ pub fn quorate() -> Command {
 }
 
 /// Runs a peer that must succeed, and returns what it printed.
-pub fn succeed(command: &mut Command) -> Vec<u8> {
+pub fn run_successfully(command: &mut Command) -> Vec<u8> {
     let output = command.stdin(Stdio::null()).output().unwrap();
-    assert!(output.status.success(), "{command:?}\n{}", said(&output));
+    assert!(output.status.success(), "{command:?}\n{}", combined_output(&output));
     output.stdout
 }
 
 /// Everything a program said.
-pub fn said(output: &Output) -> String {
-    format!("{}{}", text(&output.stdout), text(&output.stderr))
+pub fn combined_output(output: &Output) -> String {
+    format!("{}{}", to_text(&output.stdout), to_text(&output.stderr))
 }
 
-fn text(bytes: &[u8]) -> String {
+fn to_text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// What a builder has after a build: the image, and the store path it came from.
-pub struct Build {
+pub struct BuiltImage {
     /// The image.
     pub image: Image,
     /// The path whose narHash is attested.
     pub result: PathBuf,
 }
 
-impl Build {
+impl BuiltImage {
     /// Builds the program for one architecture, with a message in it, below `folder`.
     pub fn new(folder: &Path, architecture: &str, message: &str) -> Self {
         let program = image::minimal_elf(architecture);
@@ -227,18 +232,18 @@ impl Build {
     }
 
     /// Writes the image as an OCI image layout, with `app` as its name in there.
-    pub fn layout(&self, folder: &Path) {
+    pub fn write_layout(&self, folder: &Path) {
         let Image { layer, config, manifest, .. } = &self.image;
-        layout(folder, &[layer, config, manifest], image::MANIFEST, manifest);
+        write_oci_layout(folder, &[layer, config, manifest], image::MANIFEST, manifest);
     }
 }
 
 /// Writes an OCI image layout of these blobs, one of which gets the name `app`.
-pub fn layout(folder: &Path, blobs: &[&[u8]], media_type: &str, named: &[u8]) {
-    let place = folder.join("blobs/sha256");
-    fs::create_dir_all(&place).unwrap();
+pub fn write_oci_layout(folder: &Path, blobs: &[&[u8]], media_type: &str, named: &[u8]) {
+    let blobs_folder = folder.join("blobs/sha256");
+    fs::create_dir_all(&blobs_folder).unwrap();
     for bytes in blobs {
-        fs::write(place.join(image::digest(bytes).trim_start_matches("sha256:")), bytes).unwrap();
+        fs::write(blobs_folder.join(image::digest(bytes).trim_start_matches("sha256:")), bytes).unwrap();
     }
     fs::write(folder.join("oci-layout"), r#"{"imageLayoutVersion":"1.0.0"}"#).unwrap();
     let index = serde_json::json!({

@@ -8,25 +8,27 @@ use std::thread;
 
 /// Starts an HTTP proxy for TLS (RFC 9110, section 9.3.6) that leads every name to one server, and
 /// returns its address. It lasts as long as the process.
-pub fn to(server: SocketAddr) -> SocketAddr {
-    by_name(move |_| Some(server))
+pub fn start_tls_proxy(server: SocketAddr) -> SocketAddr {
+    start_tls_proxy_by_name(move |_| Some(server))
 }
 
 /// The same, to the server that a name stands for, if any.
-pub fn by_name(server: impl Fn(&str) -> Option<SocketAddr> + Clone + Send + Sync + 'static) -> SocketAddr {
+pub fn start_tls_proxy_by_name(
+    server: impl Fn(&str) -> Option<SocketAddr> + Clone + Send + Sync + 'static,
+) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || {
         for client in listener.incoming() {
             let server = server.clone();
             // A client that leaves in the middle is none of the proxy's business.
-            thread::spawn(move || client.and_then(|client| tunnel(client, server)));
+            thread::spawn(move || client.and_then(|client| serve_tunnel(client, server)));
         }
     });
     address
 }
 
-fn tunnel(mut client: TcpStream, server: impl Fn(&str) -> Option<SocketAddr>) -> io::Result<()> {
+fn serve_tunnel(mut client: TcpStream, server: impl Fn(&str) -> Option<SocketAddr>) -> io::Result<()> {
     let head = BufReader::new(client.try_clone()?).lines();
     let head: Vec<_> = head.take_while(|line| line.as_ref().is_ok_and(|line| !line.is_empty())).collect();
     let [Ok(first), ..] = &head[..] else { return Ok(()) };
@@ -51,38 +53,41 @@ fn tunnel(mut client: TcpStream, server: impl Fn(&str) -> Option<SocketAddr>) ->
 }
 
 /// The most bytes that go along a wire as one piece.
-const PIECE: usize = 16 << 10;
+const MAX_PIECE_BYTES: usize = 16 << 10;
 
-/// Starts a wire to a server and returns its address. `fate` is asked of each piece, in both
+/// Starts a wire to a server and returns its address. `should_deliver` is asked of each piece, in both
 /// directions: it goes on when that returns `true`, and is lost with its connection otherwise. The
 /// wire lasts as long as the process.
-pub fn wire(server: SocketAddr, fate: impl Fn() -> bool + Send + Sync + 'static) -> SocketAddr {
+pub fn start_lossy_relay(
+    server: SocketAddr,
+    should_deliver: impl Fn() -> bool + Send + Sync + 'static,
+) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = listener.local_addr().unwrap();
-    let fate = Arc::new(fate);
+    let should_deliver = Arc::new(should_deliver);
     thread::spawn(move || {
         for client in listener.incoming() {
-            let fate = fate.clone();
+            let should_deliver = should_deliver.clone();
             // Where there is no server, the client is left alone, too.
             thread::spawn(move || {
                 let (client, server) = (client?, TcpStream::connect(server)?);
                 client.set_nodelay(true)?;
                 server.set_nodelay(true)?;
-                let (from, to, back) = (client.try_clone()?, server.try_clone()?, fate.clone());
-                thread::spawn(move || carry(from, to, &*fate));
-                carry(server, client, &*back)
+                let (from, to, back) = (client.try_clone()?, server.try_clone()?, should_deliver.clone());
+                thread::spawn(move || relay_bytes(from, to, &*should_deliver));
+                relay_bytes(server, client, &*back)
             });
         }
     });
     address
 }
 
-fn carry(mut from: TcpStream, mut to: TcpStream, fate: &dyn Fn() -> bool) -> io::Result<()> {
-    let mut piece = vec![0; PIECE];
+fn relay_bytes(mut from: TcpStream, mut to: TcpStream, should_deliver: &dyn Fn() -> bool) -> io::Result<()> {
+    let mut piece = vec![0; MAX_PIECE_BYTES];
     loop {
         let carried = match from.read(&mut piece)? {
             0 => return to.shutdown(Shutdown::Write),
-            read if fate() => to.write_all(&piece[..read]),
+            read if should_deliver() => to.write_all(&piece[..read]),
             _ => Err(io::ErrorKind::ConnectionReset.into()),
         };
         if carried.is_err() {

@@ -9,38 +9,38 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use quorate_bed::{Authority, TokenOptions, TokenService};
+use quorate_bed::{TlsAuthority, TokenOptions, TokenService};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::peers::process::{Process, free_address};
-use crate::peers::project::{OWNER, succeed};
+use crate::peers::process::{ServerProcess, free_address};
+use crate::peers::project::{OWNER, run_successfully};
 use crate::peers::proxy;
 
 /// The name of the registry that has one.
-const NAME: &str = "registry.example";
+const REGISTRY_NAME: &str = "registry.example";
 /// The name of every machine for itself.
 const LOOPBACK: &str = "localhost";
 pub const USER: &str = OWNER;
 pub const PASSWORD: &str = "secret";
 /// The password as `htpasswd -B` writes it.
-const HASHED: &str = "$2y$05$hIiYYRJt2SkUmIJv/lOVJevbiJj3b2QkaE7AnWDQFh5xt2MdUFw66";
+const PASSWORD_HASH: &str = "$2y$05$hIiYYRJt2SkUmIJv/lOVJevbiJj3b2QkaE7AnWDQFh5xt2MdUFw66";
 
 /// A running registry, empty at first, that ends when this is dropped.
-pub struct Registry {
+pub struct RealRegistry {
     host: String,
     folder: TempDir,
     /// Whether it has the referrers API.
-    pub referrers: bool,
+    pub has_referrers_api: bool,
     /// The proxy that it is reached through by its name, over TLS.
     pub proxy: Option<String>,
     /// Whether it asks who is there.
-    pub guarded: bool,
-    _process: Process,
+    pub requires_login: bool,
+    _process: ServerProcess,
 }
 
 /// Who may do what with a registry.
-pub enum Access<'a> {
+pub enum RegistryAccess<'a> {
     /// Anyone, over plain http.
     Open,
     /// Anyone, over TLS, on loopback.
@@ -51,9 +51,9 @@ pub enum Access<'a> {
     Token(&'a TokenService),
 }
 
-impl Registry {
+impl RealRegistry {
     /// The registry of the distribution project, 2.8 or 3, which has no referrers API.
-    pub fn distribution(program: &Path, access: &Access) -> Self {
+    pub fn start_distribution(program: &Path, access: &RegistryAccess) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let file = |name: &str, content: &str| {
             let path = folder.path().join(name);
@@ -67,18 +67,18 @@ impl Registry {
                           http:\n  addr: 127.0.0.1:0\n  secret: none\n"
             .to_owned();
         match access {
-            Access::Open => {}
-            Access::Tls | Access::TlsPassword => {
-                let name = if matches!(access, Access::Tls) { LOOPBACK } else { NAME };
-                let authority = Authority::generate(name);
-                file("trusted/ca.crt", &authority.root());
-                let certificate = file("server.crt", &authority.certificate());
-                let key = file("server.key", &authority.key());
+            RegistryAccess::Open => {}
+            RegistryAccess::Tls | RegistryAccess::TlsPassword => {
+                let name = if matches!(access, RegistryAccess::Tls) { LOOPBACK } else { REGISTRY_NAME };
+                let authority = TlsAuthority::generate(name);
+                file("trusted/ca.crt", &authority.root_pem());
+                let certificate = file("server.crt", &authority.certificate_pem());
+                let key = file("server.key", &authority.key_pem());
                 let _ = writeln!(config, "  tls: {{certificate: {certificate}, key: {key}}}");
             }
-            Access::Token(service) => {
+            RegistryAccess::Token(service) => {
                 let (realm, name) = (service.url(), TokenService::NAME);
-                let bundle = file("tokens.crt", &service.root());
+                let bundle = file("tokens.crt", &service.root_pem());
                 let _ = write!(
                     config,
                     "auth:\n  token: {{realm: \"{realm}\", service: {name}, issuer: {name}, \
@@ -86,43 +86,43 @@ impl Registry {
                 );
             }
         }
-        if matches!(access, Access::TlsPassword) {
-            let users = file("htpasswd", &format!("{USER}:{HASHED}"));
+        if matches!(access, RegistryAccess::TlsPassword) {
+            let users = file("htpasswd", &format!("{USER}:{PASSWORD_HASH}"));
             let _ = writeln!(config, "auth: {{htpasswd: {{realm: test, path: {users}}}}}");
         }
         let config = file("config.yml", &config);
         let mut command = Command::new(program);
         command.args(["serve", &config]).env_remove("OTEL_EXPORTER_OTLP_ENDPOINT");
-        let mut registry = Self::run(folder, &mut command, |log| {
+        let mut registry = Self::start_process(folder, &mut command, |log| {
             let address = log.split_once("listening on ")?.1.split_once('"')?.0;
             Some(address.trim_end_matches(", tls").to_owned())
         });
-        registry.referrers = false;
-        registry.guarded = !matches!(access, Access::Open | Access::Tls);
-        if matches!(access, Access::Tls) {
+        registry.has_referrers_api = false;
+        registry.requires_login = !matches!(access, RegistryAccess::Open | RegistryAccess::Tls);
+        if matches!(access, RegistryAccess::Tls) {
             registry.host = registry.host.replace("127.0.0.1", LOOPBACK);
         }
-        if matches!(access, Access::TlsPassword) {
-            let address = std::mem::replace(&mut registry.host, NAME.to_owned());
-            registry.proxy = Some(format!("http://{}", proxy::to(address.parse().unwrap())));
+        if matches!(access, RegistryAccess::TlsPassword) {
+            let address = std::mem::replace(&mut registry.host, REGISTRY_NAME.to_owned());
+            registry.proxy = Some(format!("http://{}", proxy::start_tls_proxy(address.parse().unwrap())));
         }
         registry
     }
 
     /// olareg, which has the referrers API.
-    pub fn olareg(program: &Path) -> Self {
+    pub fn start_olareg(program: &Path) -> Self {
         // It does not say which port it was given.
         let address = free_address();
         let mut command = Command::new(program);
         command.args(["serve", "--store-type", "mem", "--api-delete", "--addr", "127.0.0.1", "--port"]);
         command.arg(address.port().to_string());
-        Self::run(tempfile::tempdir().unwrap(), &mut command, |_| {
+        Self::start_process(tempfile::tempdir().unwrap(), &mut command, |_| {
             TcpStream::connect(address).ok().map(|_| address.to_string())
         })
     }
 
     /// That of Gitea, which has no referrers API. Only its one user, the administrator, may write to it.
-    pub fn gitea(program: &Path) -> Self {
+    pub fn start_gitea(program: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let address = free_address();
         let settings = format!(
@@ -144,23 +144,23 @@ impl Registry {
             command.arg("--config").arg(folder.path().join("app.ini")).args(arguments);
             command
         };
-        succeed(&mut gitea(&["migrate"]));
+        run_successfully(&mut gitea(&["migrate"]));
         let user = ["admin", "user", "create", "--username", USER, "--password", PASSWORD];
         let more = ["--admin", "--email", "ci@registry.example", "--must-change-password=false"];
-        succeed(&mut gitea(&[&user[..], &more].concat()));
+        run_successfully(&mut gitea(&[&user[..], &more].concat()));
         let mut command = gitea(&["web"]);
-        let mut registry = Self::run(folder, &mut command, |_| {
+        let mut registry = Self::start_process(folder, &mut command, |_| {
             TcpStream::connect(address).ok().map(|_| address.to_string())
         });
-        registry.referrers = false;
-        registry.guarded = true;
+        registry.has_referrers_api = false;
+        registry.requires_login = true;
         registry
     }
 
     /// Starts the program and waits until its address can be told, from its log or otherwise.
-    fn run(folder: TempDir, command: &mut Command, host: impl Fn(&str) -> Option<String>) -> Self {
-        let (process, host) = Process::start(command, &folder.path().join("log"), host);
-        Self { host, folder, referrers: true, proxy: None, guarded: false, _process: process }
+    fn start_process(folder: TempDir, command: &mut Command, host: impl Fn(&str) -> Option<String>) -> Self {
+        let (process, host) = ServerProcess::start(command, &folder.path().join("log"), host);
+        Self { host, folder, has_referrers_api: true, proxy: None, requires_login: false, _process: process }
     }
 
     /// Where it is reached: `127.0.0.1:PORT`, or a name.
@@ -169,30 +169,30 @@ impl Registry {
     }
 
     /// What `docker login` writes, for a registry that asks for it.
-    pub fn login(&self) -> String {
-        self.login_with(PASSWORD)
+    pub fn auth_json(&self) -> String {
+        self.auth_json_with_password(PASSWORD)
     }
 
     /// The same with another password.
-    pub fn login_with(&self, password: &str) -> String {
+    pub fn auth_json_with_password(&self, password: &str) -> String {
         let auth = json!({"auth": STANDARD.encode(format!("{USER}:{password}"))});
-        json!({"auths": if self.guarded { json!({&self.host: auth}) } else { json!({}) }}).to_string()
+        json!({"auths": if self.requires_login { json!({&self.host: auth}) } else { json!({}) }}).to_string()
     }
 
     /// The `Authorization` value of the user, for a registry that asks for one.
     pub fn authorization(&self) -> Option<String> {
-        self.guarded.then(|| format!("Basic {}", STANDARD.encode(format!("{USER}:{PASSWORD}"))))
+        self.requires_login.then(|| format!("Basic {}", STANDARD.encode(format!("{USER}:{PASSWORD}"))))
     }
 
     /// The folder of the certificate to trust, `ca.crt`, where there is one.
-    pub fn trusted(&self) -> Option<PathBuf> {
+    pub fn ca_folder(&self) -> Option<PathBuf> {
         Some(self.folder.path().join("trusted")).filter(|folder| folder.exists())
     }
 }
 
 /// A token service for the one user. Tokens are good for `lifetime`, and said to be good for
 /// `claimed`, in whole seconds.
-pub fn tokens(lifetime: u64, claimed: u64) -> TokenService {
+pub fn start_token_service(lifetime: u64, claimed: u64) -> TokenService {
     let [lifetime, claimed_lifetime] = [lifetime, claimed].map(Duration::from_secs);
     let (user, password) = (USER.to_owned(), PASSWORD.to_owned());
     TokenService::start(TokenOptions { user, password, lifetime, claimed_lifetime })

@@ -14,33 +14,34 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::peers::process::{Process, free_address};
-use crate::peers::project::{Project, succeed};
-use crate::peers::registries::Registry;
+use crate::peers::process::{ServerProcess, free_address};
+use crate::peers::project::{PeerProject, run_successfully};
+use crate::peers::registries::RealRegistry;
 
 /// The name in the log's checkpoints, which need not be where it is reached.
-pub const ORIGIN: &str = "rekor.test";
+pub const LOG_ORIGIN: &str = "rekor.test";
 /// Before anything that is signed here.
-pub const START: &str = "start-time=2025-01-01T00:00:00Z";
+pub const START_TIME_OPTION: &str = "start-time=2025-01-01T00:00:00Z";
 /// An Ed25519 public key as `SubjectPublicKeyInfo` (RFC 8410), up to the key.
-const SPKI: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
+const ED25519_SPKI_PREFIX: [u8; 12] =
+    [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
 
 /// A Rekor v2 and a timestamp authority, with keys of their own, that end when this is dropped.
-pub struct Services {
+pub struct SigstoreServices {
     folder: TempDir,
     rekor: SocketAddr,
     tsa: SocketAddr,
     /// When they began to start.
-    pub began: Instant,
+    pub started_at: Instant,
     command: Command,
     /// The log, while it runs.
-    log: Option<Process>,
-    _authority: Process,
+    log: Option<ServerProcess>,
+    _authority: ServerProcess,
     // Dropped last: the next ones start when these have ended.
     _turn: fs::File,
 }
 
-impl Services {
+impl SigstoreServices {
     /// Starts both, and has cosign write down whom to trust and where to sign.
     pub fn start(rekor: &Path, tsa: &Path, cosign: &Path) -> Self {
         // The authority serves its metrics on port 2112 of every interface and no other, and ends
@@ -52,13 +53,13 @@ impl Services {
         let file = |name: &str| folder.path().join(name);
         let key = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new()).unwrap();
         let public = Ed25519KeyPair::from_pkcs8(key.as_ref()).unwrap();
-        fs::write(file("log.key"), pem("PRIVATE KEY", key.as_ref())).unwrap();
-        let public = [&SPKI[..], public.public_key().as_ref()].concat();
-        fs::write(file("log.pub"), pem("PUBLIC KEY", &public)).unwrap();
+        fs::write(file("log.key"), to_pem("PRIVATE KEY", key.as_ref())).unwrap();
+        let public = [&ED25519_SPKI_PREFIX[..], public.public_key().as_ref()].concat();
+        fs::write(file("log.pub"), to_pem("PUBLIC KEY", &public)).unwrap();
 
         let [http, grpc, metrics] = [(); 3].map(|()| free_address());
         let mut command = Command::new(rekor);
-        command.args(["serve", "--hostname", ORIGIN]);
+        command.args(["serve", "--hostname", LOG_ORIGIN]);
         for (flag, address) in [("http-port", http), ("grpc-port", grpc), ("http-metrics-port", metrics)] {
             command.arg(format!("--{flag}={}", address.port()));
         }
@@ -75,7 +76,7 @@ impl Services {
             "--disable-ntp-monitoring",
         ]);
         authority.arg(format!("--port={}", stamps.port()));
-        let (authority, chain) = Process::start(&mut authority, &file("tsa.txt"), |_| {
+        let (authority, chain) = ServerProcess::start(&mut authority, &file("tsa.txt"), |_| {
             let answer = client::get(&stamps.to_string(), "/api/v1/timestamp/certchain", None).ok()?;
             (answer.status == 200).then_some(answer.body)
         });
@@ -85,7 +86,7 @@ impl Services {
             folder,
             rekor: http,
             tsa: stamps,
-            began,
+            started_at: began,
             command,
             log: None,
             _authority: authority,
@@ -99,7 +100,7 @@ impl Services {
     /// Starts the log, or starts it again with what it holds.
     pub fn start_log(&mut self) {
         let said = self.path("rekor.txt");
-        let (log, ()) = Process::start(&mut self.command, &said, |_| {
+        let (log, ()) = ServerProcess::start(&mut self.command, &said, |_| {
             let answer = client::get(&self.rekor.to_string(), "/healthz", None).ok()?;
             let health: Value = serde_json::from_slice(&answer.body).ok()?;
             (health["status"] == "SERVING").then_some(())
@@ -108,7 +109,7 @@ impl Services {
     }
 
     /// Starts the log anew, with what it holds, so that it asks the witnesses of this policy.
-    pub fn ask(&mut self, policy: &str) {
+    pub fn restart_with_witnesses(&mut self, policy: &str) {
         self.stop_log();
         let file = self.path("witnesses.txt");
         if !file.exists() {
@@ -124,7 +125,7 @@ impl Services {
     }
 
     /// The log, while it runs.
-    pub fn log(&self) -> &Process {
+    pub fn log_process(&self) -> &ServerProcess {
         self.log.as_ref().unwrap()
     }
 
@@ -134,21 +135,21 @@ impl Services {
         let file = |name: &str| self.folder.path().join(name).display().to_string();
         let (rekor, tsa) = (self.rekor_url(), self.tsa_url());
         let key = file("log.pub");
-        let mut root = cosign_in(cosign, self.folder.path());
+        let mut root = cosign_command(cosign, self.folder.path());
         root.args(["trusted-root", "create", "--rekor"]);
-        root.arg(format!("url=http://{ORIGIN},public-key={key},{START},origin={ORIGIN}"));
+        root.arg(format!("url=http://{LOG_ORIGIN},public-key={key},{START_TIME_OPTION},origin={LOG_ORIGIN}"));
         root.args(["--tsa", &format!("url={tsa},certificate-chain={}", file("tsa.pem"))]);
-        succeed(root.args(trusted).arg("--out").arg(self.trusted_root()));
-        let mut config = cosign_in(cosign, self.folder.path());
+        run_successfully(root.args(trusted).arg("--out").arg(self.trusted_root()));
+        let mut config = cosign_command(cosign, self.folder.path());
         config.args(["signing-config", "create", "--rekor-config=ANY", "--tsa-config=ANY"]);
-        config.args(["--rekor", &format!("url={rekor},api-version=2,{START},operator=test")]);
-        config.args(["--tsa", &format!("url={tsa},api-version=1,{START},operator=test")]);
-        succeed(config.args(named).arg("--out").arg(self.signing_config()));
+        config.args(["--rekor", &format!("url={rekor},api-version=2,{START_TIME_OPTION},operator=test")]);
+        config.args(["--tsa", &format!("url={tsa},api-version=1,{START_TIME_OPTION},operator=test")]);
+        run_successfully(config.args(named).arg("--out").arg(self.signing_config()));
     }
 
     /// A project that signs with them.
-    pub fn project(&self, registry: &Registry) -> Project {
-        let mut project = Project::at(registry);
+    pub fn project(&self, registry: &RealRegistry) -> PeerProject {
+        let mut project = PeerProject::logged_in_to(registry);
         project.environment.extend(self.environment());
         project
     }
@@ -171,7 +172,10 @@ impl Services {
         let (id, key) = (bytes("/logId/keyId"), bytes("/publicKey/rawBytes"));
         let id = u32::from_be_bytes(id[..4].try_into().unwrap());
         // 1 is Ed25519.
-        format!("{ORIGIN}+{id:08x}+{}", STANDARD.encode([&[1], &key[SPKI.len()..]].concat()))
+        format!(
+            "{LOG_ORIGIN}+{id:08x}+{}",
+            STANDARD.encode([&[1], &key[ED25519_SPKI_PREFIX.len()..]].concat())
+        )
     }
 
     /// A file of theirs.
@@ -180,7 +184,7 @@ impl Services {
     }
 
     /// Where the log listens.
-    pub fn rekor(&self) -> SocketAddr {
+    pub fn rekor_address(&self) -> SocketAddr {
         self.rekor
     }
 
@@ -206,7 +210,7 @@ impl Services {
 }
 
 /// cosign without any setting of this machine: what it keeps is in `home`.
-pub fn cosign_in(program: &Path, home: &Path) -> Command {
+pub fn cosign_command(program: &Path, home: &Path) -> Command {
     let mut command = Command::new(program);
     let foreign =
         |name: &str| ["COSIGN_", "SIGSTORE_", "TUF_", "REKOR_"].iter().any(|of| name.starts_with(of));
@@ -217,6 +221,6 @@ pub fn cosign_in(program: &Path, home: &Path) -> Command {
     command
 }
 
-fn pem(label: &str, der: &[u8]) -> String {
+fn to_pem(label: &str, der: &[u8]) -> String {
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
 }

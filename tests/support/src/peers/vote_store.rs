@@ -6,24 +6,24 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::TestEnv;
-use crate::peers::api_server::Cluster;
+use crate::peers::api_server::ApiServer;
 use crate::webhook_replica::WebhookReplica;
 
 /// The store of an installed webhook.
 pub struct VoteStore<'a> {
-    cluster: &'a Cluster,
+    cluster: &'a ApiServer,
 }
 
 impl<'a> VoteStore<'a> {
     /// Applies the objects of `webhook manifests`, and writes the login of the webhook's account to `kubeconfig`.
-    pub fn install(cluster: &'a Cluster, env: &TestEnv) -> Self {
-        drop(cluster.install(env));
-        cluster.does(&["wait", "--for=condition=Established", "crd/cacheentries.quorate.dev"]);
-        let token = cluster.does(&["create", "token", "quorate", "--namespace=quorate", "--duration=2h"]);
+    pub fn install(cluster: &'a ApiServer, env: &TestEnv) -> Self {
+        drop(cluster.install_webhook(env));
+        cluster.kubectl(&["wait", "--for=condition=Established", "crd/cacheentries.quorate.dev"]);
+        let token = cluster.kubectl(&["create", "token", "quorate", "--namespace=quorate", "--duration=2h"]);
         let authority = env.path("apiserver.crt");
         fs::copy(cluster.folder.path().join("certificates/apiserver.crt"), &authority).unwrap();
         let server =
-            json!({ "server": format!("https://{}", cluster.server), "certificate-authority": authority });
+            json!({ "server": format!("https://{}", cluster.address), "certificate-authority": authority });
         let config = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "contexts": [{ "name": "test", "context": { "cluster": "test", "user": "webhook" } }],
@@ -43,7 +43,7 @@ impl<'a> VoteStore<'a> {
     }
 
     pub fn list_entries(&self) -> Vec<Value> {
-        let list = self.cluster.does(&["get", "cacheentries", "--namespace=quorate", "--output=json"]);
+        let list = self.cluster.kubectl(&["get", "cacheentries", "--namespace=quorate", "--output=json"]);
         serde_json::from_str::<Value>(&list).unwrap()["items"].as_array().unwrap().clone()
     }
 

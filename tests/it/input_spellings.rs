@@ -1,15 +1,15 @@
 //! Policies and lists in the forms that people type.
 
-use quorate_support::{AMD64, ARM64, Run, SOURCE, TestEnv};
+use quorate_support::{AMD64, ARM64, ProgramOutput, SOURCE, TestEnv};
 
 /// Writes the policy with further lines in its `[[image]]`.
 fn write_policy(env: &TestEnv, lines: &str) {
-    env.write("quorate.toml", env.policy(1).replace("quorum = 1\n", &format!("quorum = 1\n{lines}\n")));
+    env.write("quorate.toml", env.policy_text(1).replace("quorum = 1\n", &format!("quorum = 1\n{lines}\n")));
 }
 
 /// Releases an image with the votes of one builder, and verifies it.
-fn attest_and_verify(env: &TestEnv, name: &str, builder: &str, git_ref: &str) -> Run {
-    let release = env.release(name, name);
+fn attest_and_verify(env: &TestEnv, name: &str, builder: &str, git_ref: &str) -> ProgramOutput {
+    let release = env.assemble_candidate(name, name);
     for (_, system) in [AMD64, ARM64] {
         env.attest(&release, builder, system, &["--ref", git_ref, "--source-uri", SOURCE]).exits(0);
     }
@@ -18,7 +18,7 @@ fn attest_and_verify(env: &TestEnv, name: &str, builder: &str, git_ref: &str) ->
 
 #[test]
 fn short_forms_of_refs_and_sources_match() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let source = SOURCE.trim_start_matches("git+https://");
     let long = format!("https://git.example/{}app", "group/".repeat(30));
     write_policy(&env, &format!("sources = [\"{source}\", \"{long}\"]\nrefs = [\"main\", \"v*\"]"));
@@ -33,7 +33,7 @@ fn short_forms_of_refs_and_sources_match() {
 
 #[test]
 fn values_that_never_match_are_weak_spots() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     for (line, never_matches) in [
         ("sources = [\"acme/app\"]", true),
         ("sources = [\"https://github.com/acme/*\"]", true),
@@ -54,9 +54,11 @@ fn values_that_never_match_are_weak_spots() {
 
 #[test]
 fn platforms_and_builder_names_have_several_spellings() {
-    let env = TestEnv::open();
-    let policy =
-        env.policy(1).replace("linux/amd64", "x86_64\", \"amd64").replace("linux/arm64", "linux/aarch64");
+    let env = TestEnv::start();
+    let policy = env
+        .policy_text(1)
+        .replace("linux/amd64", "x86_64\", \"amd64")
+        .replace("linux/arm64", "linux/aarch64");
     env.write(
         "quorate.toml",
         policy.replace("name = \"github\"", "name = \"Git_Hub\"\nsystems = [\"amd64\", \"linux/arm64\"]"),
@@ -70,14 +72,14 @@ fn platforms_and_builder_names_have_several_spellings() {
         env.quorate(&["policy", "add-builder", name, "--operator", "Home", "--public-key", "home.key.pub"])
     };
     add("HomeLab").exits(0);
-    let refused = add("Büro").exits(2).says("name: ");
+    let refused = add("Büro").exits(2).fails_with("name: ");
     assert!(!refused.stderr.contains("caused by: line"), "{}", refused.stderr);
 }
 
 #[test]
 fn a_list_can_have_spaces_and_line_ends() {
-    let env = TestEnv::open();
-    let image = env.release("git-1", "one").reference;
+    let env = TestEnv::start();
+    let image = env.assemble_candidate("git-1", "one").reference;
     let resolve = |hosts: &str| env.quorate(&["resolve", &image, "--timeout=5", "--tls", hosts]);
     resolve("a.example, b.example").exits(0);
     // The registry has no TLS.

@@ -9,7 +9,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderName, Response};
 use tokio::sync::oneshot;
 
-use crate::fault::Answer;
+use crate::fault::CannedResponse;
 use crate::server::{ResetConnection, Server, to_response};
 
 /// A server that hands each request to the test. So the test decides when, and in which order, the requests of
@@ -29,7 +29,7 @@ pub struct Exchange {
     /// The body.
     pub body: Bytes,
     query: String,
-    response: oneshot::Sender<Answer>,
+    response: oneshot::Sender<CannedResponse>,
 }
 
 impl ManualServer {
@@ -57,7 +57,7 @@ impl ManualServer {
 }
 
 impl Exchange {
-    fn new(request: &http::Request<Bytes>, response: oneshot::Sender<Answer>) -> Exchange {
+    fn new(request: &http::Request<Bytes>, response: oneshot::Sender<CannedResponse>) -> Exchange {
         let header = |name: HeaderName| request.headers().get(name).and_then(|value| value.to_str().ok());
         Exchange {
             method: request.method().to_string(),
@@ -82,7 +82,7 @@ impl Exchange {
     }
 
     /// Sends the response, unless the client has disconnected.
-    pub fn respond(self, answer: Answer) {
+    pub fn respond(self, answer: CannedResponse) {
         let _ = self.response.send(answer);
     }
 }

@@ -5,10 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Code without I/O. For `crates/core`, the compiler also keeps out what its `Cargo.toml` does not list.
-const PURE: [&str; 4] = ["crates/core/src", "src/page.rs", "src/page", "src/report"];
+const PURE_PATHS: [&str; 4] = ["crates/core/src", "src/page.rs", "src/page", "src/report"];
 
 /// Names that must not appear in code without I/O.
-const FORBIDDEN: &[&str] = &[
+const IO_NAMES: &[&str] = &[
     "crate::admission",
     "crate::ci",
     "crate::cli",
@@ -36,7 +36,7 @@ const FORBIDDEN: &[&str] = &[
 ];
 
 /// Further rules: a folder, and the modules that it must not name.
-const ONE_WAY: &[(&str, &[&str])] = &[
+const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     ("crates/core/src/oci", &["crate::attestation", "crate::policy", "crate::nix"]),
     ("crates/core/src/nix", &["crate::attestation", "crate::policy"]),
     ("crates/core/src/attestation", &["crate::policy"]),
@@ -61,16 +61,16 @@ fn read(file: &str) -> String {
 }
 
 /// The names in a folder.
-fn list(folder: &str) -> impl Iterator<Item = String> {
+fn list_folder(folder: &str) -> impl Iterator<Item = String> {
     fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap())
 }
 
 /// All files below a path.
-fn files(path: &Path) -> Vec<PathBuf> {
+fn files_below(path: &Path) -> Vec<PathBuf> {
     if path.is_file() {
         return vec![path.to_owned()];
     }
-    fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect()
+    fs::read_dir(path).unwrap().flat_map(|entry| files_below(&entry.unwrap().path())).collect()
 }
 
 fn is_rust(file: &Path) -> bool {
@@ -83,7 +83,7 @@ pub(crate) fn find_names_in_capitals() -> BTreeSet<String> {
     let is_name =
         |word: &&str| word.chars().all(is_part) && word.contains('_') && word.trim_matches('_') == *word;
     let mut names = BTreeSet::new();
-    for file in ["src", "crates/core/src"].iter().flat_map(|folder| files(&root().join(folder))) {
+    for file in ["src", "crates/core/src"].iter().flat_map(|folder| files_below(&root().join(folder))) {
         let (text, is_rust) = (fs::read_to_string(&file).unwrap(), is_rust(&file));
         if is_rust || file.extension().is_some_and(|extension| extension == "yml") {
             let words = text.split(|c| if is_rust { c == '"' } else { !is_part(c) });
@@ -95,7 +95,7 @@ pub(crate) fn find_names_in_capitals() -> BTreeSet<String> {
 
 /// Code lines with their numbers, without comments and test items. An item ends with a line that starts with
 /// its brace, or that ends with a semicolon and is not indented.
-fn code(text: &str) -> Vec<(usize, &str)> {
+fn code_lines(text: &str) -> Vec<(usize, &str)> {
     let mut of_tests = false;
     let mut code = Vec::new();
     for (number, line) in text.lines().enumerate() {
@@ -109,8 +109,8 @@ fn code(text: &str) -> Vec<(usize, &str)> {
     code
 }
 
-fn violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
-    let mut found = files(&root().join(folder));
+fn find_violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
+    let mut found = files_below(&root().join(folder));
     found.retain(|file| is_rust(file));
     assert!(!found.is_empty(), "{folder} has no files");
     let mut violations = Vec::new();
@@ -119,7 +119,7 @@ fn violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
         if ["second_model.rs", "vectors.rs", "props.rs", "tests.rs"].iter().any(|name| file.ends_with(name)) {
             continue;
         }
-        for (number, line) in code(&fs::read_to_string(&file).unwrap()) {
+        for (number, line) in code_lines(&fs::read_to_string(&file).unwrap()) {
             for name in forbidden {
                 if line.contains(name) {
                     violations
@@ -133,25 +133,26 @@ fn violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
 
 #[test]
 fn code_without_io_names_no_io() {
-    let all: Vec<String> = PURE.iter().flat_map(|folder| violations(folder, FORBIDDEN)).collect();
+    let all: Vec<String> = PURE_PATHS.iter().flat_map(|folder| find_violations(folder, IO_NAMES)).collect();
     assert!(all.is_empty(), "{}", all.join("\n"));
 }
 
 #[test]
 fn data_flows_one_way() {
-    let all: Vec<String> = ONE_WAY.iter().flat_map(|(folder, names)| violations(folder, names)).collect();
+    let all: Vec<String> =
+        FORBIDDEN_IMPORTS.iter().flat_map(|(folder, names)| find_violations(folder, names)).collect();
     assert!(all.is_empty(), "{}", all.join("\n"));
 }
 
 #[test]
 fn only_the_tag_writer_writes_tags() {
-    let mut writers = violations("src", &[".push_tagged(", ".put_tag(", ".move_tag("]);
+    let mut writers = find_violations("src", &[".push_tagged(", ".put_tag(", ".move_tag("]);
     writers.retain(|violation| !violation.starts_with("src/registry/"));
     assert!(writers.is_empty(), "{}", writers.join("\n"));
     // Only the decision creates approvals.
     let makers: Vec<String> = ["src", "crates/core/src"]
         .iter()
-        .flat_map(|folder| violations(folder, &["Approval {"]))
+        .flat_map(|folder| find_violations(folder, &["Approval {"]))
         .filter(|violation| {
             !violation.starts_with("crates/core/src/policy/decision.rs")
                 && !violation.starts_with("crates/core/src/policy/approval.rs")
@@ -162,24 +163,25 @@ fn only_the_tag_writer_writes_tags() {
 
 #[test]
 fn only_the_http_module_creates_clients() {
-    let mut creators = violations("src", &["Client::builder(", "reqwest::Client::new(", "reqwest::get("]);
+    let mut creators =
+        find_violations("src", &["Client::builder(", "reqwest::Client::new(", "reqwest::get("]);
     creators.retain(|violation| !violation.starts_with("src/http/pool.rs"));
     assert!(creators.is_empty(), "{}", creators.join("\n"));
 }
 
 #[test]
 fn only_the_process_module_starts_programs() {
-    let mut starters = violations("src", &[" Command::new(", "process::Command::new(", ".spawn()"]);
+    let mut starters = find_violations("src", &[" Command::new(", "process::Command::new(", ".spawn()"]);
     starters.retain(|violation| !violation.starts_with("src/process.rs"));
     assert!(starters.is_empty(), "{}", starters.join("\n"));
 }
 
 #[test]
 fn forbidden_names_are_found() {
-    assert!(!violations("src/registry", &["tokio"]).is_empty());
+    assert!(!find_violations("src/registry", &["tokio"]).is_empty());
     let text = "use a;\n// std::fs\n#[cfg(test)]\nimpl A {\n    std::fs;\n}\n\nstd::env\n#[cfg(test)]\nmod b;\n\
                 std::net\n\n#[cfg(test)]\nmod tests {\n    std::fs;\n}\n";
-    let said: Vec<_> = code(text).into_iter().filter(|(_, line)| line.contains("std::")).collect();
+    let said: Vec<_> = code_lines(text).into_iter().filter(|(_, line)| line.contains("std::")).collect();
     assert_eq!(said, [(8, "std::env"), (11, "std::net")], "lines after a test item are checked");
 }
 
@@ -187,7 +189,7 @@ fn forbidden_names_are_found() {
 #[test]
 fn every_test_file_is_declared() {
     let main = read("tests/it/main.rs");
-    for name in list("tests/it") {
+    for name in list_folder("tests/it") {
         let declaration = format!("mod {};", name.trim_end_matches(".rs"));
         assert!(name == "main.rs" || main.lines().any(|line| line == declaration), "main.rs lacks {name}");
     }
@@ -196,7 +198,7 @@ fn every_test_file_is_declared() {
 #[test]
 fn every_example_policy_is_tested() {
     let tests = read("tests/it/example_policies.rs");
-    for name in list("policies") {
+    for name in list_folder("policies") {
         assert!(name == "keys" || tests.contains(&format!("Example::new(\"{name}\")")), "{name}");
     }
 }

@@ -5,23 +5,23 @@ use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate_support::peers::project::{quorate, succeed};
+use quorate_support::peers::project::{quorate_command, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("manual::pages_have_no_error", [Peer::Mandoc], |[mandoc]| pages(mandoc)),
+        peers.trial("manual::pages_have_no_error", [Peer::Mandoc], |[mandoc]| lint_man_pages(mandoc)),
         peers.trial("manual::bash_completes_words", [Peer::Bash], |[bash]| bash_completes(bash)),
     ]
 }
 
-fn pages(mandoc: &Path) {
+fn lint_man_pages(mandoc: &Path) {
     let folder = tempfile::tempdir().unwrap();
-    let listed = succeed(quorate().arg("man").arg(folder.path()));
+    let listed = run_successfully(quorate_command().arg("man").arg(folder.path()));
     let files: Vec<&str> = std::str::from_utf8(&listed).unwrap().lines().collect();
     assert!(files.len() > 15, "{files:?}");
-    assert_eq!(succeed(Command::new(mandoc).args(["-T", "lint", "-W", "error"]).args(&files)), b"");
-    let page = succeed(Command::new(mandoc).args(["-T", "utf8", "-O", "width=100"]).arg(files[0]));
+    assert_eq!(run_successfully(Command::new(mandoc).args(["-T", "lint", "-W", "error"]).args(&files)), b"");
+    let page = run_successfully(Command::new(mandoc).args(["-T", "utf8", "-O", "width=100"]).arg(files[0]));
     // The version is at the left of the last line, where one looks for it.
     let page = String::from_utf8(page).unwrap();
     let last = page.trim_end().lines().next_back().unwrap();
@@ -29,7 +29,8 @@ fn pages(mandoc: &Path) {
 }
 
 fn bash_completes(bash: &Path) {
-    let script = String::from_utf8(succeed(quorate().args(["completions", "bash"]))).unwrap();
+    let script =
+        String::from_utf8(run_successfully(quorate_command().args(["completions", "bash"]))).unwrap();
     // It is longer than an argument may be.
     let file = tempfile::NamedTempFile::new().unwrap();
     for (typed, offered) in [
@@ -47,7 +48,7 @@ fn bash_completes(bash: &Path) {
             before[before.len() - 1],
         );
         fs::write(&file, run).unwrap();
-        let replied = succeed(Command::new(bash).arg("--norc").arg(file.path()));
+        let replied = run_successfully(Command::new(bash).arg("--norc").arg(file.path()));
         assert_eq!(String::from_utf8(replied).unwrap(), format!("{offered}\n"), "{words}");
     }
 }

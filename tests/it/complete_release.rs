@@ -1,12 +1,12 @@
 //! A complete release with the real program and embedded servers.
 
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
-use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, TestEnv, cell};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, TestEnv, describe_cell};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
 /// A registry with the referrers API, and one without.
-fn registries() -> [RegistryOptions; 2] {
+fn registry_variants() -> [RegistryOptions; 2] {
     [
         RegistryOptions::default(),
         RegistryOptions { referrers: false, strict_accept: true, ..Default::default() },
@@ -15,35 +15,35 @@ fn registries() -> [RegistryOptions; 2] {
 
 #[test]
 fn a_release_goes_through_on_either_kind_of_registry() {
-    for options in registries() {
+    for options in registry_variants() {
         let env = TestEnv::new(options);
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         let promote = ["promote", &release.reference, "--tag", "latest", "--tag", "1.0.0", "-o", "json"];
 
         env.attest_all(&release, &["github"]);
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         let short = env
             .quorate(&promote)
             .exits(1)
-            .says("1 vote is missing on each platform: garnix or basement")
+            .fails_with("1 vote is missing on each platform: garnix or basement")
             .json();
         assert_eq!((&short["verdict"], &short["outcome"]), (&"short".into(), &"refused".into()));
         for platform in ["linux/amd64", "linux/arm64"] {
-            assert_eq!(cell(&short, platform, "github"), "counted");
-            assert_eq!(cell(&short, platform, "garnix"), "missing");
+            assert_eq!(describe_cell(&short, platform, "github"), "counted");
+            assert_eq!(describe_cell(&short, platform, "garnix"), "missing");
         }
         assert!(env.bed.registry.writes().is_empty(), "a refusal writes nothing");
-        assert_eq!(env.named("latest"), None);
+        assert_eq!(env.tag_digest("latest"), None);
 
         env.attest_all(&release, &["garnix"]);
         let met = env.quorate(&promote).exits(0).json();
         assert_eq!((&met["verdict"], &met["outcome"]), (&"met".into(), &"moved".into()));
         for tag in ["latest", "1.0.0"] {
-            assert_eq!(env.named(tag).as_deref(), Some(release.digest.as_str()));
+            assert_eq!(env.tag_digest(tag).as_deref(), Some(release.digest.as_str()));
         }
         let again = env.quorate(&promote).exits(0).json();
         assert_eq!(again["outcome"], "unchanged", "a second run moves nothing");
-        let verified = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(0).json();
+        let verified = env.quorate(&["verify", &env.reference("latest"), "-o", "json"]).exits(0).json();
         assert_eq!(verified["verdict"], "met");
         assert_eq!(verified["image"]["digest"], release.digest.as_str());
     }
@@ -51,17 +51,17 @@ fn a_release_goes_through_on_either_kind_of_registry() {
 
 #[test]
 fn a_dissent_blocks_and_is_named() {
-    for options in registries() {
+    for options in registry_variants() {
         let env = TestEnv::new(options);
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         env.quorate(&["verify", &release.reference]).exits(0);
 
-        let other = quorate_support::build("amd64", "something else");
+        let other = quorate_support::build_image("amd64", "something else");
         let dissent = |more: &[&str]| {
             env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, more)
         };
-        let differs = dissent(&["-o", "json"]).exits(1).says("differs from the pushed image").json();
+        let differs = dissent(&["-o", "json"]).exits(1).fails_with("differs from the pushed image").json();
         assert_eq!(differs["reason"], "config-differs");
         let detail = differs["detail"].as_str().unwrap();
         assert!(detail.contains(&other.config_digest) && detail.contains(&release.images[0].config_digest));
@@ -72,31 +72,33 @@ fn a_dissent_blocks_and_is_named() {
         let refused = env
             .quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"])
             .exits(1)
-            .says("a builder disagrees (basement)")
+            .fails_with("a builder disagrees (basement)")
             .json();
         assert_eq!(refused["verdict"], "dissent");
-        assert_eq!(cell(&refused, "linux/amd64", "basement"), "dissent signed-dissent");
-        assert_eq!(env.named("latest"), None);
+        assert_eq!(describe_cell(&refused, "linux/amd64", "basement"), "dissent signed-dissent");
+        assert_eq!(env.tag_digest("latest"), None);
     }
 }
 
 #[test]
 fn a_dissent_needs_a_different_result() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
-    env.bed.registry.clear_log();
-    env.attest(&release, "github", AMD64.1, &["--record-dissent"]).exits(2).says("nothing to dissent from");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.registry.clear_requests();
+    env.attest(&release, "github", AMD64.1, &["--record-dissent"])
+        .exits(2)
+        .fails_with("nothing to dissent from");
     assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn an_equal_statement_is_not_attached_again() {
-    for options in registries() {
+    for options in registry_variants() {
         let env = TestEnv::new(options);
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         env.attest(&release, "github", AMD64.1, &[]).exits(0);
         let logged = env.bed.log.size();
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         let again = env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(0).json();
         assert_eq!(again["outcome"], "already");
         assert!(env.bed.registry.writes().is_empty());
@@ -106,10 +108,10 @@ fn an_equal_statement_is_not_attached_again() {
 
 #[test]
 fn a_second_result_of_one_build_is_refused() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
-    env.bed.registry.clear_log();
+    env.bed.registry.clear_requests();
     let other = "sha256-5Kmxn6K2Of3Vf0mOI/23MKpcECZAhY2JlgKBj6vwylw=";
     let refused =
         env.attest(&release, "github", AMD64.1, &["--nar-hash", other, "-o", "json"]).exits(1).json();
@@ -121,12 +123,12 @@ fn a_second_result_of_one_build_is_refused() {
 
 #[test]
 fn another_image_under_the_tag_is_refused() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
-    let foreign = env.release("git-2", "mine now");
-    let bytes = client::manifest(&env.host(), "acme/app", "git-2").unwrap().body;
+    let foreign = env.assemble_candidate("git-2", "mine now");
+    let bytes = client::get_manifest(&env.host(), "acme/app", "git-2").unwrap().body;
     client::put_manifest(
         &env.host(),
         "acme/app",
@@ -135,21 +137,21 @@ fn another_image_under_the_tag_is_refused() {
         &bytes,
     )
     .unwrap();
-    let refused = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(1).json();
+    let refused = env.quorate(&["verify", &env.reference("latest"), "-o", "json"]).exits(1).json();
     assert_eq!(refused["verdict"], "short");
     assert_eq!(refused["image"]["digest"], foreign.digest.as_str());
     // A single image instead of an index.
     env.push("latest", "amd64", "mine alone");
-    let refused = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(1).json();
+    let refused = env.quorate(&["verify", &env.reference("latest"), "-o", "json"]).exits(1).json();
     assert_eq!(refused["verdict"], "refused");
     assert_eq!(refused["refusals"][0]["reason"], "not-an-index");
 }
 
 #[test]
 fn latest_is_the_newest_and_versions_stay() {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let release = |name: &str, commit: &str, sequence: &str| {
-        let release = env.release(name, name);
+        let release = env.assemble_candidate(name, name);
         for builder in ["github", "garnix"] {
             for (_, system) in [AMD64, ARM64] {
                 env.attest(&release, builder, system, &["--commit", commit, "--sequence", sequence]).exits(0);
@@ -161,23 +163,23 @@ fn latest_is_the_newest_and_versions_stay() {
     let promote = |release: &quorate_support::Release, more: &[&str]| {
         let mut arguments = vec!["promote", &release.reference, "-o", "json"];
         arguments.extend(more);
-        env.bed.registry.clear_log();
+        env.bed.registry.clear_requests();
         env.quorate(&arguments)
     };
     promote(&first, &["--tag", "latest,1.0.0"]).exits(0);
 
     let refused =
-        promote(&second, &["--tag", "1.0.0", "--tag", "latest"]).exits(1).says("tag-immutable").json();
+        promote(&second, &["--tag", "1.0.0", "--tag", "latest"]).exits(1).fails_with("tag-immutable").json();
     assert_eq!((&refused["verdict"], &refused["outcome"]), (&"met".into(), &"refused".into()));
     assert_eq!(refused["tags"][1]["action"], "skipped");
     assert!(env.bed.registry.writes().is_empty(), "one refused tag stops all");
 
     let moved = promote(&second, &["--tag", "latest,2.0.0"]).exits(0).json();
     assert_eq!(moved["tags"][0]["before"], first.digest.as_str());
-    assert_eq!(env.named("latest").as_deref(), Some(second.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(second.digest.as_str()));
 
     // A late job of an older commit gets no tag.
-    let older = promote(&first, &["--tag", "latest"]).exits(1).says("no tag moved").json();
+    let older = promote(&first, &["--tag", "latest"]).exits(1).fails_with("no tag moved").json();
     assert_eq!(
         (&older["outcome"], &older["tags"][0]["reason"]),
         (&"refused".into(), &"tag-not-newest".into())
@@ -189,41 +191,41 @@ fn latest_is_the_newest_and_versions_stay() {
     assert!(env.bed.registry.writes().is_empty());
     let back = promote(&first, &["--tag", "latest", "--allow-rollback"]).exits(0).json();
     assert_eq!(back["tags"][0]["allowed"], "rollback");
-    assert_eq!(env.named("latest").as_deref(), Some(first.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(first.digest.as_str()));
     let recorded = env.quorate(&["promote", &second.reference, "--tag", "latest", "-o", "json"]).exits(0);
     assert!(recorded.json()["tags"][0]["allowed"].is_null(), "moving forward needs no option");
 
     // The tag names an image without votes.
     env.push("latest", "amd64", "from before quorate");
-    let old = env.named("latest").unwrap();
-    promote(&second, &["--tag", "latest"]).exits(1).says("tag-unverified");
-    promote(&second, &["--tag", "latest", "--adopt", &first.digest]).exits(1).says("tag-unverified");
+    let old = env.tag_digest("latest").unwrap();
+    promote(&second, &["--tag", "latest"]).exits(1).fails_with("tag-unverified");
+    promote(&second, &["--tag", "latest", "--adopt", &first.digest]).exits(1).fails_with("tag-unverified");
     let adopted = promote(&second, &["--tag", "latest", "--adopt", &old]).exits(0).json();
     assert_eq!(adopted["tags"][0]["allowed"], "adopt");
-    assert_eq!(env.named("latest").as_deref(), Some(second.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(second.digest.as_str()));
 }
 
 #[test]
 fn the_expected_commit_must_match() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let verify =
         |commit: &str| env.quorate(&["verify", &release.reference, "--expect-commit", commit, "-o", "json"]);
     assert_eq!(verify(COMMIT).exits(0).json()["verdict"], "met");
     let other = verify(OTHER_COMMIT).exits(1).json();
     assert_eq!(other["verdict"], "short");
-    assert_eq!(cell(&other, "linux/amd64", "github"), "rejected commit-unexpected");
+    assert_eq!(describe_cell(&other, "linux/amd64", "github"), "rejected commit-unexpected");
 }
 
 #[test]
 fn a_tag_that_moves_between_write_and_read_is_reported() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     // The registry confirms the write, but the tag names nothing.
-    env.bed.registry.fault(
-        Fault::new(FaultAction::Status(quorate_bed::Answer::status(201)))
+    env.bed.registry.add_fault(
+        Fault::new(FaultAction::Status(quorate_bed::CannedResponse::status(201)))
             .method("PUT")
             .path("/manifests/latest"),
     );
@@ -237,24 +239,24 @@ fn a_tag_that_moves_between_write_and_read_is_reported() {
 
 #[test]
 fn promote_waits_for_a_registry_that_answers_from_a_cache() {
-    let env = TestEnv::open();
-    let release = env.release("git-1", "hello");
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     // The first read is before the write; the second and third come from a cache.
-    env.bed.registry.fault(Fault::status(404).method("GET").path("/manifests/latest").skip(1).times(2));
+    env.bed.registry.add_fault(Fault::status(404).method("GET").path("/manifests/latest").skip(1).times(2));
     let moved =
         env.quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"]).exits(0).json();
     assert_eq!(moved["tags"][0]["action"], "created");
-    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(release.digest.as_str()));
 }
 
 /// Two releases. The tags `stable` and `edge` only move forward, and name the first release.
 fn two_releases() -> (TestEnv, Release, Release) {
-    let env = TestEnv::open();
+    let env = TestEnv::start();
     let tags = "[[image.tag]]\nname = \"*\"\nrule = \"forward\"\n\n[[builder]]";
-    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", tags, 1));
+    env.write("quorate.toml", env.policy_text(2).replacen("[[builder]]", tags, 1));
     let release = |name: &str, sequence: &str| {
-        let release = env.release_by_digest(name);
+        let release = env.assemble_untagged(name);
         for builder in ["github", "garnix"] {
             for (_, system) in [AMD64, ARM64] {
                 env.attest(&release, builder, system, &["--sequence", sequence]).exits(0);
@@ -271,7 +273,7 @@ fn two_releases() -> (TestEnv, Release, Release) {
 #[test]
 fn cached_answers_do_not_prevent_that_tags_are_restored() {
     let (env, first, second) = two_releases();
-    let old = client::manifest(&env.host(), "acme/app", &first.digest).unwrap();
+    let old = client::get_manifest(&env.host(), "acme/app", &first.digest).unwrap();
     let promote = ["promote", &second.reference, "--tag", "stable,edge", "-o", "json"];
     // `stable` is written, `edge` is not. Then `stale` reads of `stable` come
     // from a cache with the old release.
@@ -279,19 +281,19 @@ fn cached_answers_do_not_prevent_that_tags_are_restored() {
         [(0, "restored", &first), (2, "restored", &first), (usize::MAX, "unknown", &second)]
     {
         env.bed.registry.clear_faults();
-        env.bed.registry.fault(Fault::status(403).method("PUT").path("/manifests/edge"));
-        let answer = quorate_bed::Answer::status(200).body(INDEX, old.body.clone());
+        env.bed.registry.add_fault(Fault::status(403).method("PUT").path("/manifests/edge"));
+        let answer = quorate_bed::CannedResponse::status(200).body(INDEX, old.body.clone());
         let cached = Fault::new(FaultAction::Status(answer)).method("GET").path("/manifests/stable");
         // The tag is read when it is planned, and right before it is written.
-        env.bed.registry.fault(cached.skip(2).times(stale));
-        let report = env.quorate(&promote).exits(3).says("registry-denied").json();
+        env.bed.registry.add_fault(cached.skip(2).times(stale));
+        let report = env.quorate(&promote).exits(3).fails_with("registry-denied").json();
         let tag = |name: &str| {
             let tags = report["tags"].as_array().unwrap();
             tags.iter().find(|tag| tag["tag"] == name).unwrap()["action"].clone()
         };
         assert_eq!((tag("stable"), tag("edge")), (action.into(), "skipped".into()), "{stale}");
         env.bed.registry.clear_faults();
-        assert_eq!(env.named("stable").as_ref(), Some(&now.digest), "{stale}");
+        assert_eq!(env.tag_digest("stable").as_ref(), Some(&now.digest), "{stale}");
     }
     assert_eq!(env.quorate(&promote).exits(0).json()["outcome"], "moved");
 }
@@ -299,18 +301,18 @@ fn cached_answers_do_not_prevent_that_tags_are_restored() {
 #[test]
 fn tags_are_restored_if_a_promotion_fails() {
     let (env, first, second) = two_releases();
-    env.bed.registry.fault(Fault::status(403).method("PUT").path("/manifests/edge"));
+    env.bed.registry.add_fault(Fault::status(403).method("PUT").path("/manifests/edge"));
     let promote = ["promote", &second.reference, "--tag", "stable", "--tag", "edge", "-o", "json"];
-    let unfinished = env.quorate(&promote).exits(3).says("registry-denied").json();
+    let unfinished = env.quorate(&promote).exits(3).fails_with("registry-denied").json();
     assert_eq!(unfinished["tags"][0]["action"], "restored");
     assert_eq!(unfinished["tags"][1]["action"], "skipped");
     for tag in ["stable", "edge"] {
-        assert_eq!(env.named(tag).as_deref(), Some(first.digest.as_str()), "{tag}");
+        assert_eq!(env.tag_digest(tag).as_deref(), Some(first.digest.as_str()), "{tag}");
     }
     // The same command succeeds when the registry accepts the write.
     env.bed.registry.clear_faults();
     assert_eq!(env.quorate(&promote).exits(0).json()["outcome"], "moved");
     for tag in ["stable", "edge"] {
-        assert_eq!(env.named(tag).as_deref(), Some(second.digest.as_str()), "{tag}");
+        assert_eq!(env.tag_digest(tag).as_deref(), Some(second.digest.as_str()), "{tag}");
     }
 }

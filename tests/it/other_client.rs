@@ -11,7 +11,7 @@ fn another_client_reads_the_index_and_finds_the_votes() {
     quorate::init().unwrap();
     for referrers in [true, false] {
         let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
-        let release = env.release("git-1", "hello");
+        let release = env.assemble_candidate("git-1", "hello");
         env.attest(&release, "github", AMD64.1, &[]).exits(0);
         env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
         let config = ClientConfig { protocol: ClientProtocol::Http, ..Default::default() };

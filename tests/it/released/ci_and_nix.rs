@@ -4,13 +4,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::facts::{Facts, note};
+use super::facts::{Facts, add_facts};
 
 /// A key with those above it, and what stands behind it.
 type Entry = (Vec<String>, String);
 
 /// The keys of YAML (`key: value`) or Nix (`key = value`). What goes on below is drawn together.
-fn outline(text: &str, separator: &str) -> Vec<Entry> {
+fn parse_outline(text: &str, separator: &str) -> Vec<Entry> {
     let mut entries: Vec<Entry> = Vec::new();
     let mut above: Vec<(usize, String)> = Vec::new();
     for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
@@ -41,48 +41,55 @@ fn outline(text: &str, separator: &str) -> Vec<Entry> {
     entries
 }
 
-fn root(name: &str) -> PathBuf {
+fn repository_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(name)
 }
 
 fn read(name: &str) -> String {
-    fs::read_to_string(root(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    fs::read_to_string(repository_path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 /// The files that jobs name: in each folder below `folder`, or in it.
-fn offered(folder: &str, file: &str) -> Vec<String> {
-    let entries =
-        fs::read_dir(root(folder)).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+fn list_ci_files(folder: &str, file: &str) -> Vec<String> {
+    let entries = fs::read_dir(repository_path(folder))
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut files: Vec<String> = entries.map(|entry| format!("{folder}/{entry}{file}")).collect();
-    files.retain(|file| root(file).is_file());
+    files.retain(|file| repository_path(file).is_file());
     files.sort();
     files
 }
 
 /// What jobs are offered today.
-pub(crate) fn jobs() -> Facts {
+pub(crate) fn ci_facts() -> Facts {
     let mut facts = Facts::new();
     let actions =
-        [".github/actions", ".forgejo/actions"].map(|folder| offered(folder, "/action.yml")).concat();
+        [".github/actions", ".forgejo/actions"].map(|folder| list_ci_files(folder, "/action.yml")).concat();
     for file in &actions {
-        offers(&mut facts, file, &read(file), &[], &["inputs", "outputs"]);
+        add_interface_facts(&mut facts, file, &read(file), &[], &["inputs", "outputs"]);
     }
-    for file in offered(".github/workflows", "") {
-        offers(&mut facts, &file, &read(&file), &["on", "workflow_call"], &["inputs", "outputs", "secrets"]);
+    for file in list_ci_files(".github/workflows", "") {
+        add_interface_facts(
+            &mut facts,
+            &file,
+            &read(&file),
+            &["on", "workflow_call"],
+            &["inputs", "outputs", "secrets"],
+        );
     }
-    for file in offered("templates", "/template.yml") {
+    for file in list_ci_files("templates", "/template.yml") {
         let text = read(&file);
         let (spec, jobs) = text.split_once("\n---\n").unwrap();
-        offers(&mut facts, &file, spec, &["spec"], &["inputs"]);
-        for (path, _) in outline(jobs, ":").iter().filter(|(path, _)| path.len() == 1) {
-            note(&mut facts, format!("{file} job {}", path[0]), [""; 0]);
+        add_interface_facts(&mut facts, &file, spec, &["spec"], &["inputs"]);
+        for (path, _) in parse_outline(jobs, ":").iter().filter(|(path, _)| path.len() == 1) {
+            add_facts(&mut facts, format!("{file} job {}", path[0]), [""; 0]);
         }
     }
     facts
 }
 
-fn offers(facts: &mut Facts, file: &str, text: &str, above: &[&str], sections: &[&str]) {
-    let entries = outline(text, ":");
+fn add_interface_facts(facts: &mut Facts, file: &str, text: &str, above: &[&str], sections: &[&str]) {
+    let entries = parse_outline(text, ":");
     for section in sections {
         let inside: Vec<&str> = [above, &[section]].concat();
         let below =
@@ -93,20 +100,20 @@ fn offers(facts: &mut Facts, file: &str, text: &str, above: &[&str], sections: &
             match &path[inside.len()..] {
                 [name] => {
                     at = format!("{file} {kind} {name}");
-                    note(facts, at.clone(), [""; 0]);
+                    add_facts(facts, at.clone(), [""; 0]);
                 }
                 [_, key] if key == "default" => {
                     let value = value.trim_start_matches(">- ").trim_matches('"');
-                    note(
+                    add_facts(
                         facts,
                         at.clone(),
                         ["may be left out".to_owned(), format!("is `{value}` by default")],
                     );
                 }
                 [_, key] if key == "required" && value == "false" => {
-                    note(facts, at.clone(), ["may be left out"]);
+                    add_facts(facts, at.clone(), ["may be left out"]);
                 }
-                [_, key] if key == "type" => note(facts, at.clone(), [format!("of type {value}")]),
+                [_, key] if key == "type" => add_facts(facts, at.clone(), [format!("of type {value}")]),
                 _ => {}
             }
         }
@@ -114,16 +121,16 @@ fn offers(facts: &mut Facts, file: &str, text: &str, above: &[&str], sections: &
 }
 
 /// What flakes are offered today.
-pub(crate) fn nix() -> Facts {
+pub(crate) fn nix_facts() -> Facts {
     let mut facts = Facts::new();
     let flake = read("flake.nix");
     let (_, outputs) = flake.split_once("\n    in\n").unwrap();
-    for (path, _) in outline(outputs, " =") {
+    for (path, _) in parse_outline(outputs, " =") {
         if path[0] != "checks" && (path.len() == 1 || path.len() == 2 && !path[0].contains('.')) {
-            note(&mut facts, format!("flake.nix output {}", path.join(".")), [""; 0]);
+            add_facts(&mut facts, format!("flake.nix output {}", path.join(".")), [""; 0]);
         }
     }
-    for (path, value) in outline(&read("nix/flake-module.nix"), " =") {
+    for (path, value) in parse_outline(&read("nix/flake-module.nix"), " =") {
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let what = match &path[..] {
             ["config", "flake", name] => format!("output {name}"),
@@ -131,15 +138,15 @@ pub(crate) fn nix() -> Facts {
             _ if value.trim_start().starts_with("option ") => format!("option {}", path.join(".")),
             _ => continue,
         };
-        note(&mut facts, format!("nix/flake-module.nix {what}"), [""; 0]);
+        add_facts(&mut facts, format!("nix/flake-module.nix {what}"), [""; 0]);
     }
     let lib = read("nix/lib.nix");
     let (_, functions) = lib.split_once("\nrec {\n").unwrap();
-    for (path, _) in outline(functions, " =").iter().filter(|(path, _)| path.len() == 1) {
-        note(&mut facts, format!("nix/lib.nix function {}", path[0]), [""; 0]);
+    for (path, _) in parse_outline(functions, " =").iter().filter(|(path, _)| path.len() == 1) {
+        add_facts(&mut facts, format!("nix/lib.nix function {}", path[0]), [""; 0]);
     }
     for recipe in lib.split('"').filter(|text| text.starts_with("image-")) {
-        note(&mut facts, format!("nix/lib.nix recipe {}", recipe.split(' ').next().unwrap()), [""; 0]);
+        add_facts(&mut facts, format!("nix/lib.nix recipe {}", recipe.split(' ').next().unwrap()), [""; 0]);
     }
     facts
 }

@@ -55,7 +55,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("dsse_bundles_of_the_conformance_suite", [Peer::Vectors], |[vectors]| {
             let suite = vectors.join("sigstore-conformance");
-            table(&CASES, |name| judge(&suite, name, <[u8]>::to_vec));
+            assert_cases(&CASES, |name| judge_case(&suite, name, <[u8]>::to_vec));
             // Those of signed files are refused for that alone; no DSSE case is left out.
             let listed: BTreeSet<&str> = CASES.iter().map(|(name, _)| *name).collect();
             let mut others = 0;
@@ -75,25 +75,25 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         }),
         peers.trial("older_bundles_of_the_conformance_suite_as_0_3", [Peer::Vectors], |[vectors]| {
             let suite = vectors.join("sigstore-conformance");
-            table(&AS_0_3, |name| judge(&suite, name, modern));
+            assert_cases(&AS_0_3, |name| judge_case(&suite, name, to_version_0_3));
         }),
         peers.trial("another_trust_proves_no_conformance_case", [Peer::Vectors], |[vectors]| {
             let suite = vectors.join("sigstore-conformance");
             let case = |name: &str| fs::read(suite.join(name).join("bundle.sigstore.json")).unwrap();
-            let staging = root(&suite, "rekor2-dsse-happy-path");
-            let public_good = root(&suite, "happy-path-intoto-in-dsse-v3");
+            let staging = load_trust(&suite, "rekor2-dsse-happy-path");
+            let public_good = load_trust(&suite, "happy-path-intoto-in-dsse-v3");
             for (name, trust, reason) in [
                 ("happy-path-intoto-in-dsse-v3", &staging, Reason::LogUnknown),
                 ("rekor2-dsse-happy-path", &public_good, Reason::LogUnknown),
             ] {
-                let found = proven(&case(name), trust, &anybody()).map(|_| ());
+                let found = prove_bundle(&case(name), trust, &suite_signer()).map(|_| ());
                 assert_eq!(found.map_err(|(reason, _)| reason), Err(reason), "{name}");
             }
         }),
     ]
 }
 
-fn table(cases: &[(&str, Result<(), Reason>)], judge: impl Fn(&str) -> Result<(), (Reason, String)>) {
+fn assert_cases(cases: &[(&str, Result<(), Reason>)], judge: impl Fn(&str) -> Result<(), (Reason, String)>) {
     let mut wrong = Vec::new();
     for (name, expected) in cases {
         let found = judge(name);
@@ -109,9 +109,9 @@ fn table(cases: &[(&str, Result<(), Reason>)], judge: impl Fn(&str) -> Result<()
 
 /// One case, under its own trusted root and for the one identity of the suite; where it is proven,
 /// that its statement is no vote.
-fn judge(suite: &Path, name: &str, dress: impl Fn(&[u8]) -> Vec<u8>) -> Result<(), (Reason, String)> {
-    let bytes = dress(&fs::read(suite.join(name).join("bundle.sigstore.json")).unwrap());
-    let proven = proven(&bytes, &root(suite, name), &anybody())?;
+fn judge_case(suite: &Path, name: &str, convert: impl Fn(&[u8]) -> Vec<u8>) -> Result<(), (Reason, String)> {
+    let bytes = convert(&fs::read(suite.join(name).join("bundle.sigstore.json")).unwrap());
+    let proven = prove_bundle(&bytes, &load_trust(suite, name), &suite_signer())?;
     assert!(!proven.times().is_empty(), "{name}");
     let Signer::Certificate(identity) = proven.signer() else { panic!("{name}: {:?}", proven.signer()) };
     assert_eq!(
@@ -125,7 +125,7 @@ fn judge(suite: &Path, name: &str, dress: impl Fn(&[u8]) -> Vec<u8>) -> Result<(
     Ok(())
 }
 
-fn proven(
+fn prove_bundle(
     bytes: &[u8],
     trust: &SigstoreTrust,
     may_sign: &AcceptedSigner,
@@ -134,12 +134,12 @@ fn proven(
     verify_signature(&sealed, [(may_sign, trust)]).map_err(|rejection| (rejection.reason, rejection.detail))
 }
 
-fn anybody() -> AcceptedSigner {
+fn suite_signer() -> AcceptedSigner {
     let san = SanPattern::new(SAN).unwrap();
     AcceptedSigner::Certificate(CertificateMatcher { issuer: ISSUER.to_owned(), san, claims: [].into() })
 }
 
-fn root(suite: &Path, name: &str) -> SigstoreTrust {
+fn load_trust(suite: &Path, name: &str) -> SigstoreTrust {
     quorate::init().unwrap();
     let own = suite.join(name).join("trusted_root.json");
     let file = if own.exists() { own } else { suite.join("public_good_trusted_root.json") };
@@ -147,7 +147,7 @@ fn root(suite: &Path, name: &str) -> SigstoreTrust {
 }
 
 /// The same bundle with the version, and the one certificate, of 0.3.
-fn modern(bytes: &[u8]) -> Vec<u8> {
+fn to_version_0_3(bytes: &[u8]) -> Vec<u8> {
     let mut bundle: Value = serde_json::from_slice(bytes).unwrap();
     bundle["mediaType"] = "application/vnd.dev.sigstore.bundle.v0.3+json".into();
     let material = bundle["verificationMaterial"].as_object_mut().unwrap();

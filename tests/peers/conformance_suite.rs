@@ -17,11 +17,11 @@ const ISSUER: &str = "https://token.actions.githubusercontent.com";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![peers.trial("sigstore_conformance::verify_bundle", [Peer::Vectors], |[vectors]| {
-        suite(&vectors.join("sigstore-conformance"));
+        run_suite(&vectors.join("sigstore-conformance"));
     })]
 }
 
-fn suite(suite: &Path) {
+fn run_suite(suite: &Path) {
     let (mut right, mut wrong) = (0, Vec::new());
     let mut cases: Vec<_> = fs::read_dir(suite).unwrap().map(|entry| entry.unwrap().path()).collect();
     cases.retain(|path| path.is_dir());
@@ -32,7 +32,7 @@ fn suite(suite: &Path) {
         let artifact = if own.exists() { own } else { suite.join("a.txt") };
         let path = artifact.to_str().unwrap().to_owned();
         for artifact in [path, image::digest(&fs::read(&artifact).unwrap())] {
-            let output = client(case, &artifact);
+            let output = run_client(case, &artifact);
             let said = String::from_utf8_lossy(&output.stderr).into_owned();
             // What could not be judged is no refusal.
             let judged =
@@ -55,7 +55,7 @@ fn suite(suite: &Path) {
 }
 
 /// Runs the client as the suite's protocol says.
-fn client(case: &Path, artifact: &str) -> Output {
+fn run_client(case: &Path, artifact: &str) -> Output {
     let text = |name: &str, default: &str| fs::read_to_string(case.join(name)).unwrap_or(default.to_owned());
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.arg(COMMAND).arg("--bundle").arg(case.join("bundle.sigstore.json"));

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate_support::peers::project::{said, succeed};
+use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 
-use crate::nix::settings;
+use crate::nix::nix_variables;
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -17,8 +17,10 @@ const SCRIPT: &str = ".github/actions/build/build.sh";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("caches::what_was_built_is_taken_from_a_cache", [Peer::Nix], |[nix]| taken(nix)),
-        peers.trial("caches::one_that_fails_stops_no_build", [Peer::Nix], |[nix]| failing(nix)),
+        peers.trial("caches::what_was_built_is_taken_from_a_cache", [Peer::Nix], |[nix]| {
+            reuse_cached_build(nix)
+        }),
+        peers.trial("caches::one_that_fails_stops_no_build", [Peer::Nix], |[nix]| survive_failing_cache(nix)),
     ]
 }
 
@@ -59,12 +61,12 @@ impl Machine {
     fn build(&self, app: &str, caches: &[(&str, &str)]) -> (String, String) {
         for folder in ["nix", "source/result"] {
             let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.path(folder)).output().unwrap();
-            succeed(Command::new("rm").arg("-rf").arg(self.path(folder)));
+            run_successfully(Command::new("rm").arg("-rf").arg(self.path(folder)));
         }
         let flake = FLAKE.replace("@SYSTEM@", &format!("{}-linux", std::env::consts::ARCH));
         fs::write(self.path("source/flake.nix"), flake.replace("@APP@", app)).unwrap();
         let mut script = Command::new("bash");
-        let [places @ .., (name, config)] = settings(&self.path("nix"));
+        let [places @ .., (name, config)] = nix_variables(&self.path("nix"));
         let config =
             config.replace("substitute = false", "substitute = true\nsubstituters =\nsandbox = false");
         let stubs = Path::new(ROOT).join("tests/peers/actions/stubs");
@@ -85,8 +87,8 @@ impl Machine {
         script.envs([("CACHIX_NAME", ""), ("CACHE_NAME", "ci"), ("ATTIC_ENDPOINT", ""), ("FOLDER", "")]);
         script.env("CACHIX", self.path("cachix")).env("TMPDIR", self.folder.path());
         let output = script.envs(caches.iter().copied()).output().unwrap();
-        assert!(output.status.success(), "{}", said(&output));
-        (fs::read_to_string(self.path("source/result")).unwrap(), said(&output))
+        assert!(output.status.success(), "{}", combined_output(&output));
+        (fs::read_to_string(self.path("source/result")).unwrap(), combined_output(&output))
     }
 
     /// Whether a cache of Attic has the image, by the line of `CHANGELOG.md` for jobs that must not end without it.
@@ -99,13 +101,13 @@ impl Machine {
         let programs =
             std::env::join_paths(programs.into_iter().chain(std::env::split_paths(&path))).unwrap();
         let mut bash = Command::new("bash");
-        bash.args(["-c", line]).envs(settings(&self.path("nix"))).env("PATH", programs);
+        bash.args(["-c", line]).envs(nix_variables(&self.path("nix"))).env("PATH", programs);
         bash.env("CACHE_URL", format!("file://{attic}/ci")).env("RUNNER_TEMP", self.path("source"));
         bash.output().unwrap().status.success()
     }
 }
 
-fn taken(nix: &Path) {
+fn reuse_cached_build(nix: &Path) {
     let machine = Machine::new(nix);
     let folder = |name: &str| machine.path(name).display().to_string();
     let (kept, attic) = (folder("kept"), folder("attic"));
@@ -154,7 +156,7 @@ fn taken(nix: &Path) {
     assert_ne!(machine.build("one", &[]).0, one, "without a cache, it is built each time");
 }
 
-fn failing(nix: &Path) {
+fn survive_failing_cache(nix: &Path) {
     let machine = Machine::new(nix);
     fs::write(machine.path("file"), "").unwrap();
     let no_folder = machine.path("file/below").display().to_string();

@@ -8,16 +8,16 @@ fn quorate(words: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorate")).args(words).env_clear().output().unwrap()
 }
 
-fn printed(words: &[&str]) -> String {
+fn stdout_of(words: &[&str]) -> String {
     let output = quorate(words);
     assert!(output.status.success(), "{words:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
 
 /// The subcommands that the help of a command lists.
-fn subcommands(of: &[String]) -> Vec<String> {
+fn list_subcommands(of: &[String]) -> Vec<String> {
     let words: Vec<&str> = of.iter().map(String::as_str).chain(["--help"]).collect();
-    let help = printed(&words);
+    let help = stdout_of(&words);
     let below = |heading: &str| help.split_once(&format!("\n{heading}:\n")).map_or("", |(_, listed)| listed);
     let listed = ["Commands", "Release", "Check", "Cluster", "More"]
         .into_iter()
@@ -31,27 +31,27 @@ fn subcommands(of: &[String]) -> Vec<String> {
 }
 
 /// Every command, as a list of words. The list of `quorate` itself is empty.
-fn commands() -> Vec<Vec<String>> {
+fn all_commands() -> Vec<Vec<String>> {
     let mut all = vec![Vec::new()];
     let mut next = 0;
     while let Some(command) = all.get(next).cloned() {
-        all.extend(subcommands(&command).into_iter().map(|name| [&command[..], &[name]].concat()));
+        all.extend(list_subcommands(&command).into_iter().map(|name| [&command[..], &[name]].concat()));
         next += 1;
     }
     all
 }
 
 /// The options that the help of a command lists.
-fn options(of: &[String]) -> BTreeSet<String> {
+fn list_options(of: &[String]) -> BTreeSet<String> {
     let words: Vec<&str> = of.iter().map(String::as_str).chain(["--help"]).collect();
-    let help = printed(&words);
+    let help = stdout_of(&words);
     // The description of an option is indented by more.
     let entries = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      -"));
     let long = entries.filter_map(|line| line.split([' ', ',']).find(|word| word.starts_with("--")));
     long.map(Into::into).collect()
 }
 
-fn name(command: &[String]) -> String {
+fn page_name(command: &[String]) -> String {
     [&["quorate".to_owned()], command].concat().join("-")
 }
 
@@ -59,25 +59,25 @@ fn name(command: &[String]) -> String {
 fn every_command_has_a_manual_page_with_its_options() {
     let folder = tempfile::tempdir().unwrap();
     let pages = folder.path().join("share/man1");
-    let listed = printed(&["man", pages.to_str().unwrap()]);
-    let commands = commands();
+    let listed = stdout_of(&["man", pages.to_str().unwrap()]);
+    let commands = all_commands();
     assert!(commands.len() > 15, "{commands:?}");
     let files: BTreeSet<String> = commands
         .iter()
-        .map(|command| pages.join(format!("{}.1", name(command))).display().to_string())
+        .map(|command| pages.join(format!("{}.1", page_name(command))).display().to_string())
         .collect();
     assert_eq!(listed.lines().map(Into::into).collect::<BTreeSet<String>>(), files);
     for command in &commands {
-        let page = fs::read_to_string(pages.join(format!("{}.1", name(command)))).unwrap();
-        assert!(page.contains(&format!(".TH {} 1 ", name(command))), "{page}");
-        let options = options(command);
+        let page = fs::read_to_string(pages.join(format!("{}.1", page_name(command)))).unwrap();
+        assert!(page.contains(&format!(".TH {} 1 ", page_name(command))), "{page}");
+        let options = list_options(command);
         let is_group = commands.iter().any(|other| other.len() > command.len() && other.starts_with(command));
         assert!(is_group || options.len() > 3, "{command:?}: {options:?}");
         for option in options {
             assert!(page.contains(&option.replace('-', "\\-")), "{command:?} {option}");
         }
     }
-    assert_eq!(printed(&["man"]), fs::read_to_string(pages.join("quorate.1")).unwrap());
+    assert_eq!(stdout_of(&["man"]), fs::read_to_string(pages.join("quorate.1")).unwrap());
 }
 
 #[test]
@@ -92,9 +92,10 @@ fn a_folder_that_cannot_be_created_is_refused() {
 
 #[test]
 fn every_command_and_option_is_completed() {
-    let commands: Vec<_> = commands().into_iter().map(|command| (options(&command), command)).collect();
+    let commands: Vec<_> =
+        all_commands().into_iter().map(|command| (list_options(&command), command)).collect();
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
-        let script = printed(&["completions", shell]);
+        let script = stdout_of(&["completions", shell]);
         for (options, command) in &commands {
             let last = command.last().map_or("quorate", String::as_str);
             assert!(script.contains(last), "{shell}: {last}");

@@ -8,45 +8,45 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use quorate_bed::client::{get, manifest, put_manifest, send};
+use quorate_bed::client::{get, get_manifest, put_manifest, send};
 use quorate_bed::image::digest;
-use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions};
-use quorate_support::Run;
+use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions};
+use quorate_support::ProgramOutput;
 use serde_json::{Value, json};
 
 pub(crate) const HOST: &str = "registry.example";
-const NAME: &str = "org.opencontainers.image.ref.name";
+const REF_NAME: &str = "org.opencontainers.image.ref.name";
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
 /// A folder, and a registry.
-pub(crate) struct Place {
+pub(crate) struct Workspace {
     folder: tempfile::TempDir,
     pub(crate) registry: Registry,
 }
 
 /// Where is what each release left.
-pub(crate) fn stored() -> PathBuf {
+pub(crate) fn stored_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/stored")
 }
 
 /// Copies a file, or a folder with all that is in it.
-pub(crate) fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy_recursively(from: &Path, to: &Path) {
     if from.is_file() {
         fs::copy(from, to).unwrap();
         return;
     }
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        copy(&entry.path(), &to.join(entry.file_name()));
+        copy_recursively(&entry.path(), &to.join(entry.file_name()));
     }
 }
 
-impl Place {
+impl Workspace {
     /// What a release left, in a folder of its own, and an empty registry.
     pub(crate) fn open(release: &Path, referrers: bool) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        copy(release, folder.path());
+        copy_recursively(release, folder.path());
         Self { folder, registry: Registry::start(RegistryOptions { referrers, ..Default::default() }) }
     }
 
@@ -65,28 +65,29 @@ impl Place {
     }
 
     /// The digest that a tag has in a layout.
-    pub(crate) fn named(&self, layout: &str, tag: &str) -> Option<String> {
+    pub(crate) fn layout_tag_digest(&self, layout: &str, tag: &str) -> Option<String> {
         let index: Value =
             serde_json::from_slice(&fs::read(self.path(layout).join("index.json")).ok()?).unwrap();
-        let entry = index["manifests"].as_array()?.iter().find(|entry| entry["annotations"][NAME] == tag)?;
+        let entry =
+            index["manifests"].as_array()?.iter().find(|entry| entry["annotations"][REF_NAME] == tag)?;
         entry["digest"].as_str().map(str::to_owned)
     }
 
     /// Has the registry's server give the files of a log as well, below `/log/`.
-    pub(crate) fn show_log(&self) {
-        fn show(registry: &Registry, folder: &Path, at: &str) {
+    pub(crate) fn serve_log_files(&self) {
+        fn serve_folder(registry: &Registry, folder: &Path, at: &str) {
             for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
                 let (path, at) = (entry.path(), format!("{at}/{}", entry.file_name().to_str().unwrap()));
                 if path.is_dir() {
-                    show(registry, &path, &at);
+                    serve_folder(registry, &path, &at);
                 } else {
                     let answer =
-                        Answer::status(200).body("application/octet-stream", fs::read(path).unwrap());
-                    registry.fault(Fault::new(FaultAction::Status(answer)).path(&at));
+                        CannedResponse::status(200).body("application/octet-stream", fs::read(path).unwrap());
+                    registry.add_fault(Fault::new(FaultAction::Status(answer)).path(&at));
                 }
             }
         }
-        show(&self.registry, &self.path("log"), "/log");
+        serve_folder(&self.registry, &self.path("log"), "/log");
     }
 
     pub(crate) fn command(&self, words: &str) -> Command {
@@ -106,17 +107,17 @@ impl Place {
         command
     }
 
-    pub(crate) fn run(&self, words: &str) -> Run {
-        Run::of(&mut self.command(words))
+    pub(crate) fn run(&self, words: &str) -> ProgramOutput {
+        ProgramOutput::from_command(&mut self.command(words))
     }
 
     /// Puts into the registry what a folder holds, an OCI layout.
-    pub(crate) fn load(&self, repository: &str) {
-        self.load_without(repository, |_| false);
+    pub(crate) fn load_layout(&self, repository: &str) {
+        self.load_layout_without(repository, |_| false);
     }
 
     /// The same, and leaves out some of the tags.
-    pub(crate) fn load_without(&self, repository: &str, hidden: impl Fn(&str) -> bool) {
+    pub(crate) fn load_layout_without(&self, repository: &str, hidden: impl Fn(&str) -> bool) {
         let (host, layout) = (self.registry.host(), self.path(repository));
         let index: Value = serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
         let mut manifests: Vec<&Value> = index["manifests"].as_array().unwrap().iter().collect();
@@ -135,7 +136,7 @@ impl Place {
         manifests.sort_by_key(|entry| entry["mediaType"] == INDEX);
         for entry in manifests {
             let [kind, digest] = ["mediaType", "digest"].map(|key| entry[key].as_str().unwrap());
-            let tag = entry["annotations"][NAME].as_str().filter(|tag| !hidden(tag));
+            let tag = entry["annotations"][REF_NAME].as_str().filter(|tag| !hidden(tag));
             let reference = tag.unwrap_or(digest);
             let status = put_manifest(&host, repository, reference, kind, &read(digest)).unwrap();
             assert_eq!(status, 201, "{reference}");
@@ -151,7 +152,7 @@ impl Place {
         let read = |entry: &Value| {
             let digest = entry["digest"].as_str().unwrap().to_owned();
             let bytes = fs::read(layout.join("blobs").join(digest.replace(':', "/"))).unwrap();
-            let tag = entry["annotations"][NAME].as_str().map(str::to_owned);
+            let tag = entry["annotations"][REF_NAME].as_str().map(str::to_owned);
             ([digest].into_iter().chain(tag).collect(), bytes)
         };
         entries.map(read).filter(|(_, bytes)| String::from_utf8_lossy(bytes).contains(text)).collect()
@@ -159,7 +160,7 @@ impl Place {
 
     /// Writes what the registry holds into a folder, as an OCI layout: all that tags lead to, and all
     /// that is attached to it.
-    pub(crate) fn save(&self, repository: &str, layout: &Path) {
+    pub(crate) fn save_layout(&self, repository: &str, layout: &Path) {
         let host = self.registry.host();
         let blobs = layout.join("blobs/sha256");
         fs::create_dir_all(&blobs).unwrap();
@@ -173,14 +174,14 @@ impl Place {
             if !seen.insert(reference.clone()) {
                 continue;
             }
-            let found = manifest(&host, repository, &reference).unwrap();
+            let found = get_manifest(&host, repository, &reference).unwrap();
             assert_eq!(found.status, 200, "{reference}");
             let (own, content) = (digest(&found.body), json(&found.body));
             fs::write(blobs.join(&own[7..]), &found.body).unwrap();
             let kind = if content["manifests"].is_array() { INDEX } else { MANIFEST };
             let mut entry = json!({"mediaType": kind, "digest": own, "size": found.body.len()});
             if reference != own {
-                entry["annotations"] = json!({NAME: reference});
+                entry["annotations"] = json!({REF_NAME: reference});
             }
             entries.push(entry);
             seen.insert(own.clone());
@@ -197,7 +198,7 @@ impl Place {
                 }
             }
         }
-        entries.sort_by_key(|entry| entry["annotations"][NAME].as_str().map(str::to_owned));
+        entries.sort_by_key(|entry| entry["annotations"][REF_NAME].as_str().map(str::to_owned));
         let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": entries});
         fs::write(layout.join("index.json"), serde_json::to_string_pretty(&index).unwrap() + "\n").unwrap();
         fs::write(layout.join("oci-layout"), "{\"imageLayoutVersion\":\"1.0.0\"}").unwrap();

@@ -2,22 +2,23 @@
 
 use std::process::Command;
 
-use quorate_support::{Run, quorate_program};
+use quorate_support::{ProgramOutput, quorate_program};
 
 use super::facts::Facts;
-use crate::fence::find_names_in_capitals;
+use crate::architecture::find_names_in_capitals;
 
 /// The beginnings of names in capitals that are not variables which a user or a job sets.
-const OTHERS: [&str; 10] =
+const IGNORED_PREFIXES: [&str; 10] =
     ["BUILDAH_", "CARGO_", "GIT_", "LC_", "OLD_", "QUORATE_", "SERVICE_", "SLSA_", "STORAGE_", "TAR_"];
 
 /// The codes that `quorate explain` knows, and the variables that the program names.
-pub(crate) fn today() -> Facts {
+pub(crate) fn current_facts() -> Facts {
     let mut explain = Command::new(quorate_program());
-    let listed = Run::of(explain.args(["explain", "-o", "json"]).env_clear()).exits(0).json();
+    let listed =
+        ProgramOutput::from_command(explain.args(["explain", "-o", "json"]).env_clear()).exits(0).json();
     let codes =
         listed["codes"].as_array().unwrap().iter().map(|one| one["code"].as_str().unwrap().to_owned());
     let mut variables = find_names_in_capitals();
-    variables.retain(|name| !OTHERS.iter().any(|other| name.starts_with(other)));
+    variables.retain(|name| !IGNORED_PREFIXES.iter().any(|other| name.starts_with(other)));
     codes.chain(variables).map(|word| (word, [].into())).collect()
 }

@@ -32,35 +32,35 @@ use quorate::policy::{
 use quorate::reason::Reason;
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
-use quorate_bed::{Fulcio, Issuer, Log, Misissue, RekorV1, Tsa, client, keyless_root};
+use quorate_bed::{CertificateFault, Fulcio, Issuer, RekorV1, RekorV2, Tsa, client, keyless_root};
 use serde_json::{Value, json};
 use sigstore_rekor::entry::LogEntry;
 use sigstore_types::{DerCertificate, DerPublicKey, KindVersion};
 use x509_cert::Certificate;
 use x509_cert::der::{Decode as _, Encode as _};
 
-const NAME: &str = "ghcr.io/acme/app";
+const IMAGE_NAME: &str = "ghcr.io/acme/app";
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
 const SAN: &str = "https://github.com/acme/app/.github/workflows/build.yml@refs/heads/main";
 const MAIN: &str = "refs/heads/main";
 const ENTRY: &str = "/verificationMaterial/tlogEntries/0";
-const STAMPS: &str = "/verificationMaterial/timestampVerificationData/rfc3161Timestamps";
+const TIMESTAMPS: &str = "/verificationMaterial/timestampVerificationData/rfc3161Timestamps";
 
 /// Two certificate authorities for one issuer, of which the first is trusted, two kinds of
 /// logs, and a timestamp authority.
-struct World {
+struct SigningFixture {
     issuer: Issuer,
     fulcio: Fulcio,
     other_fulcio: Fulcio,
     old: RekorV1,
-    new: Log,
+    new: RekorV2,
     tsa: Tsa,
     service: ServiceClient,
 }
 
 /// The services that logged or timestamped a signature.
 #[derive(Clone, Copy, PartialEq)]
-enum Seen {
+enum SigningServicesUsed {
     /// Rekor v1, which also states the time.
     Old,
     /// Rekor v2 and a timestamp.
@@ -85,40 +85,40 @@ fn commit() -> String {
     "a".repeat(40)
 }
 
-fn job() -> Value {
+fn job_claims() -> Value {
     github_job("acme/app", "build.yml", MAIN, &commit())
 }
 
-impl World {
+impl SigningFixture {
     fn new() -> Self {
         let _entered = runtime().enter();
         let issuer = Issuer::start(GITHUB);
-        let world = Self {
+        let fixture = Self {
             fulcio: Fulcio::start(&[&issuer]),
             other_fulcio: Fulcio::start(&[&issuer]),
             issuer,
             old: RekorV1::start(),
-            new: Log::start(),
+            new: RekorV2::start(),
             tsa: Tsa::start(),
             service: ServiceClient::new(&Registry::new(RegistryClientOptions::default()).unwrap()),
         };
         // With more entries, inclusion proofs are not empty.
         for n in 0..3 {
-            world.keyed(format!("{{\"n\":{n}}}").as_bytes(), Seen::Both);
+            fixture.key_signed_bundle(format!("{{\"n\":{n}}}").as_bytes(), SigningServicesUsed::Both);
         }
-        world
+        fixture
     }
 
-    fn root(&self, fulcios: &[&Fulcio]) -> Value {
+    fn trusted_root(&self, fulcios: &[&Fulcio]) -> Value {
         keyless_root(&[&self.new], &[&self.old], &[&self.tsa], fulcios)
     }
 
     fn trust(&self) -> SigstoreTrust {
-        trust(&self.root(&[&self.fulcio]), TransparencyRequirement::default())
+        load_trust(&self.trusted_root(&[&self.fulcio]), TransparencyRequirement::default())
     }
 
     /// A key, and the certificate from Fulcio for it.
-    fn certified(&self, fulcio: &Fulcio, job: &Value) -> (KeyPair, Vec<u8>) {
+    fn certified_key(&self, fulcio: &Fulcio, job: &Value) -> (KeyPair, Vec<u8>) {
         let (pair, _) = KeyPair::generate().unwrap();
         let proof = pair.sign(job["sub"].as_str().unwrap().as_bytes()).unwrap();
         let request = json!({
@@ -138,7 +138,13 @@ impl World {
         (pair, STANDARD.decode(base64).unwrap())
     }
 
-    fn bundle(&self, pair: &KeyPair, certificate: Option<&[u8]>, payload: &[u8], seen: Seen) -> Value {
+    fn bundle(
+        &self,
+        pair: &KeyPair,
+        certificate: Option<&[u8]>,
+        payload: &[u8],
+        seen: SigningServicesUsed,
+    ) -> Value {
         let signature = pair.sign(&envelope::pre_auth_encoding(payload)).unwrap();
         let sealed = envelope::build_envelope(payload.to_vec(), signature.clone());
         let by = certificate.map_or(EntryVerifier::Key(pair.public()), EntryVerifier::Certificate);
@@ -147,13 +153,13 @@ impl World {
             runtime().block_on(log::submit(&self.service, &log, by, &sealed)).unwrap().unwrap()
         };
         let mut entries = Vec::new();
-        if matches!(seen, Seen::Old | Seen::Both) {
+        if matches!(seen, SigningServicesUsed::Old | SigningServicesUsed::Both) {
             entries.push(entry(self.old.url(), RekorVersion::V1));
         }
-        if matches!(seen, Seen::New | Seen::Both) {
+        if matches!(seen, SigningServicesUsed::New | SigningServicesUsed::Both) {
             entries.push(entry(self.new.url(), RekorVersion::V2));
         }
-        let stamps = if matches!(seen, Seen::Old | Seen::Nowhere) {
+        let stamps = if matches!(seen, SigningServicesUsed::Old | SigningServicesUsed::Nowhere) {
             Vec::new()
         } else {
             let url = self.tsa.url().parse().unwrap();
@@ -163,17 +169,17 @@ impl World {
         let der = certificate.map_or_else(|| vec![0], <[u8]>::to_vec);
         let bundle = Bundle::from_certificate_signature(sealed, der, entries, stamps).to_json().unwrap();
         let bundle: Value = serde_json::from_str(&bundle).unwrap();
-        if certificate.is_none() { of_a_key(&bundle) } else { bundle }
+        if certificate.is_none() { with_key_hint(&bundle) } else { bundle }
     }
 
     /// A bundle with `payload`, signed by a job of the project.
-    fn says(&self, payload: &[u8], seen: Seen) -> Value {
-        let (pair, certificate) = self.certified(&self.fulcio, &job());
+    fn signed_bundle(&self, payload: &[u8], seen: SigningServicesUsed) -> Value {
+        let (pair, certificate) = self.certified_key(&self.fulcio, &job_claims());
         self.bundle(&pair, Some(&certificate), payload, seen)
     }
 
     /// The bundle with an `intoto` entry for the key or certificate in `pem`, instead of its other entries.
-    fn intoto(&self, bundle: &Value, pem: &str) -> Value {
+    fn with_intoto_entry(&self, bundle: &Value, pem: &str) -> Value {
         let envelope = &bundle["dsseEnvelope"];
         let again = |text: &Value| STANDARD.encode(text.as_str().unwrap());
         let signature =
@@ -194,14 +200,14 @@ impl World {
     }
 
     /// A bundle that is signed with a new key, and this key as the accepted signer.
-    fn keyed(&self, payload: &[u8], seen: Seen) -> (Value, AcceptedSigner) {
+    fn key_signed_bundle(&self, payload: &[u8], seen: SigningServicesUsed) -> (Value, AcceptedSigner) {
         let (pair, _) = KeyPair::generate().unwrap();
         (self.bundle(&pair, None, payload, seen), AcceptedSigner::Key(pair.public().clone()))
     }
 }
 
 /// The bundle with a key hint instead of its certificate.
-fn of_a_key(bundle: &Value) -> Value {
+fn with_key_hint(bundle: &Value) -> Value {
     let mut bundle = bundle.clone();
     let material = bundle["verificationMaterial"].as_object_mut().unwrap();
     material.remove("certificate");
@@ -210,12 +216,12 @@ fn of_a_key(bundle: &Value) -> Value {
 }
 
 /// The Ed25519 key of `tests/keys`.
-fn ed25519() -> KeyPair {
+fn ed25519_key() -> KeyPair {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/keys/ed25519.key");
     KeyPair::load(&KeySource::File(file), "").unwrap()
 }
 
-fn trust(root: &Value, transparency: TransparencyRequirement) -> SigstoreTrust {
+fn load_trust(root: &Value, transparency: TransparencyRequirement) -> SigstoreTrust {
     quorate::init().unwrap();
     SigstoreTrust::new(root.to_string().as_bytes(), transparency).unwrap()
 }
@@ -224,11 +230,11 @@ fn matcher(san: &str) -> CertificateMatcher {
     CertificateMatcher { issuer: GITHUB.to_owned(), san: SanPattern::new(san).unwrap(), claims: [].into() }
 }
 
-fn github() -> AcceptedSigner {
+fn github_signer() -> AcceptedSigner {
     AcceptedSigner::Certificate(matcher(SAN))
 }
 
-fn judge(
+fn verify_bundle(
     bundle: &Value,
     may_sign: &[(&AcceptedSigner, &SigstoreTrust)],
 ) -> Result<Attestation, (Reason, String)> {
@@ -238,10 +244,10 @@ fn judge(
 
 /// Collects wrong results, and reports them all at the end.
 #[derive(Default)]
-struct Table(Vec<String>);
+struct Mismatches(Vec<String>);
 
-impl Table {
-    fn row(
+impl Mismatches {
+    fn compare(
         &mut self,
         what: &str,
         found: Result<Attestation, (Reason, String)>,
@@ -254,7 +260,7 @@ impl Table {
     }
 }
 
-impl Drop for Table {
+impl Drop for Mismatches {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             assert!(self.0.is_empty(), "{:#?}", self.0);
@@ -262,29 +268,29 @@ impl Drop for Table {
     }
 }
 
-fn with(good: &Value, pointer: &str, value: Value) -> Value {
+fn with_field(good: &Value, pointer: &str, value: Value) -> Value {
     let mut bundle = good.clone();
     *bundle.pointer_mut(pointer).unwrap_or_else(|| panic!("no {pointer}")) = value;
     assert_ne!(bundle, *good, "the change changes nothing");
     bundle
 }
 
-fn without(good: &Value, pointer: &str) -> Value {
+fn without_field(good: &Value, pointer: &str) -> Value {
     let mut bundle = good.clone();
     let (parent, key) = pointer.rsplit_once('/').unwrap();
     bundle.pointer_mut(parent).unwrap().as_object_mut().unwrap().remove(key).unwrap();
     bundle
 }
 
-fn flipped(good: &Value, pointer: &str, at: usize) -> Value {
+fn with_flipped_bit(good: &Value, pointer: &str, at: usize) -> Value {
     let mut bytes = STANDARD.decode(good.pointer(pointer).unwrap().as_str().unwrap()).unwrap();
     bytes[at] ^= 1;
-    with(good, pointer, STANDARD.encode(bytes).into())
+    with_field(good, pointer, STANDARD.encode(bytes).into())
 }
 
 fn statement(about: &[u8]) -> Statement {
     Statement {
-        name: NAME.parse().unwrap(),
+        name: IMAGE_NAME.parse().unwrap(),
         subject: Digest::of(about),
         claim: StatementClaim::Build,
         build: BuildPredicate {
@@ -312,10 +318,12 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 #[test]
 fn certificates_say_who_signed_where_all_of_it_holds() {
-    let world = World::new();
-    let trust = world.trust();
-    for seen in [Seen::Old, Seen::New, Seen::Both] {
-        let proven = judge(&world.says(&payload(b"one"), seen), &[(&github(), &trust)]).unwrap();
+    let fixture = SigningFixture::new();
+    let trust = fixture.trust();
+    for seen in [SigningServicesUsed::Old, SigningServicesUsed::New, SigningServicesUsed::Both] {
+        let proven =
+            verify_bundle(&fixture.signed_bundle(&payload(b"one"), seen), &[(&github_signer(), &trust)])
+                .unwrap();
         let Signer::Certificate(identity) = proven.signer() else { panic!("{:?}", proven.signer()) };
         assert_eq!(
             (identity.issuer.as_str(), &identity.san),
@@ -332,119 +340,133 @@ fn certificates_say_who_signed_where_all_of_it_holds() {
         assert!(proven.earliest_time().is_some());
     }
 
-    let mut table = Table::default();
+    let mut table = Mismatches::default();
     let mut row = |what: &str, bundle: &Value, expected| {
-        table.row(what, judge(bundle, &[(&github(), &trust)]), expected);
+        table.compare(what, verify_bundle(bundle, &[(&github_signer(), &trust)]), expected);
     };
     for (misissue, reason) in [
-        (Misissue::OtherAuthority, Reason::CertificateUntrusted),
-        (Misissue::OtherUse, Reason::CertificateUntrusted),
-        (Misissue::OtherLog, Reason::CertificateSct),
-        (Misissue::NoTimestamp, Reason::CertificateSct),
-        (Misissue::Expired, Reason::CertificateTime),
-        (Misissue::OtherIssuer, Reason::SignerUnknown),
-        (Misissue::OtherIdentity, Reason::SignerUnknown),
+        (CertificateFault::OtherAuthority, Reason::CertificateUntrusted),
+        (CertificateFault::OtherUse, Reason::CertificateUntrusted),
+        (CertificateFault::OtherLog, Reason::CertificateSct),
+        (CertificateFault::NoTimestamp, Reason::CertificateSct),
+        (CertificateFault::Expired, Reason::CertificateTime),
+        (CertificateFault::OtherIssuer, Reason::SignerUnknown),
+        (CertificateFault::OtherIdentity, Reason::SignerUnknown),
     ] {
-        world.fulcio.misissue(Some(misissue));
-        for seen in [Seen::Old, Seen::New] {
-            row(&format!("{misissue:?}"), &world.says(&payload(b"one"), seen), Err(reason));
+        fixture.fulcio.set_certificate_fault(Some(misissue));
+        for seen in [SigningServicesUsed::Old, SigningServicesUsed::New] {
+            row(&format!("{misissue:?}"), &fixture.signed_bundle(&payload(b"one"), seen), Err(reason));
         }
-        world.fulcio.misissue(None);
+        fixture.fulcio.set_certificate_fault(None);
     }
 
     // Timestamped before the certificate is valid, and after it has expired.
     for (what, time) in
         [("before", Some(SystemTime::now() - HOUR)), ("after", Some(SystemTime::now() + HOUR))]
     {
-        world.tsa.set_time(time);
+        fixture.tsa.set_time(time);
         row(
             &format!("stamped {what}"),
-            &world.says(&payload(b"one"), Seen::New),
+            &fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New),
             Err(Reason::CertificateTime),
         );
         // If there are several times, all must be valid.
         row(
             &format!("… and logged in time, {what}"),
-            &world.says(&payload(b"one"), Seen::Both),
+            &fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both),
             Err(Reason::CertificateTime),
         );
-        world.tsa.set_time(None);
+        fixture.tsa.set_time(None);
     }
-    world.old.set_time(Some(SystemTime::now() - HOUR));
-    row("logged before", &world.says(&payload(b"one"), Seen::Old), Err(Reason::CertificateTime));
-    row("… and stamped in time", &world.says(&payload(b"one"), Seen::Both), Err(Reason::CertificateTime));
-    world.old.set_time(None);
+    fixture.old.set_time(Some(SystemTime::now() - HOUR));
+    row(
+        "logged before",
+        &fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Old),
+        Err(Reason::CertificateTime),
+    );
+    row(
+        "… and stamped in time",
+        &fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both),
+        Err(Reason::CertificateTime),
+    );
+    fixture.old.set_time(None);
 
-    let (pair, certificate) = world.certified(&world.fulcio, &job());
+    let (pair, certificate) = fixture.certified_key(&fixture.fulcio, &job_claims());
     // Issued before the timestamp, so that the time is valid.
-    let (_, another) = world.certified(&world.fulcio, &job());
-    let good = world.bundle(&pair, Some(&certificate), &payload(b"one"), Seen::New);
+    let (_, another) = fixture.certified_key(&fixture.fulcio, &job_claims());
+    let good = fixture.bundle(&pair, Some(&certificate), &payload(b"one"), SigningServicesUsed::New);
     row("genuine", &good, Ok(()));
     let at = "/verificationMaterial/certificate/rawBytes";
     row(
         "another certificate of the same job",
-        &with(&good, at, STANDARD.encode(&another).into()),
+        &with_field(&good, at, STANDARD.encode(&another).into()),
         Err(Reason::SignatureInvalid),
     );
     // The end of a certificate is its signature, which covers the rest.
     row(
         "a certificate altered at its end",
-        &flipped(&good, at, certificate.len() - 1),
+        &with_flipped_bit(&good, at, certificate.len() - 1),
         Err(Reason::CertificateUntrusted),
     );
-    let noise = with(&good, at, STANDARD.encode(b"no certificate").into());
+    let noise = with_field(&good, at, STANDARD.encode(b"no certificate").into());
     row("no certificate", &noise, Err(Reason::CertificateMalformed));
     row(
         "a cut certificate",
-        &with(&good, at, STANDARD.encode(&certificate[..200]).into()),
+        &with_field(&good, at, STANDARD.encode(&certificate[..200]).into()),
         Err(Reason::CertificateMalformed),
     );
     let place = certificate.windows(SAN.len()).position(|window| window == SAN.as_bytes()).unwrap();
     let mut renamed = certificate.clone();
     renamed[place + SAN.len() - 1] = b'm';
-    let renamed = with(&good, at, STANDARD.encode(&renamed).into());
+    let renamed = with_field(&good, at, STANDARD.encode(&renamed).into());
     row("a certificate renamed", &renamed, Err(Reason::SignerUnknown));
     let all = AcceptedSigner::Certificate(matcher("https://github.com/*@*"));
-    table.row(
+    table.compare(
         "… and anybody believed",
-        judge(&renamed, &[(&all, &trust)]),
+        verify_bundle(&renamed, &[(&all, &trust)]),
         Err(Reason::CertificateUntrusted),
     );
 }
 
 #[test]
 fn a_private_authority_speaks_for_its_own_builders_only() {
-    let world = World::new();
-    let (public, private) =
-        (world.trust(), trust(&world.root(&[&world.other_fulcio]), TransparencyRequirement::default()));
-    let (pair, certificate) = world.certified(&world.other_fulcio, &job());
-    let forged = world.bundle(&pair, Some(&certificate), &payload(b"one"), Seen::New);
-    let genuine = world.says(&payload(b"one"), Seen::New);
-    let (job, lab) = (github(), AcceptedSigner::Certificate(matcher("https://github.com/lab/*@*")));
+    let fixture = SigningFixture::new();
+    let (public, private) = (
+        fixture.trust(),
+        load_trust(&fixture.trusted_root(&[&fixture.other_fulcio]), TransparencyRequirement::default()),
+    );
+    let (pair, certificate) = fixture.certified_key(&fixture.other_fulcio, &job_claims());
+    let forged = fixture.bundle(&pair, Some(&certificate), &payload(b"one"), SigningServicesUsed::New);
+    let genuine = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New);
+    let (job, lab) = (github_signer(), AcceptedSigner::Certificate(matcher("https://github.com/lab/*@*")));
     let may_sign = [(&job, &public), (&lab, &private)];
-    let mut table = Table::default();
-    table.row("genuine", judge(&genuine, &may_sign), Ok(()));
-    table.row("of the private one", judge(&forged, &may_sign), Err(Reason::CertificateUntrusted));
-    table.row("… where it is believed", judge(&forged, &[(&job, &private)]), Ok(()));
-    table.row(
+    let mut table = Mismatches::default();
+    table.compare("genuine", verify_bundle(&genuine, &may_sign), Ok(()));
+    table.compare("of the private one", verify_bundle(&forged, &may_sign), Err(Reason::CertificateUntrusted));
+    table.compare("… where it is believed", verify_bundle(&forged, &[(&job, &private)]), Ok(()));
+    table.compare(
         "genuine, where it is not",
-        judge(&genuine, &[(&job, &private)]),
+        verify_bundle(&genuine, &[(&job, &private)]),
         Err(Reason::CertificateUntrusted),
     );
 
     // If two builders match, the signer is ambiguous.
     let wide = AcceptedSigner::Certificate(matcher("https://github.com/acme/*@*"));
-    table.row("two", judge(&genuine, &[(&job, &public), (&wide, &public)]), Err(Reason::SignerAmbiguous));
-    table.row(
-        "two trusts",
-        judge(&genuine, &[(&job, &public), (&wide, &private)]),
+    table.compare(
+        "two",
+        verify_bundle(&genuine, &[(&job, &public), (&wide, &public)]),
         Err(Reason::SignerAmbiguous),
     );
-    table.row("another", judge(&genuine, &[(&lab, &public)]), Err(Reason::SignerUnknown));
-    let (keyed, key) = world.keyed(&payload(b"one"), Seen::New);
-    table.row("keys alone", judge(&genuine, &[(&key, &public)]), Err(Reason::SignerKind));
-    table.row("a key", judge(&keyed, &[(&key, &public), (&job, &public)]), Ok(()));
-    table.row("a key of nobody", judge(&keyed, &[(&job, &public)]), Err(Reason::SignerUnknown));
+    table.compare(
+        "two trusts",
+        verify_bundle(&genuine, &[(&job, &public), (&wide, &private)]),
+        Err(Reason::SignerAmbiguous),
+    );
+    table.compare("another", verify_bundle(&genuine, &[(&lab, &public)]), Err(Reason::SignerUnknown));
+    let (keyed, key) = fixture.key_signed_bundle(&payload(b"one"), SigningServicesUsed::New);
+    table.compare("keys alone", verify_bundle(&genuine, &[(&key, &public)]), Err(Reason::SignerKind));
+    table.compare("a key", verify_bundle(&keyed, &[(&key, &public), (&job, &public)]), Ok(()));
+    table.compare("a key of nobody", verify_bundle(&keyed, &[(&job, &public)]), Err(Reason::SignerUnknown));
     for (claim, value, expected) in [
         (CertificateClaim::RunnerEnvironment, "github-hosted", Ok(())),
         (CertificateClaim::RunnerEnvironment, "self-hosted", Err(Reason::CertificateClaims)),
@@ -454,78 +476,101 @@ fn a_private_authority_speaks_for_its_own_builders_only() {
     ] {
         let claims = [(claim, value.to_owned())].into();
         let asked = AcceptedSigner::Certificate(CertificateMatcher { claims, ..matcher(SAN) });
-        table.row(value, judge(&genuine, &[(&asked, &public)]), expected);
+        table.compare(value, verify_bundle(&genuine, &[(&asked, &public)]), expected);
     }
 
     // The trusted root can shorten the validity of an authority.
-    let mut narrow = world.root(&[&world.fulcio]);
+    let mut narrow = fixture.trusted_root(&[&fixture.fulcio]);
     narrow["certificateAuthorities"][0]["validFor"]["end"] = "2020-01-01T00:00:00Z".into();
-    let ended = trust(&narrow, TransparencyRequirement::default());
-    table.row("an authority that ended", judge(&genuine, &[(&job, &ended)]), Err(Reason::CertificateTime));
-    let mut unlogged = world.root(&[&world.fulcio]);
+    let ended = load_trust(&narrow, TransparencyRequirement::default());
+    table.compare(
+        "an authority that ended",
+        verify_bundle(&genuine, &[(&job, &ended)]),
+        Err(Reason::CertificateTime),
+    );
+    let mut unlogged = fixture.trusted_root(&[&fixture.fulcio]);
     unlogged["ctlogs"] = json!([]);
-    let unlogged = trust(&unlogged, TransparencyRequirement::default());
-    table.row("no certificate log", judge(&genuine, &[(&job, &unlogged)]), Err(Reason::CertificateSct));
+    let unlogged = load_trust(&unlogged, TransparencyRequirement::default());
+    table.compare(
+        "no certificate log",
+        verify_bundle(&genuine, &[(&job, &unlogged)]),
+        Err(Reason::CertificateSct),
+    );
 }
 
 #[test]
 fn entries_of_rekor_v1_must_be_valid() {
-    let world = World::new();
-    let trust = world.trust();
-    let certified =
-        (world.says(&payload(b"one"), Seen::Old), world.says(&payload(b"one"), Seen::Both), github());
+    let fixture = SigningFixture::new();
+    let trust = fixture.trust();
+    let certified = (
+        fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Old),
+        fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both),
+        github_signer(),
+    );
     let (pair, _) = KeyPair::generate().unwrap();
     let keyed = (
-        world.bundle(&pair, None, &payload(b"one"), Seen::Old),
-        world.bundle(&pair, None, &payload(b"one"), Seen::Both),
+        fixture.bundle(&pair, None, &payload(b"one"), SigningServicesUsed::Old),
+        fixture.bundle(&pair, None, &payload(b"one"), SigningServicesUsed::Both),
         AcceptedSigner::Key(pair.public().clone()),
     );
     for (good, both, may_sign) in [certified, keyed] {
-        let mut table = Table::default();
+        let mut table = Mismatches::default();
         let mut row = |what: &str, bundle: &Value, expected| {
-            table.row(what, judge(bundle, &[(&may_sign, &trust)]), expected);
+            table.compare(what, verify_bundle(bundle, &[(&may_sign, &trust)]), expected);
         };
         row("genuine", &good, Ok(()));
         row("genuine, in both logs", &both, Ok(()));
         row(
             "no entries",
-            &with(&good, "/verificationMaterial/tlogEntries", json!([])),
+            &with_field(&good, "/verificationMaterial/tlogEntries", json!([])),
             Err(Reason::LogMissing),
         );
-        row("a promise alone", &without(&good, &format!("{ENTRY}/inclusionProof")), Err(Reason::LogProof));
+        row(
+            "a promise alone",
+            &without_field(&good, &format!("{ENTRY}/inclusionProof")),
+            Err(Reason::LogProof),
+        );
         // Without the signed promise, anyone could write the time of the log.
         let promise = format!("{ENTRY}/inclusionPromise");
-        row("no promise", &without(&good, &promise), Err(Reason::NoVerifiedTime));
-        row("no promise, but a timestamp", &without(&both, &promise), Ok(()));
+        row("no promise", &without_field(&good, &promise), Err(Reason::NoVerifiedTime));
+        row("no promise, but a timestamp", &without_field(&both, &promise), Ok(()));
         let signed = format!("{promise}/signedEntryTimestamp");
-        row("a promise altered", &flipped(&good, &signed, 40), Err(Reason::LogProof));
-        row("… beside a timestamp", &flipped(&both, &signed, 40), Err(Reason::LogProof));
+        row("a promise altered", &with_flipped_bit(&good, &signed, 40), Err(Reason::LogProof));
+        row("… beside a timestamp", &with_flipped_bit(&both, &signed, 40), Err(Reason::LogProof));
         let time = format!("{ENTRY}/integratedTime");
-        row("another time", &with(&good, &time, json!("1700000000")), Err(Reason::LogProof));
+        row("another time", &with_field(&good, &time, json!("1700000000")), Err(Reason::LogProof));
         // For certificates, the times are read first. For keys, the promise is checked first.
         let timeless = if matches!(may_sign, AcceptedSigner::Key(_)) {
             Reason::LogProof
         } else {
             Reason::NoVerifiedTime
         };
-        row("no time", &without(&good, &time), Err(timeless));
-        row("another index", &with(&good, &format!("{ENTRY}/logIndex"), json!("7")), Err(Reason::LogProof));
+        row("no time", &without_field(&good, &time), Err(timeless));
+        row(
+            "another index",
+            &with_field(&good, &format!("{ENTRY}/logIndex"), json!("7")),
+            Err(Reason::LogProof),
+        );
 
         let proof = format!("{ENTRY}/inclusionProof");
         let size: u64 =
             good.pointer(&format!("{proof}/treeSize")).unwrap().as_str().unwrap().parse().unwrap();
         for (what, size) in [("a smaller tree", size - 1), ("a larger tree", size + 1)] {
             let size = json!(size.to_string());
-            row(what, &with(&good, &format!("{proof}/treeSize"), size), Err(Reason::LogProof));
+            row(what, &with_field(&good, &format!("{proof}/treeSize"), size), Err(Reason::LogProof));
         }
-        row("another root", &flipped(&good, &format!("{proof}/rootHash"), 3), Err(Reason::LogProof));
-        row("a hash altered", &flipped(&good, &format!("{proof}/hashes/0"), 3), Err(Reason::LogProof));
+        row("another root", &with_flipped_bit(&good, &format!("{proof}/rootHash"), 3), Err(Reason::LogProof));
+        row(
+            "a hash altered",
+            &with_flipped_bit(&good, &format!("{proof}/hashes/0"), 3),
+            Err(Reason::LogProof),
+        );
         let note = format!("{proof}/checkpoint/envelope");
         let text = good.pointer(&note).unwrap().as_str().unwrap();
         for (from, to) in [(" - ", " + "), ("rekor-", "Rekor-"), (".bed.test - ", ".bed.test.evil.test - ")] {
             row(
                 &format!("origin with {to}"),
-                &with(&good, &note, json!(text.replacen(from, to, 1))),
+                &with_field(&good, &note, json!(text.replacen(from, to, 1))),
                 Err(Reason::LogProof),
             );
         }
@@ -533,48 +578,52 @@ fn entries_of_rekor_v1_must_be_valid() {
             both.pointer("/verificationMaterial/tlogEntries/1/inclusionProof/checkpoint").unwrap();
         row(
             "checkpoint of the other log",
-            &with(&good, &format!("{proof}/checkpoint"), elsewhere.clone()),
+            &with_field(&good, &format!("{proof}/checkpoint"), elsewhere.clone()),
             Err(Reason::LogProof),
         );
         let id = both.pointer("/verificationMaterial/tlogEntries/1/logId").unwrap();
         row(
             "id of the other log",
-            &with(&good, &format!("{ENTRY}/logId"), id.clone()),
+            &with_field(&good, &format!("{ENTRY}/logId"), id.clone()),
             Err(Reason::LogProof),
         );
 
-        let other = world.says(&payload(b"two"), Seen::Old);
+        let other = fixture.signed_bundle(&payload(b"two"), SigningServicesUsed::Old);
         row(
             "entry of another bundle",
-            &with(&good, ENTRY, other.pointer(ENTRY).unwrap().clone()),
+            &with_field(&good, ENTRY, other.pointer(ENTRY).unwrap().clone()),
             Err(Reason::LogEntry),
         );
         let first = both.pointer(ENTRY).unwrap().clone();
-        row("entry of another signature", &with(&good, ENTRY, first), Err(Reason::LogEntry));
+        row("entry of another signature", &with_field(&good, ENTRY, first), Err(Reason::LogEntry));
         for (kind, version) in [("hashedrekord", "0.0.1"), ("intoto", "0.0.2")] {
             let kind = json!({"kind": kind, "version": version});
-            row("another kind", &with(&good, &format!("{ENTRY}/kindVersion"), kind), Err(Reason::LogEntry));
+            row(
+                "another kind",
+                &with_field(&good, &format!("{ENTRY}/kindVersion"), kind),
+                Err(Reason::LogEntry),
+            );
         }
         let kind = json!({"kind": "hashedrekord", "version": "0.0.2"});
-        row("a kind of v2", &with(&good, &format!("{ENTRY}/kindVersion"), kind), Err(Reason::LogProof));
+        row("a kind of v2", &with_field(&good, &format!("{ENTRY}/kindVersion"), kind), Err(Reason::LogProof));
     }
 
     // A signature that was logged with its key, not with its certificate: the entry does not name the signer.
-    let (pair, certificate) = world.certified(&world.fulcio, &job());
-    for seen in [Seen::Old, Seen::New] {
-        let good = world.bundle(&pair, Some(&certificate), &payload(b"one"), seen);
-        assert!(judge(&good, &[(&github(), &trust)]).is_ok());
-        let bare = world.bundle(&pair, None, &payload(b"one"), seen);
+    let (pair, certificate) = fixture.certified_key(&fixture.fulcio, &job_claims());
+    for seen in [SigningServicesUsed::Old, SigningServicesUsed::New] {
+        let good = fixture.bundle(&pair, Some(&certificate), &payload(b"one"), seen);
+        assert!(verify_bundle(&good, &[(&github_signer(), &trust)]).is_ok());
+        let bare = fixture.bundle(&pair, None, &payload(b"one"), seen);
         let mut dressed = bare.clone();
         dressed["verificationMaterial"].as_object_mut().unwrap().remove("publicKey");
         dressed["verificationMaterial"]["certificate"] = good["verificationMaterial"]["certificate"].clone();
-        let found = judge(&dressed, &[(&github(), &trust)]).unwrap_err();
+        let found = verify_bundle(&dressed, &[(&github_signer(), &trust)]).unwrap_err();
         assert_eq!(found.0, Reason::LogEntry, "{found:?}");
         // A signature that was logged with its certificate does not prove a vote of the key either.
         let key = AcceptedSigner::Key(pair.public().clone());
-        assert!(judge(&bare, &[(&key, &trust)]).is_ok());
-        let undressed = of_a_key(&good);
-        let found = judge(&undressed, &[(&key, &trust)]).unwrap_err();
+        assert!(verify_bundle(&bare, &[(&key, &trust)]).is_ok());
+        let undressed = with_key_hint(&good);
+        let found = verify_bundle(&undressed, &[(&key, &trust)]).unwrap_err();
         assert_eq!(found.0, Reason::LogEntry, "{found:?}");
     }
 }
@@ -583,16 +632,19 @@ fn entries_of_rekor_v1_must_be_valid() {
 /// trusted root may belong to a proxy.
 #[test]
 fn a_log_is_identified_by_its_key_and_not_its_name() {
-    let world = World::new();
-    let root = world.root(&[&world.fulcio]);
-    let at = |log: usize, url: &str| with(&root, &format!("/tlogs/{log}/baseUrl"), json!(url));
+    let fixture = SigningFixture::new();
+    let root = fixture.trusted_root(&[&fixture.fulcio]);
+    let at = |log: usize, url: &str| with_field(&root, &format!("/tlogs/{log}/baseUrl"), json!(url));
     let judged = |root: &Value, bundle: &Value| {
-        judge(bundle, &[(&github(), &trust(root, TransparencyRequirement::default()))])
+        verify_bundle(bundle, &[(&github_signer(), &load_trust(root, TransparencyRequirement::default()))])
     };
-    let (new, old) = (world.says(&payload(b"one"), Seen::New), world.says(&payload(b"one"), Seen::Old));
-    let name = world.new.origin();
-    let mut table = Table::default();
-    let mut row = |what: &str, found, expected| table.row(what, found, expected);
+    let (new, old) = (
+        fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New),
+        fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Old),
+    );
+    let name = fixture.new.origin();
+    let mut table = Mismatches::default();
+    let mut row = |what: &str, found, expected| table.compare(what, found, expected);
     row("v1 behind a proxy", judged(&at(1, "https://logs.acme.test/rekor"), &old), Ok(()));
     for (url, expected) in [
         (format!("https://{name}"), Ok(())),
@@ -606,7 +658,7 @@ fn a_log_is_identified_by_its_key_and_not_its_name() {
     }
     // Another log cannot use the name of the trusted one, because it signs with another key.
     let stranger = RekorV1::start();
-    let theirs = keyless_root(&[&world.new], &[&stranger], &[&world.tsa], &[&world.fulcio]);
+    let theirs = keyless_root(&[&fixture.new], &[&stranger], &[&fixture.tsa], &[&fixture.fulcio]);
     row("v1 with another key", judged(&theirs, &old), Err(Reason::LogUnknown));
     let mut named = theirs.clone();
     named["tlogs"][1]["logId"] = root["tlogs"][1]["logId"].clone();
@@ -616,15 +668,15 @@ fn a_log_is_identified_by_its_key_and_not_its_name() {
     let text = old.pointer(&note).unwrap().as_str().unwrap();
     let (origin, rest) = text.split_once('\n').unwrap();
     for origin in [origin.split_once(" - ").unwrap().0, " - 7", "x - ", "x - 7a"] {
-        let unnumbered = with(&old, &note, json!(format!("{origin}\n{rest}")));
+        let unnumbered = with_field(&old, &note, json!(format!("{origin}\n{rest}")));
         row(&format!("v1 as {origin:?}"), judged(&root, &unnumbered), Err(Reason::LogProof));
     }
 }
 
 #[test]
 fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
-    let world = World::new();
-    let root = world.root(&[&world.fulcio]);
+    let fixture = SigningFixture::new();
+    let root = fixture.trusted_root(&[&fixture.fulcio]);
     let run_by = |one: Value, two: Value| {
         let mut root = root.clone();
         (root["tlogs"][0]["operator"], root["tlogs"][1]["operator"]) = (one, two);
@@ -639,13 +691,21 @@ fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
         SigstoreTrust::with_operators(root.as_bytes(), two_logs(), &LogOperators::new(2, named.collect()))
     };
     let apart = run_by(json!("acme.test"), json!("sigstore.dev"));
-    let both = world.says(&payload(b"one"), Seen::Both);
-    let mut table = Table::default();
-    table.row("two operators", judge(&both, &[(&github(), &read(&apart, &[]).unwrap())]), Ok(()));
+    let both = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both);
+    let mut table = Mismatches::default();
+    table.compare(
+        "two operators",
+        verify_bundle(&both, &[(&github_signer(), &read(&apart, &[]).unwrap())]),
+        Ok(()),
+    );
     // The operator in the policy overrides the operator in the trusted root.
-    let (new, old) = (world.new.origin(), world.old.name());
+    let (new, old) = (fixture.new.origin(), fixture.old.name());
     let named = read(&root.to_string(), &[(new, "Acme"), (&format!("https://{old}"), "Sigstore")]);
-    table.row("two that the policy names", judge(&both, &[(&github(), &named.unwrap())]), Ok(()));
+    table.compare(
+        "two that the policy names",
+        verify_bundle(&both, &[(&github_signer(), &named.unwrap())]),
+        Ok(()),
+    );
     for (root, named) in [
         (run_by(json!("acme.test"), json!("acme.test")), &[][..]),
         (run_by(json!("acme.test"), json!(" Acme.test ")), &[]),
@@ -657,44 +717,51 @@ fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
         assert!(refused.contains("logs of 1 known operators, but the policy requires 2"), "{refused}");
         // Without operators, `logs` counts every log.
         let alone = SigstoreTrust::new(root.as_bytes(), two_logs()).unwrap();
-        table.row("two logs", judge(&both, &[(&github(), &alone)]), Ok(()));
+        table.compare("two logs", verify_bundle(&both, &[(&github_signer(), &alone)]), Ok(()));
     }
     // A third log of another operator does not help if it lacks the signature.
     let third = RekorV1::start();
-    let mut more = keyless_root(&[&world.new], &[&world.old, &third], &[&world.tsa], &[&world.fulcio]);
+    let mut more =
+        keyless_root(&[&fixture.new], &[&fixture.old, &third], &[&fixture.tsa], &[&fixture.fulcio]);
     for (log, operator) in ["acme.test", "acme.test", "sigstore.dev"].into_iter().enumerate() {
         more["tlogs"][log]["operator"] = json!(operator);
     }
     let more = read(&more.to_string(), &[]).unwrap();
-    table.row("two of one operator", judge(&both, &[(&github(), &more)]), Err(Reason::LogTooFew));
+    table.compare(
+        "two of one operator",
+        verify_bundle(&both, &[(&github_signer(), &more)]),
+        Err(Reason::LogTooFew),
+    );
 }
 
 #[test]
 fn trust_settings_determine_the_required_services() {
-    let world = World::new();
-    let root = world.root(&[&world.fulcio]);
+    let fixture = SigningFixture::new();
+    let root = fixture.trusted_root(&[&fixture.fulcio]);
     let logs = |n| TransparencyRequirement::Rekor {
         logs: NonZeroUsize::new(n).unwrap(),
         witnesses: WitnessQuorum::default(),
     };
-    let (one, two) = (trust(&root, logs(1)), trust(&root, logs(2)));
-    let (timestamp, none) =
-        (trust(&root, TransparencyRequirement::Timestamp), trust(&root, TransparencyRequirement::None));
-    let job = github();
-    let mut table = Table::default();
+    let (one, two) = (load_trust(&root, logs(1)), load_trust(&root, logs(2)));
+    let (timestamp, none) = (
+        load_trust(&root, TransparencyRequirement::Timestamp),
+        load_trust(&root, TransparencyRequirement::None),
+    );
+    let job = github_signer();
+    let mut table = Mismatches::default();
     for (seen, expected) in [
         (
-            Seen::Old,
+            SigningServicesUsed::Old,
             [Ok(()), Err(Reason::LogTooFew), Err(Reason::NoVerifiedTime), Err(Reason::NoVerifiedTime)],
         ),
-        (Seen::New, [Ok(()), Err(Reason::LogTooFew), Ok(()), Err(Reason::NoVerifiedTime)]),
-        (Seen::Both, [Ok(()), Ok(()), Ok(()), Err(Reason::NoVerifiedTime)]),
+        (SigningServicesUsed::New, [Ok(()), Err(Reason::LogTooFew), Ok(()), Err(Reason::NoVerifiedTime)]),
+        (SigningServicesUsed::Both, [Ok(()), Ok(()), Ok(()), Err(Reason::NoVerifiedTime)]),
         (
-            Seen::Stamped,
+            SigningServicesUsed::Stamped,
             [Err(Reason::LogMissing), Err(Reason::LogMissing), Ok(()), Err(Reason::NoVerifiedTime)],
         ),
         (
-            Seen::Nowhere,
+            SigningServicesUsed::Nowhere,
             [
                 Err(Reason::LogMissing),
                 Err(Reason::LogMissing),
@@ -703,25 +770,29 @@ fn trust_settings_determine_the_required_services() {
             ],
         ),
     ] {
-        let certified = world.says(&payload(b"one"), seen);
-        let (keyed, key) = world.keyed(&payload(b"one"), seen);
+        let certified = fixture.signed_bundle(&payload(b"one"), seen);
+        let (keyed, key) = fixture.key_signed_bundle(&payload(b"one"), seen);
         for (number, (trust, expected)) in
             [&one, &two, &timestamp, &none].into_iter().zip(expected).enumerate()
         {
-            table.row(&format!("certificate, trust {number}"), judge(&certified, &[(&job, trust)]), expected);
+            table.compare(
+                &format!("certificate, trust {number}"),
+                verify_bundle(&certified, &[(&job, trust)]),
+                expected,
+            );
             // A key needs no log, but then the vote has no time.
             let expected = if number == 3 { Ok(()) } else { expected };
-            table.row(&format!("key, trust {number}"), judge(&keyed, &[(&key, trust)]), expected);
+            table.compare(&format!("key, trust {number}"), verify_bundle(&keyed, &[(&key, trust)]), expected);
         }
-        if seen == Seen::Nowhere {
-            assert_eq!(judge(&keyed, &[(&key, &none)]).unwrap().earliest_time(), None);
+        if seen == SigningServicesUsed::Nowhere {
+            assert_eq!(verify_bundle(&keyed, &[(&key, &none)]).unwrap().earliest_time(), None);
         }
     }
     // Two entries of one log count as one log.
-    let mut twice = world.says(&payload(b"one"), Seen::New);
+    let mut twice = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New);
     let entry = twice.pointer(ENTRY).unwrap().clone();
     twice["verificationMaterial"]["tlogEntries"].as_array_mut().unwrap().push(entry);
-    table.row("one log twice", judge(&twice, &[(&job, &two)]), Err(Reason::LogTooFew));
+    table.compare("one log twice", verify_bundle(&twice, &[(&job, &two)]), Err(Reason::LogTooFew));
     // Two IDs of one key are one log, too.
     let mut renamed = root.clone();
     let mut log = renamed["tlogs"][0].clone();
@@ -729,74 +800,86 @@ fn trust_settings_determine_the_required_services() {
     *id.last_mut().unwrap() ^= 1;
     log["logId"]["keyId"] = STANDARD.encode(&id).into();
     renamed["tlogs"].as_array_mut().unwrap().push(log);
-    let with_ids = trust(&renamed, logs(2));
+    let with_ids = load_trust(&renamed, logs(2));
     let entries = "/verificationMaterial/tlogEntries";
-    twice = with(&twice, &format!("{entries}/1/logId/keyId"), STANDARD.encode(&id).into());
-    table.row("one key under an id", judge(&twice, &[(&job, &trust(&renamed, logs(1)))]), Ok(()));
-    table.row("one key under two ids", judge(&twice, &[(&job, &with_ids)]), Err(Reason::LogTooFew));
-    let both = world.says(&payload(b"one"), Seen::Both);
-    table.row("two keys", judge(&both, &[(&job, &with_ids)]), Ok(()));
+    twice = with_field(&twice, &format!("{entries}/1/logId/keyId"), STANDARD.encode(&id).into());
+    table.compare(
+        "one key under an id",
+        verify_bundle(&twice, &[(&job, &load_trust(&renamed, logs(1)))]),
+        Ok(()),
+    );
+    table.compare(
+        "one key under two ids",
+        verify_bundle(&twice, &[(&job, &with_ids)]),
+        Err(Reason::LogTooFew),
+    );
+    let both = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both);
+    table.compare("two keys", verify_bundle(&both, &[(&job, &with_ids)]), Ok(()));
     renamed["tlogs"].as_array_mut().unwrap().remove(1);
     SigstoreTrust::new(renamed.to_string().as_bytes(), logs(1)).unwrap();
     let refused = SigstoreTrust::new(renamed.to_string().as_bytes(), logs(2)).unwrap_err();
     assert!(refused.to_string().contains("the policy requires more logs"), "{refused}");
     // Entries are only checked if the trust settings require them.
-    let good = world.says(&payload(b"one"), Seen::New);
-    let broken = flipped(&good, &format!("{ENTRY}/canonicalizedBody"), 5);
-    table.row("a broken entry", judge(&broken, &[(&job, &one)]), Err(Reason::LogProof));
-    table.row("… that nobody asks for", judge(&broken, &[(&job, &timestamp)]), Ok(()));
-    let stamp = format!("{STAMPS}/0/signedTimestamp");
-    let stamp = with(&good, &stamp, world.says(&payload(b"two"), Seen::New).pointer(&stamp).unwrap().clone());
-    table.row(
+    let good = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New);
+    let broken = with_flipped_bit(&good, &format!("{ENTRY}/canonicalizedBody"), 5);
+    table.compare("a broken entry", verify_bundle(&broken, &[(&job, &one)]), Err(Reason::LogProof));
+    table.compare("… that nobody asks for", verify_bundle(&broken, &[(&job, &timestamp)]), Ok(()));
+    let stamp = format!("{TIMESTAMPS}/0/signedTimestamp");
+    let stamp = with_field(
+        &good,
+        &stamp,
+        fixture.signed_bundle(&payload(b"two"), SigningServicesUsed::New).pointer(&stamp).unwrap().clone(),
+    );
+    table.compare(
         "a stamp of another signature",
-        judge(&stamp, &[(&job, &timestamp)]),
+        verify_bundle(&stamp, &[(&job, &timestamp)]),
         Err(Reason::TimestampInvalid),
     );
     // If no log is required, a private authority needs no certificate transparency.
     let mut private = root.clone();
     private["ctlogs"] = json!([]);
-    let private = trust(&private, TransparencyRequirement::Timestamp);
-    world.fulcio.misissue(Some(Misissue::NoTimestamp));
-    let unlogged = world.says(&payload(b"one"), Seen::New);
-    table.row(
+    let private = load_trust(&private, TransparencyRequirement::Timestamp);
+    fixture.fulcio.set_certificate_fault(Some(CertificateFault::NoTimestamp));
+    let unlogged = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New);
+    table.compare(
         "a certificate in no log",
-        judge(&unlogged, &[(&job, &timestamp)]),
+        verify_bundle(&unlogged, &[(&job, &timestamp)]),
         Err(Reason::CertificateSct),
     );
-    table.row("… where there is none", judge(&unlogged, &[(&job, &private)]), Ok(()));
-    world.fulcio.misissue(Some(Misissue::OtherAuthority));
-    let forged = world.says(&payload(b"one"), Seen::New);
-    table.row(
+    table.compare("… where there is none", verify_bundle(&unlogged, &[(&job, &private)]), Ok(()));
+    fixture.fulcio.set_certificate_fault(Some(CertificateFault::OtherAuthority));
+    let forged = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New);
+    table.compare(
         "… of another authority",
-        judge(&forged, &[(&job, &private)]),
+        verify_bundle(&forged, &[(&job, &private)]),
         Err(Reason::CertificateUntrusted),
     );
 }
 
 #[test]
 fn a_trust_may_want_witnesses() {
-    let world = World::new();
-    let before = world.says(&payload(b"before there were any"), Seen::New);
+    let fixture = SigningFixture::new();
+    let before = fixture.signed_bundle(&payload(b"before there were any"), SigningServicesUsed::New);
     let keys: Vec<String> = ["one", "two", "three"]
         .iter()
-        .map(|name| world.new.add_witness(&format!("witness.test/{name}")))
+        .map(|name| fixture.new.add_witness(&format!("witness.test/{name}")))
         .collect();
-    let stranger = Log::start().add_witness("witness.test/one");
-    let root = world.root(&[&world.fulcio]);
+    let stranger = RekorV2::start().add_witness("witness.test/one");
+    let root = fixture.trusted_root(&[&fixture.fulcio]);
     let of = |wanted: usize, keys: &[&String]| {
         let known = keys.iter().map(|key| key.parse().unwrap()).collect();
         let witnesses = WitnessQuorum::new(NonZeroUsize::new(wanted).unwrap(), known).unwrap();
-        trust(&root, TransparencyRequirement::Rekor { logs: NonZeroUsize::MIN, witnesses })
+        load_trust(&root, TransparencyRequirement::Rekor { logs: NonZeroUsize::MIN, witnesses })
     };
-    let job = github();
-    let good = world.says(&payload(b"one"), Seen::New);
-    let mut table = Table::default();
+    let job = github_signer();
+    let good = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New);
+    let mut table = Mismatches::default();
     let mut row = |what: &str, bundle: &Value, trust: &SigstoreTrust, expected| {
-        table.row(what, judge(bundle, &[(&job, trust)]), expected);
+        table.compare(what, verify_bundle(bundle, &[(&job, trust)]), expected);
     };
     let all: Vec<&String> = keys.iter().collect();
     let (short, holds) = (Err(Reason::LogUnwitnessed), Ok(()));
-    row("nobody asks", &good, &trust(&root, TransparencyRequirement::default()), holds);
+    row("nobody asks", &good, &load_trust(&root, TransparencyRequirement::default()), holds);
     row("3 of 3", &good, &of(3, &all), holds);
     row("1 of another key with one name", &good, &of(1, &[&stranger]), short);
     row("2 of one that did and one that did not", &good, &of(2, &[&keys[1], &stranger]), short);
@@ -809,7 +892,7 @@ fn a_trust_may_want_witnesses() {
     let [_, size, head, "", log, one, two, three] = lines[..] else { panic!("{lines:?}") };
     let noted = |signatures: &[&str]| {
         let note_text = format!("{}\n{size}\n{head}\n\n{}\n", lines[0], signatures.join("\n"));
-        with(&good, &note, note_text.into())
+        with_field(&good, &note, note_text.into())
     };
     let (one_of, two_of, three_of) = (of(1, &all), of(2, &all), of(3, &all));
     row("in another order", &noted(&[three, one, log, two]), &three_of, holds);
@@ -845,7 +928,7 @@ fn a_trust_may_want_witnesses() {
     // The signature of the log is no witness signature, and a witness signature does not replace it.
     row("without the log", &noted(&[one, two, three]), &three_of, Err(Reason::LogProof));
     // A witness signature is only valid for its tree head.
-    let later = world.says(&payload(b"two"), Seen::New);
+    let later = fixture.signed_bundle(&payload(b"two"), SigningServicesUsed::New);
     let later: Vec<&str> = later.pointer(&note).unwrap().as_str().unwrap().lines().collect();
     row("of another tree head", &noted(&[log, later[5], later[6]]), &two_of, short);
     row(
@@ -857,11 +940,11 @@ fn a_trust_may_want_witnesses() {
     row("as many as there may be", &noted(&[&[log, two][..], &[one; 94]].concat()), &two_of, holds);
 
     // Every required log needs witnesses.
-    let both = world.says(&payload(b"one"), Seen::Both);
+    let both = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both);
     row("a second log without any", &both, &of(1, &all), short);
 
     // A log is not its own witness.
-    let witness = world.new.key_as_witness();
+    let witness = fixture.new.key_as_witness();
     let witnesses = WitnessQuorum::new(NonZeroUsize::MIN, vec![witness.parse().unwrap()]).unwrap();
     let own = TransparencyRequirement::Rekor { logs: NonZeroUsize::MIN, witnesses };
     let refused = SigstoreTrust::new(root.to_string().as_bytes(), own).unwrap_err();
@@ -870,85 +953,100 @@ fn a_trust_may_want_witnesses() {
 
 #[test]
 fn ed25519_keys_work_with_all_services_but_rekor_v2() {
-    let world = World::new();
-    let root = world.root(&[]);
+    let fixture = SigningFixture::new();
+    let root = fixture.trusted_root(&[]);
     let [log, stamp, none] = [
         TransparencyRequirement::default(),
         TransparencyRequirement::Timestamp,
         TransparencyRequirement::None,
     ]
-    .map(|transparency| trust(&root, transparency));
-    let (pair, p256) = (ed25519(), KeyPair::generate().unwrap().0);
+    .map(|transparency| load_trust(&root, transparency));
+    let (pair, p256) = (ed25519_key(), KeyPair::generate().unwrap().0);
     let [key, other] = [&pair, &p256].map(|pair| AcceptedSigner::Key(pair.public().clone()));
-    let mut table = Table::default();
+    let mut table = Mismatches::default();
     for (what, seen, trust, expected) in [
-        ("in Rekor v1", Seen::Old, &log, Ok(())),
-        ("stamped", Seen::Stamped, &stamp, Ok(())),
-        ("stamped, where a log is wanted", Seen::Stamped, &log, Err(Reason::LogMissing)),
-        ("seen by nobody", Seen::Nowhere, &none, Ok(())),
-        ("seen by nobody, where a time is wanted", Seen::Nowhere, &stamp, Err(Reason::NoVerifiedTime)),
+        ("in Rekor v1", SigningServicesUsed::Old, &log, Ok(())),
+        ("stamped", SigningServicesUsed::Stamped, &stamp, Ok(())),
+        ("stamped, where a log is wanted", SigningServicesUsed::Stamped, &log, Err(Reason::LogMissing)),
+        ("seen by nobody", SigningServicesUsed::Nowhere, &none, Ok(())),
+        (
+            "seen by nobody, where a time is wanted",
+            SigningServicesUsed::Nowhere,
+            &stamp,
+            Err(Reason::NoVerifiedTime),
+        ),
     ] {
-        let bundle = world.bundle(&pair, None, &payload(b"one"), seen);
-        table.row(what, judge(&bundle, &[(&other, trust), (&key, trust)]), expected);
-        table.row("another key", judge(&bundle, &[(&other, trust)]), Err(Reason::SignerUnknown));
+        let bundle = fixture.bundle(&pair, None, &payload(b"one"), seen);
+        table.compare(what, verify_bundle(&bundle, &[(&other, trust), (&key, trust)]), expected);
+        table.compare("another key", verify_bundle(&bundle, &[(&other, trust)]), Err(Reason::SignerUnknown));
     }
-    let good = world.bundle(&pair, None, &payload(b"one"), Seen::Old);
+    let good = fixture.bundle(&pair, None, &payload(b"one"), SigningServicesUsed::Old);
     let signature = "/dsseEnvelope/signatures/0/sig";
     let bytes = STANDARD.decode(good.pointer(signature).unwrap().as_str().unwrap()).unwrap();
     assert_eq!(bytes.len(), 64);
     for (what, bytes) in [("short", bytes[..63].to_vec()), ("long", [&bytes[..], &[0]].concat())] {
-        let cut = with(&good, signature, STANDARD.encode(bytes).into());
-        table.row(what, judge(&cut, &[(&key, &log)]), Err(Reason::SignerUnknown));
+        let cut = with_field(&good, signature, STANDARD.encode(bytes).into());
+        table.compare(what, verify_bundle(&cut, &[(&key, &log)]), Err(Reason::SignerUnknown));
     }
-    table.row("altered", judge(&flipped(&good, signature, 40), &[(&key, &log)]), Err(Reason::SignerUnknown));
+    table.compare(
+        "altered",
+        verify_bundle(&with_flipped_bit(&good, signature, 40), &[(&key, &log)]),
+        Err(Reason::SignerUnknown),
+    );
 
     // A faulty log may contain the signature as one with P-256.
-    world.new.skip_validation();
-    for (seen, about) in [(Seen::New, b"two"), (Seen::Both, b"six")] {
-        let bundle = world.bundle(&pair, None, &payload(about), seen);
-        table.row("in Rekor v2", judge(&bundle, &[(&key, &log)]), Err(Reason::LogEntry));
-        let bundle = world.bundle(&p256, None, &payload(about), seen);
-        table.row("P-256 in Rekor v2", judge(&bundle, &[(&other, &log)]), Ok(()));
+    fixture.new.skip_validation();
+    for (seen, about) in [(SigningServicesUsed::New, b"two"), (SigningServicesUsed::Both, b"six")] {
+        let bundle = fixture.bundle(&pair, None, &payload(about), seen);
+        table.compare("in Rekor v2", verify_bundle(&bundle, &[(&key, &log)]), Err(Reason::LogEntry));
+        let bundle = fixture.bundle(&p256, None, &payload(about), seen);
+        table.compare("P-256 in Rekor v2", verify_bundle(&bundle, &[(&other, &log)]), Ok(()));
     }
 }
 
 #[test]
 fn an_intoto_entry_must_have_the_signer_of_the_bundle() {
-    let world = World::new();
-    let trust = world.trust();
-    let mut table = Table::default();
-    let (pair, certificate) = world.certified(&world.fulcio, &job());
+    let fixture = SigningFixture::new();
+    let trust = fixture.trust();
+    let mut table = Mismatches::default();
+    let (pair, certificate) = fixture.certified_key(&fixture.fulcio, &job_claims());
     let bare = Certificate::from_der(&certificate).unwrap().tbs_certificate.subject_public_key_info;
     let bare = DerPublicKey::new(bare.to_der().unwrap()).to_pem();
-    let certified = world.bundle(&pair, Some(&certificate), &payload(b"one"), Seen::Nowhere);
-    let logged = world.intoto(&certified, &DerCertificate::new(certificate).to_pem());
-    table.row("under its certificate", judge(&logged, &[(&github(), &trust)]), Ok(()));
+    let certified = fixture.bundle(&pair, Some(&certificate), &payload(b"one"), SigningServicesUsed::Nowhere);
+    let logged = fixture.with_intoto_entry(&certified, &DerCertificate::new(certificate).to_pem());
+    table.compare("under its certificate", verify_bundle(&logged, &[(&github_signer(), &trust)]), Ok(()));
     // A monitor that searches the log for the certificate would not find this entry.
-    let hidden = world.intoto(&certified, &bare);
-    let found = judge(&hidden, &[(&github(), &trust)]);
-    table.row("under the bare key of its certificate", found, Err(Reason::LogEntry));
+    let hidden = fixture.with_intoto_entry(&certified, &bare);
+    let found = verify_bundle(&hidden, &[(&github_signer(), &trust)]);
+    table.compare("under the bare key of its certificate", found, Err(Reason::LogEntry));
 
-    let keyed = world.bundle(&pair, None, &payload(b"two"), Seen::Nowhere);
+    let keyed = fixture.bundle(&pair, None, &payload(b"two"), SigningServicesUsed::Nowhere);
     let key = AcceptedSigner::Key(pair.public().clone());
-    let good = world.intoto(&keyed, &bare);
-    table.row("under the key", judge(&good, &[(&key, &trust)]), Ok(()));
-    let named = of_a_key(&logged);
-    table.row("under a certificate of the key", judge(&named, &[(&key, &trust)]), Err(Reason::LogEntry));
-    let other = with(&good, ENTRY, hidden.pointer(ENTRY).unwrap().clone());
-    table.row("of another statement", judge(&other, &[(&key, &trust)]), Err(Reason::LogEntry));
-    let ed25519 = ed25519();
-    let keyed = world.bundle(&ed25519, None, &payload(b"two"), Seen::Nowhere);
+    let good = fixture.with_intoto_entry(&keyed, &bare);
+    table.compare("under the key", verify_bundle(&good, &[(&key, &trust)]), Ok(()));
+    let named = with_key_hint(&logged);
+    table.compare(
+        "under a certificate of the key",
+        verify_bundle(&named, &[(&key, &trust)]),
+        Err(Reason::LogEntry),
+    );
+    let other = with_field(&good, ENTRY, hidden.pointer(ENTRY).unwrap().clone());
+    table.compare("of another statement", verify_bundle(&other, &[(&key, &trust)]), Err(Reason::LogEntry));
+    let ed25519 = ed25519_key();
+    let keyed = fixture.bundle(&ed25519, None, &payload(b"two"), SigningServicesUsed::Nowhere);
     let key = AcceptedSigner::Key(ed25519.public().clone());
-    let good = world.intoto(&keyed, &ed25519.public().to_pem());
-    table.row("under an Ed25519 key", judge(&good, &[(&key, &trust)]), Ok(()));
+    let good = fixture.with_intoto_entry(&keyed, &ed25519.public().to_pem());
+    table.compare("under an Ed25519 key", verify_bundle(&good, &[(&key, &trust)]), Ok(()));
 }
 
 /// Every text in a document, with its path.
-fn leaves(value: &Value, at: &str, found: &mut Vec<(String, String)>) {
+fn collect_leaves(value: &Value, at: &str, found: &mut Vec<(String, String)>) {
     match value {
-        Value::Object(object) => object.iter().for_each(|(key, v)| leaves(v, &format!("{at}/{key}"), found)),
+        Value::Object(object) => {
+            object.iter().for_each(|(key, v)| collect_leaves(v, &format!("{at}/{key}"), found))
+        }
         Value::Array(items) => {
-            items.iter().enumerate().for_each(|(n, item)| leaves(item, &format!("{at}/{n}"), found));
+            items.iter().enumerate().for_each(|(n, item)| collect_leaves(item, &format!("{at}/{n}"), found));
         }
         Value::String(text) => found.push((at.to_owned(), text.clone())),
         _ => {}
@@ -975,12 +1073,12 @@ fn is_neutral(place: &str) -> bool {
 
 #[test]
 fn no_field_of_a_bundle_can_be_changed() {
-    let world = World::new();
-    let trust = world.trust();
-    let good = world.says(&payload(b"one"), Seen::Both);
-    let genuine = judge(&good, &[(&github(), &trust)]).unwrap();
+    let fixture = SigningFixture::new();
+    let trust = fixture.trust();
+    let good = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both);
+    let genuine = verify_bundle(&good, &[(&github_signer(), &trust)]).unwrap();
     let mut places = Vec::new();
-    leaves(&good, "", &mut places);
+    collect_leaves(&good, "", &mut places);
     assert!(places.len() > 20, "{places:?}");
     let mut proven = Vec::new();
     for (place, text) in &places {
@@ -996,10 +1094,11 @@ fn no_field_of_a_bundle_can_be_changed() {
                 _ => b'A',
             };
             let Ok(changed) = String::from_utf8(bytes) else { continue };
-            let Ok(bundle) = Bundle::parse(with(&good, place, changed.into()).to_string().as_bytes()) else {
+            let Ok(bundle) = Bundle::parse(with_field(&good, place, changed.into()).to_string().as_bytes())
+            else {
                 continue;
             };
-            if let Ok(found) = verify_attestation(&bundle, [(&github(), &trust)]) {
+            if let Ok(found) = verify_attestation(&bundle, [(&github_signer(), &trust)]) {
                 assert_eq!(found.statement(), genuine.statement(), "{place}");
                 assert_eq!(found.signer(), genuine.signer(), "{place}");
                 if !place.ends_with("/logId/keyId") {
@@ -1017,12 +1116,12 @@ fn no_field_of_a_bundle_can_be_changed() {
 type Change<'a> = &'a dyn Fn(&mut BuildPredicate);
 
 /// An image of one platform that a policy judges.
-struct Judged {
+struct JudgedImage {
     built: Image,
     candidate: Candidate,
 }
 
-impl Judged {
+impl JudgedImage {
     fn new() -> Self {
         let built = Image::build("linux", "amd64", None, &[("app", b"hello", 0o755)]);
         let manifests = json!([{
@@ -1032,7 +1131,7 @@ impl Judged {
         let kind = "application/vnd.oci.image.index.v1+json";
         let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": manifests }).to_string();
         let mut candidate =
-            Candidate::from_manifest_bytes(NAME.parse().unwrap(), kind, index.clone().into_bytes());
+            Candidate::from_manifest_bytes(IMAGE_NAME.parse().unwrap(), kind, index.clone().into_bytes());
         let child = ImageIndex::parse(index.into_bytes()).unwrap().manifests.remove(0);
         candidate.add_manifest(&child, Some(built.manifest.clone()));
         candidate.add_config(&child, Some(&built.config));
@@ -1060,7 +1159,7 @@ impl Judged {
 
 fn policy(lines: &str) -> Policy {
     let text = format!(
-        "version = 1\n[[image]]\nrepository = \"{NAME}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n\
+        "version = 1\n[[image]]\nrepository = \"{IMAGE_NAME}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n\
          [[builder]]\nname = \"github\"\noperator = \"GitHub\"\nissuer = \"{GITHUB}\"\n{lines}\n"
     );
     Policy::parse(&text, |_| Err("inline".to_owned())).unwrap()
@@ -1068,13 +1167,18 @@ fn policy(lines: &str) -> Policy {
 
 #[test]
 fn a_certificate_must_be_of_a_job_on_what_was_built() {
-    let (world, judged) = (World::new(), Judged::new());
-    let trusts = NamedTrusts::from_default_trust(world.trust());
+    let (fixture, judged) = (SigningFixture::new(), JudgedImage::new());
+    let trusts = NamedTrusts::from_default_trust(fixture.trust());
     let cell = |lines: &str, change: &dyn Fn(&mut BuildPredicate), job: &Value| {
         let mut statement = judged.statement();
         change(&mut statement.build);
-        let (pair, certificate) = world.certified(&world.fulcio, job);
-        let bundle = world.bundle(&pair, Some(&certificate), &statement.to_payload().unwrap(), Seen::New);
+        let (pair, certificate) = fixture.certified_key(&fixture.fulcio, job);
+        let bundle = fixture.bundle(
+            &pair,
+            Some(&certificate),
+            &statement.to_payload().unwrap(),
+            SigningServicesUsed::New,
+        );
         let verdict = judged.verdict(&policy(lines), &trusts, &[bundle]);
         let cell = verdict.platforms[0].cells[0].clone();
         let code = cell.reason.map_or("", Reason::code);
@@ -1083,7 +1187,7 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
     let same = |_: &mut BuildPredicate| {};
     let source = format!("san = \"{SAN}\"");
     let workflow = format!("{source}\nclaims = \"workflow\"");
-    let (outcome, status, detail) = cell(&source, &same, &job());
+    let (outcome, status, detail) = cell(&source, &same, &job_claims());
     assert_eq!((outcome, status.as_str(), detail), ("met", "counted ", None));
     let changes: [(&str, Change); 5] = [
         ("another commit", &|build| build.commit = "b".repeat(40).parse().unwrap()),
@@ -1093,14 +1197,14 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
         ("no ref", &|build| build.git_ref = None),
     ];
     for (what, change) in changes {
-        let (outcome, status, detail) = cell(&source, change, &job());
+        let (outcome, status, detail) = cell(&source, change, &job_claims());
         assert_eq!(
             (outcome, status.as_str()),
             ("short", "rejected certificate-source"),
             "{what}: {detail:?}"
         );
         // With `claims = "workflow"`, the certificate does not prove the commit, and the cell notes that.
-        let (outcome, status, detail) = cell(&workflow, change, &job());
+        let (outcome, status, detail) = cell(&workflow, change, &job_claims());
         assert_eq!((outcome, status.as_str()), ("met", "counted "), "{what}: {detail:?}");
         assert_eq!(
             detail.as_deref(),
@@ -1122,9 +1226,10 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
     // Validity periods and revocation work as for keys.
     let identity = |more: &str| format!("identities = [{{ issuer = \"{GITHUB}\", san = \"{SAN}\"{more} }}]");
     let told = |more: &str| {
-        let bundle = world.says(&judged.statement().to_payload().unwrap(), Seen::New);
+        let bundle =
+            fixture.signed_bundle(&judged.statement().to_payload().unwrap(), SigningServicesUsed::New);
         let text = format!(
-            "version = 1\n[[image]]\nrepository = \"{NAME}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n\
+            "version = 1\n[[image]]\nrepository = \"{IMAGE_NAME}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n\
              [[builder]]\nname = \"github\"\noperator = \"GitHub\"\n{}\n\
              [[builder]]\nname = \"spare\"\noperator = \"Spare\"\nkey = '''{}'''\n",
             identity(more),
@@ -1143,8 +1248,8 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
 
 #[test]
 fn a_statement_that_contradicts_its_certificate_is_no_dissent() {
-    let (world, judged) = (World::new(), Judged::new());
-    let trusts = NamedTrusts::from_default_trust(world.trust());
+    let (fixture, judged) = (SigningFixture::new(), JudgedImage::new());
+    let trusts = NamedTrusts::from_default_trust(fixture.trust());
     let (pair, _) = KeyPair::generate().unwrap();
     let spare = format!(
         "[[builder]]\nname = \"spare\"\noperator = \"Spare\"\nkey = '''{}'''",
@@ -1154,13 +1259,13 @@ fn a_statement_that_contradicts_its_certificate_is_no_dissent() {
     let workflow = policy(&format!("san = \"{SAN}\"\nclaims = \"workflow\"\n{spare}"));
     let mut vote = judged.statement();
     vote.build.builder = "spare".to_owned();
-    let vote = world.bundle(&pair, None, &vote.to_payload().unwrap(), Seen::New);
+    let vote = fixture.bundle(&pair, None, &vote.to_payload().unwrap(), SigningServicesUsed::New);
     // The job on the main branch signs another result than the vote.
     let verdict = |policy: &Policy, change: &dyn Fn(&mut Statement)| {
         let mut said = judged.statement();
         said.build.content.config_digest = Digest::of(b"another");
         change(&mut said);
-        let said = world.says(&said.to_payload().unwrap(), Seen::New);
+        let said = fixture.signed_bundle(&said.to_payload().unwrap(), SigningServicesUsed::New);
         let verdict = judged.verdict(policy, &trusts, &[vote.clone(), said]);
         let cell = &verdict.platforms[0].cells[0];
         let code = cell.reason.map_or("", Reason::code);
@@ -1217,11 +1322,14 @@ fn weak_spots_of_certificates_are_reported() {
 /// An instance may add entries that this version does not support. The other entries still work.
 #[test]
 fn unreadable_entries_of_a_trusted_root_are_ignored() {
-    let world = World::new();
-    let root = world.root(&[&world.fulcio]);
-    let (old, new) = (world.says(&payload(b"one"), Seen::Old), world.says(&payload(b"one"), Seen::New));
-    let job = github();
-    let mut table = Table::default();
+    let fixture = SigningFixture::new();
+    let root = fixture.trusted_root(&[&fixture.fulcio]);
+    let (old, new) = (
+        fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Old),
+        fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New),
+    );
+    let job = github_signer();
+    let mut table = Mismatches::default();
     // An ECDSA key on P-521 (RFC 5480), and an unknown type of key.
     let p521 = [
         &[0x30, 0x81, 0x9b, 0x30, 0x10, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1, 0x06, 0x05][..],
@@ -1251,9 +1359,9 @@ fn unreadable_entries_of_a_trusted_root_are_ignored() {
             let mut root = root.clone();
             let entries = root[list].as_array_mut().unwrap();
             entries.insert(if first { 0 } else { entries.len() }, entry.clone());
-            let trust = trust(&root, TransparencyRequirement::default());
-            table.row(&format!("{list} {entry}"), judge(&old, &[(&job, &trust)]), Ok(()));
-            table.row(&format!("{list} {entry}"), judge(&new, &[(&job, &trust)]), Ok(()));
+            let trust = load_trust(&root, TransparencyRequirement::default());
+            table.compare(&format!("{list} {entry}"), verify_bundle(&old, &[(&job, &trust)]), Ok(()));
+            table.compare(&format!("{list} {entry}"), verify_bundle(&new, &[(&job, &trust)]), Ok(()));
         }
     }
     // `cosign trusted-root create` omits URLs. Version 0.2 may omit IDs.
@@ -1272,9 +1380,9 @@ fn unreadable_entries_of_a_trusted_root_are_ignored() {
         without("tlogs", 0, &["logId"]),
         without("tlogs", 1, &["baseUrl", "logId"]),
     ] {
-        let trust = trust(&root, TransparencyRequirement::default());
+        let trust = load_trust(&root, TransparencyRequirement::default());
         for bundle in [&old, &new] {
-            table.row(&format!("{root}"), judge(bundle, &[(&job, &trust)]), Ok(()));
+            table.compare(&format!("{root}"), verify_bundle(bundle, &[(&job, &trust)]), Ok(()));
         }
     }
     // Logs may share a key (rekor-tiles, `CLIENTS.md`).
@@ -1284,14 +1392,18 @@ fn unreadable_entries_of_a_trusted_root_are_ignored() {
         twin["baseUrl"] = json!("https://twin.test");
         shared[list].as_array_mut().unwrap().insert(at, twin);
     }
-    let shared = trust(&shared, TransparencyRequirement::default());
-    table.row("v1 with a shared key", judge(&old, &[(&job, &shared)]), Ok(()));
-    table.row("v2 with a shared key", judge(&new, &[(&job, &shared)]), Ok(()));
+    let shared = load_trust(&shared, TransparencyRequirement::default());
+    table.compare("v1 with a shared key", verify_bundle(&old, &[(&job, &shared)]), Ok(()));
+    table.compare("v2 with a shared key", verify_bundle(&new, &[(&job, &shared)]), Ok(()));
     // An ignored entry still counts as an entry: certificates must be logged.
     let mut unread = root.clone();
     unread["ctlogs"] = json!([log(&p521)]);
-    let unread = trust(&unread, TransparencyRequirement::Timestamp);
-    table.row("only an unknown CT log", judge(&new, &[(&job, &unread)]), Err(Reason::CertificateSct));
+    let unread = load_trust(&unread, TransparencyRequirement::Timestamp);
+    table.compare(
+        "only an unknown CT log",
+        verify_bundle(&new, &[(&job, &unread)]),
+        Err(Reason::CertificateSct),
+    );
     assert!(SigstoreTrust::new(b"{}", TransparencyRequirement::default()).is_err());
     assert!(
         SigstoreTrust::new(br#"{"mediaType":"x","tlogs":[{}]}"#, TransparencyRequirement::default()).is_err()
@@ -1300,17 +1412,17 @@ fn unreadable_entries_of_a_trusted_root_are_ignored() {
 
 #[test]
 fn entries_of_unknown_logs_are_ignored() {
-    let world = World::new();
-    let (both, job) = (world.says(&payload(b"one"), Seen::Both), github());
-    let mut table = Table::default();
+    let fixture = SigningFixture::new();
+    let (both, job) = (fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both), github_signer());
+    let mut table = Mismatches::default();
     for known in 0..2 {
-        let mut root = world.root(&[&world.fulcio]);
+        let mut root = fixture.trusted_root(&[&fixture.fulcio]);
         let logs = root["tlogs"].as_array_mut().unwrap();
         *logs = vec![logs[known].clone()];
-        let one = trust(&root, TransparencyRequirement::default());
-        table.row(&format!("log {known}"), judge(&both, &[(&job, &one)]), Ok(()));
-        let other = if known == 0 { Seen::Old } else { Seen::New };
-        let other = world.says(&payload(b"one"), other);
-        table.row("only the other log", judge(&other, &[(&job, &one)]), Err(Reason::LogUnknown));
+        let one = load_trust(&root, TransparencyRequirement::default());
+        table.compare(&format!("log {known}"), verify_bundle(&both, &[(&job, &one)]), Ok(()));
+        let other = if known == 0 { SigningServicesUsed::Old } else { SigningServicesUsed::New };
+        let other = fixture.signed_bundle(&payload(b"one"), other);
+        table.compare("only the other log", verify_bundle(&other, &[(&job, &one)]), Err(Reason::LogUnknown));
     }
 }

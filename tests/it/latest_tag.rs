@@ -1,30 +1,31 @@
 //! Which release `latest` names after a promotion: never an older one than the newest valid release.
 
 use quorate_bed::{Fault, RegistryOptions, client, image};
-use quorate_support::{AMD64, Release, Run, TestEnv};
+use quorate_support::{AMD64, ProgramOutput, Release, TestEnv};
 use serde_json::Value;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
 /// A policy for one platform with more lines in its `[[image]]`. One vote is enough.
-fn policy(env: &TestEnv, lines: &str) {
-    let policy = env.policy(1).replace(", \"linux/arm64\"", "");
+fn write_policy(env: &TestEnv, lines: &str) {
+    let policy = env.policy_text(1).replace(", \"linux/arm64\"", "");
     env.write("quorate.toml", policy.replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
 }
 
 pub(crate) fn start_env(lines: &str) -> TestEnv {
-    let env = TestEnv::open();
-    policy(&env, lines);
+    let env = TestEnv::start();
+    write_policy(&env, lines);
     env
 }
 
 /// A build of the commit for this sequence, with a vote of `github`. An empty `git_ref` is not stated.
-pub(crate) fn built(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
+pub(crate) fn voted_build(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
     let (name, single) = (format!("git-{sequence}"), format!("git-{sequence}-amd64"));
     let image = env.push(&single, "amd64", &name);
-    let run = env.quorate(&["assemble", &env.at(&name), &env.at(&single), "-o", "json"]).exits(0);
+    let run =
+        env.quorate(&["assemble", &env.reference(&name), &env.reference(&single), "-o", "json"]).exits(0);
     let digest = run.json()["image"]["digest"].as_str().unwrap().to_owned();
-    let release = Release { reference: env.at(&name), digest, images: [image.clone(), image] };
+    let release = Release { reference: env.reference(&name), digest, images: [image.clone(), image] };
     vote(env, &release, "github", git_ref, sequence);
     release
 }
@@ -36,12 +37,12 @@ pub(crate) fn vote(env: &TestEnv, release: &Release, builder: &str, git_ref: &st
     env.attest(release, builder, AMD64.1, &more).exits(0);
 }
 
-pub(crate) fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> Run {
+pub(crate) fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> ProgramOutput {
     env.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
 /// The lines that withdraw these releases.
-fn withdrawn(releases: &[&Release]) -> String {
+fn withdrawal_lines(releases: &[&Release]) -> String {
     let lines = releases.iter().map(|release| {
         let config = &release.images[0].config_digest;
         format!("[[image.withdrawn]]\nconfigs = [\"{config}\"]\nreason = \"bad\"\n")
@@ -51,8 +52,8 @@ fn withdrawn(releases: &[&Release]) -> String {
 
 /// Makes `tag` name the index of another tag or digest. A `note` that is not empty becomes an annotation,
 /// which makes it another index of the same images.
-pub(crate) fn by_hand(env: &TestEnv, other: &str, tag: &str, note: &str) {
-    let mut bytes = client::manifest(&env.host(), "acme/app", other).unwrap().body;
+pub(crate) fn move_tag_by_hand(env: &TestEnv, other: &str, tag: &str, note: &str) {
+    let mut bytes = client::get_manifest(&env.host(), "acme/app", other).unwrap().body;
     if !note.is_empty() {
         let mut index: Value = serde_json::from_slice(&bytes).unwrap();
         index["annotations"]["org.acme.note"] = note.into();
@@ -61,7 +62,7 @@ pub(crate) fn by_hand(env: &TestEnv, other: &str, tag: &str, note: &str) {
     assert_eq!(client::put_manifest(&env.host(), "acme/app", tag, INDEX, &bytes).unwrap(), 201);
 }
 
-pub(crate) fn tag<'a>(report: &'a Value, name: &str) -> &'a Value {
+pub(crate) fn tag_result<'a>(report: &'a Value, name: &str) -> &'a Value {
     report["tags"].as_array().unwrap().iter().find(|tag| tag["tag"] == name).unwrap()
 }
 
@@ -70,25 +71,25 @@ fn latest_moves_from_a_withdrawn_release_to_the_newest_valid_one() {
     let env = start_env("");
     let [old, good, bad] =
         [("refs/tags/v1.4.3", "10"), ("refs/tags/v1.5.0", "20"), ("refs/tags/v1.6.0", "30")]
-            .map(|(git_ref, sequence)| built(&env, git_ref, sequence));
+            .map(|(git_ref, sequence)| voted_build(&env, git_ref, sequence));
     for release in [&old, &good, &bad] {
         promote(&env, release, &[]).exits(0);
     }
     for patch in 1..=40 {
-        by_hand(&env, "1.6.0", &format!("1.6.{patch}"), &patch.to_string());
+        move_tag_by_hand(&env, "1.6.0", &format!("1.6.{patch}"), &patch.to_string());
     }
-    policy(&env, &withdrawn(&[&bad]));
+    write_policy(&env, &withdrawal_lines(&[&bad]));
     let planned = promote(&env, &old, &["--tag", "latest", "--dry-run"]).exits(0).json();
-    assert_eq!(tag(&planned, "latest")["after"], bad.digest.as_str(), "a dry run moves nothing");
+    assert_eq!(tag_result(&planned, "latest")["after"], bad.digest.as_str(), "a dry run moves nothing");
     // None of the tags names this release, and `latest` left a withdrawn one.
     let report = promote(&env, &old, &["--tag", "latest"]).exits(0).json();
-    let latest = tag(&report, "latest");
+    let latest = tag_result(&report, "latest");
     assert_eq!((&latest["action"], &latest["reason"]), (&"skipped".into(), &"tag-not-newest".into()));
     assert_eq!(
         (&latest["before"], &latest["after"]),
         (&bad.digest.clone().into(), &good.digest.clone().into())
     );
-    assert_eq!(env.named("latest"), Some(good.digest));
+    assert_eq!(env.tag_digest("latest"), Some(good.digest));
 }
 
 #[test]
@@ -107,20 +108,20 @@ fn releases_are_found_by_any_tag_that_the_policy_allows() {
         let env = start_env(&rules);
         let releases = [("4", "10"), ("5", "20"), ("6", "30")].map(|(minor, sequence)| {
             let git_ref = if stated { format!("refs/tags/v1.{minor}.0") } else { String::new() };
-            built(&env, &git_ref, sequence)
+            voted_build(&env, &git_ref, sequence)
         });
         for (release, tag) in releases.iter().zip(tags) {
             promote(&env, release, &["--tag", &format!("{tag},latest")]).exits(0);
         }
         let [old, good, bad] = &releases;
-        policy(&env, &format!("{rules}{}", withdrawn(&[bad])));
+        write_policy(&env, &format!("{rules}{}", withdrawal_lines(&[bad])));
         promote(&env, old, &["--tag", &format!("{},latest", tags[0])]).exits(0);
-        assert_eq!(env.named("latest").as_ref(), Some(&good.digest), "{rules}");
+        assert_eq!(env.tag_digest("latest").as_ref(), Some(&good.digest), "{rules}");
         // A release that is newer than the withdrawn one gets the tag itself.
-        by_hand(&env, &bad.digest, "latest", "");
-        let next = built(&env, if stated { "refs/tags/v1.7.0" } else { "" }, "40");
+        move_tag_by_hand(&env, &bad.digest, "latest", "");
+        let next = voted_build(&env, if stated { "refs/tags/v1.7.0" } else { "" }, "40");
         promote(&env, &next, &["--tag", "latest"]).exits(0);
-        assert_eq!(env.named("latest").as_ref(), Some(&next.digest), "{rules}");
+        assert_eq!(env.tag_digest("latest").as_ref(), Some(&next.digest), "{rules}");
     }
 }
 
@@ -128,76 +129,79 @@ fn releases_are_found_by_any_tag_that_the_policy_allows() {
 fn a_build_without_a_version_does_not_take_latest_from_a_release() {
     let env = start_env("");
     let [release, main] = [("refs/tags/v1.5.0", "10"), ("refs/heads/main", "20")]
-        .map(|(at, sequence)| built(&env, at, sequence));
+        .map(|(at, sequence)| voted_build(&env, at, sequence));
     promote(&env, &release, &["--tag", "1.5.0"]).exits(0);
     let stays = promote(&env, &main, &[]).exits(0).json();
-    assert_eq!(tag(&stays, "latest")["reason"], "tag-not-newest");
-    assert_eq!(env.named("latest"), Some(release.digest));
+    assert_eq!(tag_result(&stays, "latest")["reason"], "tag-not-newest");
+    assert_eq!(env.tag_digest("latest"), Some(release.digest));
 }
 
 #[test]
 fn too_many_unknown_tags_block_latest_but_no_version() {
     let env = start_env("");
     let [old, fix, good, bad] = [("1.4.2", "10"), ("1.4.3", "40"), ("1.5.0", "20"), ("1.6.0", "30")]
-        .map(|(version, sequence)| built(&env, &format!("refs/tags/v{version}"), sequence));
+        .map(|(version, sequence)| voted_build(&env, &format!("refs/tags/v{version}"), sequence));
     promote(&env, &good, &["--tag", "1.5.0"]).exits(0);
     env.push("junk-amd64", "amd64", "no builder voted for this");
-    env.quorate(&["assemble", &env.at("junk"), &env.at("junk-amd64")]).exits(0);
+    env.quorate(&["assemble", &env.reference("junk"), &env.reference("junk-amd64")]).exits(0);
     // The search copes with a few unknown images.
     for major in 90..95 {
-        by_hand(&env, "junk", &format!("{major}.0.0"), &major.to_string());
+        move_tag_by_hand(&env, "junk", &format!("{major}.0.0"), &major.to_string());
     }
     let found = promote(&env, &old, &["--tag", "1.4.2,latest"]).exits(0).json();
-    assert!(tag(&found, "latest")["detail"].as_str().unwrap().starts_with("`1.5.0` is"), "{found}");
-    assert_eq!(env.named("latest").as_ref(), Some(&good.digest));
+    assert!(tag_result(&found, "latest")["detail"].as_str().unwrap().starts_with("`1.5.0` is"), "{found}");
+    assert_eq!(env.tag_digest("latest").as_ref(), Some(&good.digest));
 
     for major in 95..130 {
-        by_hand(&env, "junk", &format!("{major}.0.0"), "");
+        move_tag_by_hand(&env, "junk", &format!("{major}.0.0"), "");
     }
     // `latest` names an older release, and one that is withdrawn.
     for (version, before) in [("v1.4.3", &old), ("1.4.3-2", &bad)] {
-        by_hand(&env, &before.digest, "latest", "");
-        policy(&env, &withdrawn(&[&bad]));
+        move_tag_by_hand(&env, &before.digest, "latest", "");
+        write_policy(&env, &withdrawal_lines(&[&bad]));
         let run = promote(&env, &fix, &["--tag", &format!("{version},latest")]).exits(3);
         assert!(run.stderr.contains("129.0.0") && run.stderr.contains("90.0.0"), "{}", run.stderr);
         let (report, digest) = (run.json(), Some(before.digest.clone()));
-        assert_eq!((&report["outcome"], env.named(version)), (&"undecided".into(), Some(fix.digest.clone())));
-        let latest = tag(&report, "latest");
+        assert_eq!(
+            (&report["outcome"], env.tag_digest(version)),
+            (&"undecided".into(), Some(fix.digest.clone()))
+        );
+        let latest = tag_result(&report, "latest");
         assert_eq!((&latest["action"], &latest["reason"]), (&"skipped".into(), &"tag-unsettled".into()));
-        assert_eq!((latest["after"].as_str(), env.named("latest")), (digest.as_deref(), digest.clone()));
+        assert_eq!((latest["after"].as_str(), env.tag_digest("latest")), (digest.as_deref(), digest.clone()));
     }
     // `--allow-rollback` moves the tag without the search.
     promote(&env, &good, &["--tag", "latest", "--allow-rollback"]).exits(0);
-    assert_eq!(env.named("latest"), Some(good.digest));
+    assert_eq!(env.tag_digest("latest"), Some(good.digest));
 }
 
 #[test]
 fn registry_errors_block_latest_but_no_version() {
     let env = start_env("");
     let [fix, good] = [("1.4.3", "20"), ("1.5.0", "10")]
-        .map(|(version, at)| built(&env, &format!("refs/tags/v{version}"), at));
+        .map(|(version, at)| voted_build(&env, &format!("refs/tags/v{version}"), at));
     promote(&env, &good, &["--tag", "1.5.0"]).exits(0);
-    env.bed.registry.fault(Fault::status(503).path("/manifests/1.5.0"));
-    promote(&env, &fix, &[]).exits(3).says("registry-server-error");
-    assert_eq!((env.named("1.4.3"), env.named("latest")), (Some(fix.digest.clone()), None));
+    env.bed.registry.add_fault(Fault::status(503).path("/manifests/1.5.0"));
+    promote(&env, &fix, &[]).exits(3).fails_with("registry-server-error");
+    assert_eq!((env.tag_digest("1.4.3"), env.tag_digest("latest")), (Some(fix.digest.clone()), None));
     env.bed.registry.clear_faults();
     // A withdrawn release is not left for an older one if the list of tags does not show what there is.
-    by_hand(&env, &good.digest, "latest", "");
-    policy(&env, &withdrawn(&[&good]));
-    env.bed.registry.fault(Fault::status(403).path("/tags/list"));
-    promote(&env, &fix, &[]).exits(3).says("cannot be listed");
-    assert_eq!(env.named("latest"), Some(good.digest));
+    move_tag_by_hand(&env, &good.digest, "latest", "");
+    write_policy(&env, &withdrawal_lines(&[&good]));
+    env.bed.registry.add_fault(Fault::status(403).path("/tags/list"));
+    promote(&env, &fix, &[]).exits(3).fails_with("cannot be listed");
+    assert_eq!(env.tag_digest("latest"), Some(good.digest));
     env.bed.registry.clear_faults();
     promote(&env, &fix, &[]).exits(0);
-    assert_eq!(env.named("latest"), Some(fix.digest));
+    assert_eq!(env.tag_digest("latest"), Some(fix.digest));
 }
 
 #[test]
 fn a_higher_quorum_applies_to_every_tag_that_moves() {
     for (lines, option) in [("", "--quorum=2"), ("environments", "--environment=production")] {
-        let env = TestEnv::open();
+        let env = TestEnv::start();
         let rules = |more: &str| {
-            policy(&env, more);
+            write_policy(&env, more);
             if lines.is_empty() {
                 return;
             }
@@ -213,19 +217,19 @@ fn a_higher_quorum_applies_to_every_tag_that_moves() {
         };
         rules("");
         let [old, good, bad] = [("1.4.3", "10"), ("1.5.0", "20"), ("1.6.0", "30")]
-            .map(|(version, sequence)| built(&env, &format!("refs/tags/v{version}"), sequence));
+            .map(|(version, sequence)| voted_build(&env, &format!("refs/tags/v{version}"), sequence));
         vote(&env, &old, "garnix", "refs/tags/v1.4.3", "10");
         for release in [&good, &bad] {
             promote(&env, release, &[]).exits(0);
         }
-        rules(&withdrawn(&[&bad]));
+        rules(&withdrawal_lines(&[&bad]));
         promote(&env, &good, &["--tag", "latest", option]).exits(1);
         // 1.5.0 has one vote: neither it nor an older release gets the tag.
-        promote(&env, &old, &["--tag", "latest", option]).exits(3).says("1 vote is missing");
-        assert_eq!(env.named("latest"), Some(bad.digest), "{option}");
+        promote(&env, &old, &["--tag", "latest", option]).exits(3).fails_with("1 vote is missing");
+        assert_eq!(env.tag_digest("latest"), Some(bad.digest), "{option}");
         vote(&env, &good, "garnix", "refs/tags/v1.5.0", "20");
         promote(&env, &old, &["--tag", "latest", option]).exits(0);
-        assert_eq!(env.named("latest"), Some(good.digest), "{option}");
+        assert_eq!(env.tag_digest("latest"), Some(good.digest), "{option}");
     }
 }
 
@@ -234,21 +238,21 @@ fn latest_moves_on_to_a_newer_release_that_only_has_its_version_tag() {
     for start in ["nothing", "an older release", "an image without votes"] {
         let env = start_env("");
         let [old, newer, fix] = [("1.4.2", "10"), ("1.5.0", "20"), ("1.4.3", "30")]
-            .map(|(version, sequence)| built(&env, &format!("refs/tags/v{version}"), sequence));
+            .map(|(version, sequence)| voted_build(&env, &format!("refs/tags/v{version}"), sequence));
         let unvoted = env.push("unvoted", "amd64", "from before the policy").manifest_digest;
         match start {
             "an older release" => drop(promote(&env, &old, &[]).exits(0)),
             "an image without votes" => drop(env.push("latest", "amd64", "from before the policy")),
             _ => {}
         }
-        let before = env.named("latest");
+        let before = env.tag_digest("latest");
         promote(&env, &newer, &["--tag", "1.5.0"]).exits(0);
         // The fix gets none of these tags, so nothing is written.
-        promote(&env, &fix, &["--tag", "latest", "--adopt", &unvoted]).exits(1).says("tag-not-newest");
-        assert_eq!(env.named("latest"), before, "{start}");
+        promote(&env, &fix, &["--tag", "latest", "--adopt", &unvoted]).exits(1).fails_with("tag-not-newest");
+        assert_eq!(env.tag_digest("latest"), before, "{start}");
         let report = promote(&env, &fix, &["--tag", "1.4.3,latest", "--adopt", &unvoted]).exits(0).json();
-        assert_eq!(tag(&report, "latest")["after"], newer.digest.as_str(), "{start}");
-        assert_eq!(env.named("latest"), Some(newer.digest), "{start}");
+        assert_eq!(tag_result(&report, "latest")["after"], newer.digest.as_str(), "{start}");
+        assert_eq!(env.tag_digest("latest"), Some(newer.digest), "{start}");
     }
 }
 
@@ -256,16 +260,16 @@ fn latest_moves_on_to_a_newer_release_that_only_has_its_version_tag() {
 fn a_list_of_tags_that_fails_is_not_an_empty_list() {
     for (status, code) in [(503, 3), (403, 3), (404, 0), (405, 0), (501, 0)] {
         let env = start_env("");
-        let release = built(&env, "refs/tags/v1.4.3", "10");
-        env.bed.registry.fault(Fault::status(status).path("/tags/list"));
+        let release = voted_build(&env, "refs/tags/v1.4.3", "10");
+        env.bed.registry.add_fault(Fault::status(status).path("/tags/list"));
         let report = promote(&env, &release, &[]).exits(code).json();
         assert_eq!(
-            tag(&report, "latest")["reason"].as_str(),
+            tag_result(&report, "latest")["reason"].as_str(),
             (code == 3).then_some("tag-unsettled"),
             "{status}"
         );
         assert_eq!(
-            (env.named("1.4.3").is_some(), env.named("latest").is_some()),
+            (env.tag_digest("1.4.3").is_some(), env.tag_digest("latest").is_some()),
             (true, code == 0),
             "{status}"
         );
@@ -278,12 +282,13 @@ fn a_release_outlives_its_candidate_tags() {
     for tags in ["1.0.0,latest", "latest"] {
         let env = TestEnv::new(RegistryOptions::gitea());
         // Other tools push only by tag, as earlier versions did.
-        let elsewhere = TestEnv::open();
-        let release = Release { reference: env.at("git-1"), ..elsewhere.release("git-1", "hello") };
+        let elsewhere = TestEnv::start();
+        let release =
+            Release { reference: env.reference("git-1"), ..elsewhere.assemble_candidate("git-1", "hello") };
         for architecture in ["amd64", "arm64"] {
             env.push(&format!("git-1-{architecture}"), architecture, "hello");
         }
-        let index = client::manifest(&elsewhere.host(), "acme/app", "git-1").unwrap().body;
+        let index = client::get_manifest(&elsewhere.host(), "acme/app", "git-1").unwrap().body;
         client::put_manifest(&env.host(), "acme/app", "git-1", INDEX, &index).unwrap();
         env.attest_all(&release, &["github", "garnix"]);
         promote(&env, &release, &["--tag", tags]).exits(0);

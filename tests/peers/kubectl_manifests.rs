@@ -10,7 +10,7 @@ use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
 /// Pieces that YAML 1.1 and 1.2 read differently, and pieces of manifests.
-const PIECES: [&str; 24] = [
+const YAML_FRAGMENTS: [&str; 24] = [
     "\u{2028}",
     "\u{85}",
     "\r",
@@ -38,21 +38,21 @@ const PIECES: [&str; 24] = [
 ];
 
 /// How many places each piece is put at.
-const PLACES: usize = 12;
+const POSITIONS_PER_FRAGMENT: usize = 12;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![peers.trial(
         "kubernetes::audit_reads_the_images_that_kubectl_reads",
         [Peer::Kubectl],
         |[kubectl]| {
-            let texts = texts();
+            let texts = mutated_manifests();
             let folder = tempfile::tempdir().unwrap();
             for (number, text) in texts.iter().enumerate() {
                 fs::write(folder.path().join(format!("{number}.yaml")), text).unwrap();
             }
-            let started = started(kubectl, folder.path());
+            let started = images_read_by_kubectl(kubectl, folder.path());
             let mut read = 0;
-            for (image, number) in started.iter().filter_map(|image| Some((image, number(image)?))) {
+            for (image, number) in started.iter().filter_map(|image| Some((image, manifest_number(image)?))) {
                 let text = &texts[number];
                 let Ok(found) = parse_objects(text) else { continue };
                 let mut judged = found.workloads.iter().flat_map(|one| &one.uses);
@@ -65,16 +65,16 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 }
 
 /// The seeds of the fuzz target with a piece more, each with images of its own: `app:1` is `app7:1` in the seventh.
-fn texts() -> Vec<String> {
+fn mutated_manifests() -> Vec<String> {
     let seeds = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds/objects");
     let mut texts = Vec::new();
     for seed in fs::read_dir(seeds).unwrap() {
         let seed = fs::read_to_string(seed.unwrap().path()).unwrap();
         let ends: Vec<usize> = seed.match_indices([' ', '\n', ',']).map(|(at, _)| at + 1).collect();
-        for (number, piece) in PIECES.iter().enumerate() {
-            for place in 0..PLACES {
+        for (number, piece) in YAML_FRAGMENTS.iter().enumerate() {
+            for place in 0..POSITIONS_PER_FRAGMENT {
                 let (before, after) =
-                    seed.split_at(ends[(place * ends.len() + number) / PLACES % ends.len()]);
+                    seed.split_at(ends[(place * ends.len() + number) / POSITIONS_PER_FRAGMENT % ends.len()]);
                 texts
                     .push(format!("{before}{piece}{after}").replace("app:", &format!("app{}:", texts.len())));
             }
@@ -83,12 +83,12 @@ fn texts() -> Vec<String> {
     texts
 }
 
-fn number(image: &str) -> Option<usize> {
+fn manifest_number(image: &str) -> Option<usize> {
     image.split_once("app")?.1.split_once(':')?.0.parse().ok()
 }
 
 /// The images of the Pods that `kubectl` reads in a folder. It asks no server.
-fn started(kubectl: &Path, folder: &Path) -> Vec<String> {
+fn images_read_by_kubectl(kubectl: &Path, folder: &Path) -> Vec<String> {
     let mut command = Command::new(kubectl);
     command.args(["annotate", "--local", "--output=json", "a=b", "--filename"]).arg(folder);
     let output = command.env("KUBECONFIG", "/dev/null").output().unwrap();
