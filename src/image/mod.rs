@@ -1,13 +1,13 @@
 //! Images outside of registries: in build results, archives and OCI layouts. Also reads layers.
 //!
 //! ```text
-//! built ─ layout, archive       the image in a build result
-//! outgoing ─ compressor, gzip   an image to be pushed
-//! blob_source ─ store_layer     the content of its blobs; layers from Nix store paths
-//! layer_cache                   the layers that this machine has compressed or checked
-//! images                        reading and copying images, in registries and layouts
-//! layers, contents              layers are compared with the configuration, and with other layers
-//! tree                          the narHash of a path
+//! build_output ─ layout, archive      the image in a build result
+//! outgoing_image ─ compressor, gzip   an image to be pushed
+//! blob_source ─ store_layer           the content of its blobs; layers from Nix store paths
+//! layer_cache                         the layers that this machine has compressed or checked
+//! images                              reading and copying images, in registries and layouts
+//! layers, contents                    layers are compared with the configuration, and with other layers
+//! tree                                the narHash of a path
 //! ```
 
 mod archive;

@@ -236,7 +236,7 @@ impl Registry {
             ..RegistryRequest::new(method, url, RequestAuthorization::Header(header))
         };
         let request_line = request.request_line(host);
-        // Boxed, because `send` and `ask_token` call each other.
+        // Boxed, because `send` and `fetch_token` call each other.
         let response = Box::pin(self.send(host, request)).await?;
         if response.status != StatusCode::OK {
             let login_note = match &found.login {

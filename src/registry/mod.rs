@@ -3,9 +3,9 @@
 //! ```text
 //! manifest, blob, presence, upload, tags, referrers   requests of the distribution specification
 //! bundles, relay                       bundles, attached and collected; blobs, copied between registries
-//! vote_tags, fallback, late_tags       the tags of bundles, for registries without the referrers API
+//! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
 //! downloads, retention                 content that a run downloads once; manifests that outlive their tags
-//!        │ Call
+//!        │ RegistryRequest
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
 //!   └─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
 //! ```

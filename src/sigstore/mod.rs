@@ -5,7 +5,7 @@
 //! signer ← key_source        a private key from a file or a variable
 //! program                    a key in a KMS or an HSM
 //! log, tsa                   log entries and timestamps for a signature
-//! pending                    signed bundles that are not attached yet
+//! pending_bundle             signed bundles that are not attached yet
 //! reader                     reads the entries of a log
 //! signing_config, trust      the signing services and the trusted root
 //! ```

@@ -1,6 +1,6 @@
 //! Runs the settings in `CHANGELOG.md` that restore an old result.
 //!
-//! `tests/peers/caches.rs` runs the line for the cache of a Forgejo job, because it needs Nix.
+//! `tests/peers/nix_caches.rs` runs the line for the cache of a Forgejo job, because it needs Nix.
 
 use std::fs;
 

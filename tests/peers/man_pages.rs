@@ -10,8 +10,8 @@ use quorate_support::peers::{Peer, Peers};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("manual::pages_have_no_error", [Peer::Mandoc], |[mandoc]| lint_man_pages(mandoc)),
-        peers.trial("manual::bash_completes_words", [Peer::Bash], |[bash]| bash_completes(bash)),
+        peers.trial("man_pages::pages_have_no_error", [Peer::Mandoc], |[mandoc]| lint_man_pages(mandoc)),
+        peers.trial("man_pages::bash_completes_words", [Peer::Bash], |[bash]| bash_completes(bash)),
     ]
 }
 
