@@ -25,7 +25,7 @@ type Scenario = (&'static str, Peer, &'static [&'static str], &'static str);
 const SCENARIOS: &[Scenario] = &[
     ("ar_times", Peer::Dpkg, &["ar-times"], "libcore.a"),
     ("base_image", Peer::Buildah, &["base-image"], "app.py"),
-    ("build_tool", Peer::Buildkit, &["build-tool"], "index.html"),
+    ("build_tool", Peer::Buildkit, &["build-tool", "tar-headers"], "index.html"),
     ("cache_files", Peer::Npm, &["cache-files"], "root/.npm/_logs/preload.js"),
     ("dpkg_versions", Peer::Dpkg, &["package-versions"], "usr/bin/helper"),
     ("file_order", Peer::Dpkg, &["file-order"], "a"),

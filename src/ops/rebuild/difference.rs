@@ -47,6 +47,7 @@ impl RebuildRun<'_> {
         let mut causes: Option<Vec<CauseGroup>> =
             cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
         if causes.is_none() && self.download_published_image(job, &published).await.is_ok() {
+            (self.progress)("comparing the build with the published image");
             let found = self.compare_images(built, &published).await;
             // Without the file, the next run compares again.
             let _ = serde_json::to_vec(&found.causes).map(|bytes| files::write_file(&cache, &bytes));

@@ -255,13 +255,22 @@ impl<'a> EntryRules<'a> {
     pub(super) fn find_empty_folder<'p>(&self, pair: EntryPair<'p>, step: Option<&str>) -> Option<&'p str> {
         let (side, _) = pair.find_missing_side().filter(|_| !runs_command(step))?;
         let listing = self.listings[side];
-        let (folder, entry) =
-            list_folders_above(pair.path).find_map(|path| Some((path, listing.get(path)?)))?;
         // `0` follows `/`.
-        let is_empty = listing.covers(&format!("{folder}0"))
-            && listing.entries_with_prefix(&format!("{folder}/")).next().is_none();
-        (is_empty && entry.kind == EntryType::Folder && !is_below_any(folder, &SYSTEM_FOLDERS))
-            .then_some(folder)
+        let has_no_entries = |folder: &&str| {
+            listing.covers(folder)
+                && listing.covers(&format!("{folder}0"))
+                && listing.entries_with_prefix(&format!("{folder}/")).next().is_none()
+        };
+        let folder = list_folders_above(pair.path).take_while(has_no_entries).last()?;
+        let is_submodule = match listing.get(folder) {
+            Some(entry) => entry.kind == EntryType::Folder,
+            // Some tools leave out empty folders.
+            None => {
+                let mut lists = list_folders_above(folder).map(|project| format!("{project}/.gitmodules"));
+                listing.get(".gitmodules").is_some() || lists.any(|path| listing.get(&path).is_some())
+            }
+        };
+        (is_submodule && !is_below_any(folder, &SYSTEM_FOLDERS)).then_some(folder)
     }
 }
 

@@ -229,11 +229,11 @@ impl ChangedPackages {
             let Some((ours, theirs)) = record_of(entry).zip(listings[1].get(path).and_then(record_of)) else {
                 continue;
             };
-            let theirs: BTreeMap<&str, &RecordedPackage> =
+            let mut theirs: BTreeMap<&str, &RecordedPackage> =
                 theirs.packages.iter().map(|package| (package.name.as_str(), package)).collect();
             for ours in &ours.packages {
                 let Some(theirs) =
-                    theirs.get(ours.name.as_str()).filter(|theirs| theirs.version != ours.version)
+                    theirs.remove(ours.name.as_str()).filter(|theirs| theirs.version != ours.version)
                 else {
                     continue;
                 };

@@ -312,6 +312,17 @@ fn a_deleted_file_that_returns_is_no_copy_of_the_lower_layer() {
 }
 
 #[test]
+fn the_programs_of_a_missing_submodule_stay_unexplained() {
+    let theme = [file("www/theme/a.css", ""), file("www/theme/a.js", "")].concat();
+    let causes = |sign: Vec<u8>| summarize(&diagnose(&[[&sign[..], &theme].concat()], &[sign]));
+    let expected =
+        ["unexplained www/theme/a.js", "missing-submodule www/theme/a.css", "missing-submodule www/theme"];
+    assert_eq!(causes(file("www/.gitmodules", "")), expected);
+    assert_eq!(causes([file("www/a", ""), write_entry("www/theme/", b'5', 0o755, 0, b"")].concat()), expected);
+    assert_eq!(causes(file("www/a", "")), ["unexplained www/theme/a.js", "unexplained www/theme/a.css"]);
+}
+
+#[test]
 fn the_history_shows_a_moved_base_image() {
     const COMMIT: &str = "2025-11-21T04:40:00Z";
     let image = |base_time: &str, base: &[&str], app: &str| {
