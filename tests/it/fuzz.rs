@@ -11,12 +11,16 @@ use quorate_fuzz_checks as targets;
 
 type Target = fn(&[u8]) -> bool;
 
-const TARGETS: [(&str, Target); 14] = [
+const TARGETS: [(&str, Target); 18] = [
     ("bundle", targets::bundle),
     ("certificate", targets::certificate),
     ("config", targets::config),
     ("docker_archive", targets::docker_archive),
+    ("dockerfile", targets::dockerfile),
+    ("file_formats", targets::file_formats),
+    ("git_address", targets::git_address),
     ("handover", targets::handover),
+    ("image_causes", targets::image_causes),
     ("image_json", targets::image_json),
     ("index", targets::index),
     ("layer", targets::layer),

@@ -318,7 +318,10 @@ fn the_programs_of_a_missing_submodule_stay_unexplained() {
     let expected =
         ["unexplained www/theme/a.js", "missing-submodule www/theme/a.css", "missing-submodule www/theme"];
     assert_eq!(causes(file("www/.gitmodules", "")), expected);
-    assert_eq!(causes([file("www/a", ""), write_entry("www/theme/", b'5', 0o755, 0, b"")].concat()), expected);
+    assert_eq!(
+        causes([file("www/a", ""), write_entry("www/theme/", b'5', 0o755, 0, b"")].concat()),
+        expected
+    );
     assert_eq!(causes(file("www/a", "")), ["unexplained www/theme/a.js", "unexplained www/theme/a.css"]);
 }
 
