@@ -40,7 +40,7 @@ struct CachedLog {
 struct LogCacheLimits {
     max_age: Duration,
     max_age_in_outage: Duration,
-    max_wait: Duration,
+    timeout: Duration,
 }
 
 /// The logs that were read, by their verifier keys.
@@ -72,7 +72,7 @@ impl ReleaseLogCache {
             entry.pending_read = Some(read.clone());
             (old.map(|(log, _)| log), read)
         };
-        let problem = match read.wait_until(tokio::time::Instant::now() + limits.max_wait).await {
+        let problem = match read.wait_until(tokio::time::Instant::now() + limits.timeout).await {
             Some(Ok(log)) => return Ok(log),
             Some(Err(unread)) => unread,
             None => {
@@ -157,7 +157,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
             max_age_in_outage: stale.unsigned_abs(),
             // Afterwards there is time to read the proofs that are attached to the image.
-            max_wait: self.deadline.saturating_duration_since(tokio::time::Instant::now()) / 2,
+            timeout: self.deadline.saturating_duration_since(tokio::time::Instant::now()) / 2,
         };
         self.logs.get_or_fetch(registry, anchor, limits).await
     }
@@ -243,7 +243,7 @@ mod tests {
         let limits = || LogCacheLimits {
             max_age: Duration::ZERO,
             max_age_in_outage: Duration::from_secs(3_600),
-            max_wait: READ_TIMEOUT,
+            timeout: READ_TIMEOUT,
         };
         let registry = Registry::new(RegistryClientOptions::default()).unwrap();
         for (fault, is_served) in [

@@ -116,9 +116,9 @@ impl CliCommand for AttestArgs {
             let trust = self.trust.for_signing_under(policy.as_ref());
             let (trust, services) = trust.load_trust_and_services(&self.signing, &registry, session).await?;
             let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
-            let hand =
+            let method =
                 self.signing.load_signing_method(key, "QUORATE_KEY", passphrase_variable, &services).await?;
-            let builder = self.find_builder_name(policy.as_ref(), hand.public_key(), session);
+            let builder = self.find_builder_name(policy.as_ref(), method.public_key(), session);
             let repository = &self.image.repository;
             let rules = policy.iter().flat_map(|policy| policy.rules_for_repository(repository));
             let mut build = self.build.clone();
@@ -126,14 +126,14 @@ impl CliCommand for AttestArgs {
                 rules.flat_map(|rule| rule.accepted_names().iter().cloned()).collect();
             build.release_repositories.push(repository.clone());
             let builds = build.resolve_builds(builder.as_deref(), &registry, session.printer).await?;
-            for (policy, build) in
-                policy.iter().flat_map(|policy| builds.iter().map(move |build| (policy, build)))
-            {
-                if let Some((reason, detail)) =
-                    predict_vote_rejection(policy, repository, build, hand.public_key())
-                {
-                    let vote = format!("the policy will not count this vote on {}", build.system);
-                    session.warn(&format!("{vote} ({reason}): {detail}"));
+            if let Some(policy) = &policy {
+                for build in &builds {
+                    if let Some((reason, detail)) =
+                        predict_vote_rejection(policy, repository, build, method.public_key())
+                    {
+                        let vote = format!("the policy will not count this vote on {}", build.system);
+                        session.warn(&format!("{vote} ({reason}): {detail}"));
+                    }
                 }
             }
             let has_several_builds = builds.len() > 1;
@@ -159,7 +159,7 @@ impl CliCommand for AttestArgs {
                     .as_ref()
                     .map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
                 record_dissent: self.record_dissent,
-                votes: needs_contract_signature(policy.as_ref(), repository, hand.public_key()),
+                votes: needs_contract_signature(policy.as_ref(), repository, method.public_key()),
                 again: self.again,
                 attach: !self.no_attach,
                 bundle_out: self.bundle_out.clone(),
@@ -167,16 +167,14 @@ impl CliCommand for AttestArgs {
             };
             self.announce_access(&registry, vote_repository)?;
             let service = ServiceClient::with_client(registry.http());
-            let signing = SigningSetup { hand, services: &services, service: &service, trust: &trust };
+            let signing =
+                SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
             let reports = attest_builds(&registry, &signing, &request, |text| session.warn(text)).await?;
-            if !reports
-                .iter()
-                .any(|report| matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_)))
-            {
-                self.signing
-                    .token_exposure_warning(key, &services)
-                    .iter()
-                    .for_each(|text| session.warn(text));
+            let has_failed = |report: &AttestOutcome| {
+                matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
+            };
+            if !reports.iter().any(has_failed) {
+                self.signing.token_exposure_warning(key, &services).inspect(|text| session.warn(text));
             }
             reports
         };
@@ -192,7 +190,7 @@ impl CliCommand for AttestArgs {
                     error = Some(Error::refusal(why).hint(difference.hint.to_owned()));
                 }
                 AttestOutcome::Unfinished(unfinished) => {
-                    error = error.or_else(|| Some(unfinished.error.clone()))
+                    error = error.or_else(|| Some(unfinished.error.clone()));
                 }
             }
         }

@@ -528,14 +528,14 @@ impl TerminalPrompt {
             match *option {
                 "--image" => {
                     answers.image =
-                        Some(self.ask_until_valid(option, about, parse_image_name::<Repository>).await?)
+                        Some(self.ask_until_valid(option, about, parse_image_name::<Repository>).await?);
                 }
                 "--job-image" => {
                     answers.job_image =
-                        Some(self.ask_until_valid(option, about, parse_image_name::<Reference>).await?)
+                        Some(self.ask_until_valid(option, about, parse_image_name::<Reference>).await?);
                 }
                 "--build" => {
-                    answers.build = Some(self.ask_until_valid(option, about, parse_one_line_command).await?)
+                    answers.build = Some(self.ask_until_valid(option, about, parse_one_line_command).await?);
                 }
                 _ => {
                     let parse_key_file = |text: &str| {

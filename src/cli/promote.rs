@@ -376,7 +376,7 @@ async fn acknowledge_interrupt(interrupt: &Interrupt, printer: Printer) -> Infal
     interrupt.wait_while_held().await;
     // Stderr may block, and restoring the tags must not wait for it.
     tokio::task::spawn_blocking(move || {
-        printer.print_message("stopping safely; interrupt again to exit at once")
+        printer.print_message("stopping safely; interrupt again to exit at once");
     });
     std::future::pending().await
 }

@@ -42,7 +42,7 @@ pub(super) async fn remove_corroborated_signatures(
             }
             match fetch_attached_bundles(context, &image.repository, digest, include_unlisted).await {
                 Ok(bundles) => {
-                    match_signatures_to_bundles(signatures, context, &image.repository, digest, &bundles)
+                    match_signatures_to_bundles(signatures, context, &image.repository, digest, &bundles);
                 }
                 Err(error) => errors.push(error),
             }

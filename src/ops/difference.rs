@@ -90,7 +90,9 @@ impl ComparedImage {
             }
         }
         let mut diagnosis = DifferenceDiagnosis::new([self.as_built(), theirs.as_built()], comparisons);
-        differences.iter().for_each(|forged| diagnosis.add_unexplained(DifferingEntry::from(forged)));
+        for forged in &differences {
+            diagnosis.add_unexplained(DifferingEntry::from(forged));
+        }
         differences.extend(self.field_differences(theirs));
         let pairs = diagnosis.layer_pairs();
         let first_other = pairs.iter().position(|pair| pair.has_other_diff_ids);

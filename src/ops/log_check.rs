@@ -249,7 +249,7 @@ impl RegistryLogSource<'_> {
             match fresh_proof {
                 Some(proof) => proofs.push(proof),
                 None => {
-                    proofs.extend(self.fetch_proofs(&verdict.repository.at_digest(verdict.digest)).await?)
+                    proofs.extend(self.fetch_proofs(&verdict.repository.at_digest(verdict.digest)).await?);
                 }
             }
         }

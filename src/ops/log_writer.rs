@@ -116,7 +116,7 @@ impl<'a> ReleaseLogWriter<'a> {
         // Another run may have added releases in the meantime.
         match fetch_release_log(self.registry, anchor).await {
             Ok(current) if current.releases().len() > log.releases().len() && current.begins_with(&log) => {
-                log = current
+                log = current;
             }
             _ => self.store_log(anchor.reference(), &log).await?,
         }
@@ -279,7 +279,11 @@ impl<'a> ReleaseLogWriter<'a> {
             // Another run may be ahead. A witness that keeps reporting another history is ignored later.
             return Err(WitnessConflict(None).into());
         }
-        let error = Error::undecided(format!("the log `{}`: {why}", anchor.key()));
+        Err(self.too_few_witnesses_error(&why).into())
+    }
+
+    fn too_few_witnesses_error(&self, why: &str) -> Error {
+        let error = Error::undecided(format!("the log `{}`: {why}", self.anchor.key()));
         let reasons: Vec<String> = self.failed_witnesses.values().cloned().collect();
         let error = if reasons.is_empty() { error } else { error.caused_by(reasons.join("; ")) };
         let hint = if self
@@ -291,7 +295,7 @@ impl<'a> ReleaseLogWriter<'a> {
         } else {
             "fix the errors of the witnesses, or run the same command again when they are available"
         };
-        Err(error.hint(hint).into())
+        error.hint(hint)
     }
 
     async fn store_log(&self, location: &Reference, log: &ReleaseLog) -> Result<(), Error> {

@@ -383,10 +383,8 @@ impl TransparencyLogScan<'_> {
         if let (Some(before), Some((size, _))) = (known_tree, known_head)
             && head.size < size
         {
-            return Ok(LogScanReport {
-                from: shard.before + size,
-                ..broken(LogInconsistency::Shrunk, &before.checkpoint)
-            });
+            let report = broken(LogInconsistency::Shrunk, &before.checkpoint);
+            return Ok(LogScanReport { from: shard.before + size, ..report });
         }
         for given in &self.request.checkpoints {
             let Ok(other) = self.log.verify_checkpoint(given) else { continue };
@@ -414,10 +412,8 @@ impl TransparencyLogScan<'_> {
                 return report_split_view(state);
             }
             self.search_index(reader, shard, &head, shard.before + from, state).await?;
-            return Ok(to_report(
-                head.size,
-                if known_tree.is_some() { LogScanOutcome::Searched } else { LogScanOutcome::Begun },
-            ));
+            let outcome = if known_tree.is_some() { LogScanOutcome::Searched } else { LogScanOutcome::Begun };
+            return Ok(to_report(head.size, outcome));
         }
         let mut tree = start;
         loop {
@@ -453,10 +449,8 @@ impl TransparencyLogScan<'_> {
             self.save_position(state, &head, grown.clone(), checkpoint);
             tree = grown;
             if to == head.size {
-                return Ok(to_report(
-                    to,
-                    if known_tree.is_some() || is_new { LogScanOutcome::Read } else { LogScanOutcome::Begun },
-                ));
+                let is_read = known_tree.is_some() || is_new;
+                return Ok(to_report(to, if is_read { LogScanOutcome::Read } else { LogScanOutcome::Begun }));
             }
             if let Some(file) = &self.request.progress {
                 // If the file cannot be written, the end of the run reports it.

@@ -144,7 +144,7 @@ impl SigningSetup<'_> {
                 // The bundle of an earlier run may have expired: sign its statement again. The record of this
                 // statement then covers both log entries for `monitor`.
                 (Err((reason, detail)), _) if is_from_earlier_run => {
-                    last_failure = describe_failed_verification(reason, &detail)
+                    last_failure = describe_failed_verification(reason, &detail);
                 }
                 // The certificate expired before the services responded.
                 (Err((Reason::CertificateTime, detail)), SigningKey::Certified(certified)) => {

@@ -1,7 +1,7 @@
 //! `verify`: judges an image as a cluster does, without trust in the registry or the tag.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -25,7 +25,7 @@ use crate::oci::place::{ImageSelector, LayoutReference};
 use crate::oci::{Digest, ImageLocation, ImageStore, Platform, Reference, Repository, TagOrDigest};
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 use crate::reason::Reason;
-use crate::registry::Registry;
+use crate::registry::{RawManifest, Registry};
 use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// An image to verify.
@@ -170,35 +170,9 @@ async fn verify_once(
             (check_offline_bundle_image(parts.clone(), image)?, Vec::new(), vec![VerdictNoteCode::PackAlone])
         }
         VerifySource::Layout(path) => {
-            let place = |entry| ImageLocation::Layout(LayoutReference { path: path.clone(), entry });
-            let raw = match &image.target {
-                TagOrDigest::Digest(digest) => {
-                    images::require_manifest_at(registry, &place(ImageSelector::Digest(*digest))).await?
-                }
-                // Some tools write the whole reference, others only the tag.
-                TagOrDigest::Tag(tag) => {
-                    match images::require_manifest_at(
-                        registry,
-                        &place(ImageSelector::Called(image.to_string())),
-                    )
-                    .await
-                    {
-                        Ok(raw) => raw,
-                        Err(_) => {
-                            images::require_manifest_at(registry, &place(ImageSelector::Named(tag.clone())))
-                                .await?
-                        }
-                    }
-                }
-            };
-            let parts = read_parts_without_votes(
-                registry,
-                &ImageStore::Layout(path.clone()),
-                repository,
-                raw,
-                policy,
-            )
-            .await?;
+            let raw = find_manifest_in_layout(registry, path, image).await?;
+            let store = ImageStore::Layout(path.clone());
+            let parts = read_parts_without_votes(registry, &store, repository, raw, policy).await?;
             (parts, Vec::new(), vec![VerdictNoteCode::FilesAlone])
         }
     };
@@ -238,21 +212,31 @@ async fn verify_once(
         (gathered, Box::pin(check_release_logs(&log_source, policy, tag.as_ref(), verdict)).await?)
     };
     let split = if request.explain {
-        Some(
-            explain_disagreements(
-                registry,
-                repository,
-                policy,
-                &parts,
-                &gathered.evidence,
-                &log_check.verdict,
-            )
-            .await,
-        )
+        let (evidence, verdict) = (&gathered.evidence, &log_check.verdict);
+        Some(Box::pin(explain_disagreements(registry, repository, policy, &parts, evidence, verdict)).await)
     } else {
         None
     };
     Ok(VerifiedImage { tag, split, ..VerifiedImage::new(&gathered.candidate, log_check, notes) })
+}
+
+async fn find_manifest_in_layout(
+    registry: &Registry,
+    path: &Path,
+    image: &Reference,
+) -> Result<RawManifest, Error> {
+    let require = |entry| async move {
+        let location = ImageLocation::Layout(LayoutReference { path: path.to_owned(), entry });
+        images::require_manifest_at(registry, &location).await
+    };
+    match &image.target {
+        TagOrDigest::Digest(digest) => require(ImageSelector::Digest(*digest)).await,
+        // Some tools write the whole reference, others only the tag.
+        TagOrDigest::Tag(tag) => match require(ImageSelector::Called(image.to_string())).await {
+            Ok(raw) => Ok(raw),
+            Err(_) => require(ImageSelector::Named(tag.clone())).await,
+        },
+    }
 }
 
 /// The offline bundle that is attached to an image.

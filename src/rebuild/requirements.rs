@@ -13,7 +13,7 @@ use crate::error::Error;
 /// The alternative to each fix of the sandbox.
 const TWO_CONTAINERS: &str = "use two containers: `--build-only DIR` without the key, then `--sign-only DIR`";
 
-/// The rules of an AppArmor profile that restricts nothing. With `ix`, bubblewrap and its children keep this profile,
+/// The rules of an `AppArmor` profile that restricts nothing. With `ix`, bubblewrap and its children keep this profile,
 /// instead of Ubuntu's profiles without capabilities.
 const APPARMOR_RULES: &str = "userns, capability, mount, umount, pivot_root, network, unix, ptrace, signal, mqueue, \
     dbus, /{,**} rwlkm, /** ix,";

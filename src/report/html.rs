@@ -136,7 +136,7 @@ impl HtmlWriter {
     /// Adds the result of a run that could not decide.
     pub(super) fn add_undecided_box(&mut self, error: &Error) -> &mut Self {
         self.add_result_box(&ReportHeadline::new(ResultTone::Pending, "undecided"), |page| {
-            page.add_error(error)
+            page.add_error(error);
         })
     }
 

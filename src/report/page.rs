@@ -46,7 +46,7 @@ pub(crate) fn render_release_page(data: &PageData, checked: &JudgedPageData, now
     HtmlWriter::render_fragment(|page| {
         page.add_markup("<p class=\"name\">").add_text(&format_release_name(verdict)).add_markup("</p>\n");
         page.add_result_box(&release_page_headline(verdict, &document), |page| {
-            render_verdict_explanation(page, data, verdict, &document, now)
+            render_verdict_explanation(page, data, verdict, &document, now);
         });
         let group = verdict.group.as_ref();
         let counted = votes.iter().filter(|vote| vote.cell.status == VoteStatus::Counted);

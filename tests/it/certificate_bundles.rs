@@ -1043,7 +1043,7 @@ fn an_intoto_entry_must_have_the_signer_of_the_bundle() {
 fn collect_leaves(value: &Value, at: &str, found: &mut Vec<(String, String)>) {
     match value {
         Value::Object(object) => {
-            object.iter().for_each(|(key, v)| collect_leaves(v, &format!("{at}/{key}"), found))
+            object.iter().for_each(|(key, v)| collect_leaves(v, &format!("{at}/{key}"), found));
         }
         Value::Array(items) => {
             items.iter().enumerate().for_each(|(n, item)| collect_leaves(item, &format!("{at}/{n}"), found));

@@ -155,7 +155,7 @@ fn every_section_that_creates_a_key_links_to_the_warning() {
     }
 }
 
-/// Other projects own the name `quorate` on PyPI and npm, and this project has published no package or file yet.
+/// Other projects own the name `quorate` on `PyPI` and npm, and this project has published no package or file yet.
 #[test]
 fn no_page_names_a_package_or_a_download() {
     let help_pages = fs::read_dir(path("tests/cmd")).unwrap().map(|entry| entry.unwrap().path());

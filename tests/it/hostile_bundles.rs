@@ -304,7 +304,7 @@ fn log_entries_must_be_of_this_signature_and_of_a_trusted_log() {
     // Even if both logs are trusted, only its own log proves an entry.
     let both = load_trust(&trusted_root(&[&fixture.log, &fixture.other_log], &[&fixture.tsa]));
     let mut row = |what: &str, bytes: Vec<u8>, expected| {
-        table.compare(what, &fixture.verify_with_trust(&bytes, &both), expected)
+        table.compare(what, &fixture.verify_with_trust(&bytes, &both), expected);
     };
     row("entry of the second log", with_field(&good, ENTRY, elsewhere.clone()), Ok(()));
     row("an entry of each log", with_field(&good, entries, json!([mine, elsewhere])), Ok(()));
@@ -1000,7 +1000,7 @@ const UNSIGNED_FIELDS: &[&str] = &[
 fn collect_leaves(value: &Value, at: &str, found: &mut BTreeSet<(String, String)>) {
     match value {
         Value::Object(object) => {
-            object.iter().for_each(|(k, v)| collect_leaves(v, &format!("{at}/{k}"), found))
+            object.iter().for_each(|(k, v)| collect_leaves(v, &format!("{at}/{k}"), found));
         }
         Value::Array(items) => {
             items.iter().enumerate().for_each(|(i, v)| collect_leaves(v, &format!("{at}/{i}"), found));
@@ -1029,7 +1029,7 @@ fn collect_pointers(value: &Value, at: &str, found: &mut Vec<String>) {
     }
     match value {
         Value::Object(object) => {
-            object.iter().for_each(|(k, v)| collect_pointers(v, &format!("{at}/{k}"), found))
+            object.iter().for_each(|(k, v)| collect_pointers(v, &format!("{at}/{k}"), found));
         }
         Value::Array(items) => {
             items.iter().enumerate().for_each(|(i, v)| collect_pointers(v, &format!("{at}/{i}"), found));

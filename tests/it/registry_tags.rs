@@ -341,7 +341,7 @@ async fn the_result_of_a_removal_is_checked() {
 #[tokio::test]
 async fn a_manifest_that_is_removed_with_its_tag_is_pushed_again() {
     let bed = start_registry_with(|options| {
-        (options.tag_deletion, options.tag_deletion_removes_manifest) = (true, true)
+        (options.tag_deletion, options.tag_deletion_removes_manifest) = (true, true);
     });
     let (subject, registry, repository) = (push_subject(&bed), anonymous_client(), repository(&bed));
     attach_named_bundle(&registry, &bed, &subject, "a").await;

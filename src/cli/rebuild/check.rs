@@ -56,7 +56,7 @@ impl RebuildArgs {
             progress: &tell,
         };
         // The first signal ends the build.
-        let report = session.interrupt.run_with_grace_period(Duration::ZERO, check.run()).await;
+        let report = session.interrupt.run_with_grace_period(Duration::ZERO, Box::pin(check.run())).await;
         let report = report.unwrap_or_else(|| Err(Error::interrupted("interrupted")))?;
         let error = (!report.is_same).then(|| {
             Error::refusal("two builds of this commit differ")

@@ -63,6 +63,7 @@ Examples:
   quorate rebuild --policy quorate.toml --builder home --sign-only builds
 
 Exit codes: 1 if a build differs or a vote contradicts git, 3 if a build or a service failed.")]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option")]
 pub(super) struct RebuildArgs {
     #[command(flatten)]
     scope: RebuildScopeArgs,

@@ -27,12 +27,12 @@ impl AdmissionGuard {
 
     /// The released name of [`Self::replace_rules`].
     pub fn replace(&self, rules: AdmissionRules) {
-        self.replace_rules(rules)
+        self.replace_rules(rules);
     }
 
     /// The released name of [`Self::reset_registry_state`].
     pub fn renew(&self) {
-        self.reset_registry_state()
+        self.reset_registry_state();
     }
 
     /// The released name of [`Self::decide_workload`].
@@ -61,17 +61,17 @@ impl CertificateFolder {
 impl WebhookMetrics {
     /// The released name of [`Self::count_review`].
     pub fn count(&self, path: &'static str, kind: &str, answer: &str, duration: Duration) {
-        self.count_review(path, kind, answer, duration)
+        self.count_review(path, kind, answer, duration);
     }
 
     /// The released name of [`Self::set_certificate_expiry`].
     pub fn certificate_ends(&self, unix_time: i64) {
-        self.set_certificate_expiry(unix_time)
+        self.set_certificate_expiry(unix_time);
     }
 
     /// The released name of [`Self::set_rules_current`].
     pub fn rules_are_current(&self, are_current: bool) {
-        self.set_rules_current(are_current)
+        self.set_rules_current(are_current);
     }
 
     /// The released name of [`Self::to_openmetrics_text`].
@@ -83,12 +83,12 @@ impl WebhookMetrics {
 impl AdmissionWebhook {
     /// The released name of [`Self::mark_not_ready`].
     pub fn retire(&self) {
-        self.mark_not_ready()
+        self.mark_not_ready();
     }
 
     /// The released name of [`Self::set_settings_problem`].
     pub fn troubled_by(&self, problem: Option<String>) {
-        self.set_settings_problem(problem)
+        self.set_settings_problem(problem);
     }
 
     /// The released name of [`Self::handle_admission_request`].

@@ -18,7 +18,7 @@ impl Interrupt {
 
     /// The released name of [`Self::wait`].
     pub async fn coming(&self) {
-        self.wait().await
+        self.wait().await;
     }
 
     /// The released name of [`Self::run_with_grace_period`].

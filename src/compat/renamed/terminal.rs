@@ -11,7 +11,7 @@ use crate::terminal::Printer;
 impl Printer {
     /// The released name of [`Self::enable_tracing`].
     pub fn trace(&self) {
-        self.enable_tracing()
+        self.enable_tracing();
     }
 
     /// The released name of [`Self::uses_color`].
@@ -31,12 +31,12 @@ impl Printer {
 
     /// The released name of [`Self::show_progress`].
     pub async fn progress(self) {
-        self.show_progress().await
+        self.show_progress().await;
     }
 
     /// The released name of [`Self::print_message`].
     pub fn talk(&self, text: &str) {
-        self.print_message(text)
+        self.print_message(text);
     }
 
     /// The released name of [`Self::prompt`].
@@ -46,7 +46,7 @@ impl Printer {
 
     /// The released name of [`Self::print_error`].
     pub fn error(&self, error: &Error) {
-        self.print_error(error)
+        self.print_error(error);
     }
 }
 

@@ -181,7 +181,7 @@ impl NewerReleaseSearch<'_> {
             is_unapproved_by_digest.insert(digest, matches!(image, RivalImage::Unapproved));
             Ok(image)
         };
-        match read.await {
+        match Box::pin(read).await {
             // No release is that large.
             Err(error) if is_registry_limit_error(&error) => Ok(RivalImage::Unapproved),
             Err(error) => {

@@ -34,7 +34,7 @@ fn generate_common_schema() -> (String, String) {
     let mut file = SchemaFile::new("");
     let mut definitions = define_common_forms();
     for (name, schema) in file.generator.definitions().clone() {
-        definitions[definition_name(&name)] = file.to_published_schema(schema);
+        definitions[definition_name(&name)] = file.finish_schema(schema);
     }
     // Other schemas may add fields to a verdict.
     definitions["verdict"].as_object_mut().unwrap().remove("additionalProperties");
@@ -52,7 +52,7 @@ fn generate_document_schema(document: &DocumentSchema) -> (String, String) {
     let mut file = SchemaFile::new(&format!("application/vnd.quorate.{}.v1+json", document.name));
     let variants: Vec<Value> =
         document.variants.iter().map(|generate| generate(&mut file.generator).to_value()).collect();
-    let mut schema = file.to_published_schema(json!({ "type": "object", "anyOf": variants }));
+    let mut schema = file.finish_schema(json!({ "type": "object", "anyOf": variants }));
     if !file.definitions.is_empty() {
         schema["$defs"] = json!(file.definitions);
     }
@@ -80,7 +80,7 @@ impl SchemaFile {
     }
 
     /// Turns a derived schema into a published one.
-    fn to_published_schema(&mut self, mut schema: Value) -> Value {
+    fn finish_schema(&mut self, mut schema: Value) -> Value {
         if schema["type"] == "object" && schema.get("anyOf").is_some() {
             schema = match <[Value; 1]>::try_from(list_variants(schema)) {
                 Ok([only]) => only,
@@ -100,19 +100,19 @@ impl SchemaFile {
             match (keyword.as_str(), &mut *value) {
                 ("$ref", Value::String(target)) => *target = self.resolve_reference(target),
                 ("const", Value::String(word)) if word == MEDIA_TYPE_PLACEHOLDER => {
-                    word.clone_from(&self.media_type)
+                    word.clone_from(&self.media_type);
                 }
                 ("description", Value::String(text)) => *text = text.replace('\n', " "),
                 ("properties", Value::Object(parts)) => {
-                    parts.values_mut().for_each(|part| *part = self.to_published_schema(part.take()));
+                    parts.values_mut().for_each(|part| *part = self.finish_schema(part.take()));
                 }
                 ("anyOf" | "oneOf", Value::Array(parts)) => {
                     for part in parts {
-                        *part = self.to_published_schema(part.take());
+                        *part = self.finish_schema(part.take());
                     }
                 }
                 ("items" | "additionalProperties", Value::Object(_)) => {
-                    *value = self.to_published_schema(value.take())
+                    *value = self.finish_schema(value.take());
                 }
                 _ => {}
             }
@@ -130,7 +130,7 @@ impl SchemaFile {
         if !self.definitions.contains_key(&name) {
             // The entry ends the recursion of a type that contains itself.
             self.definitions.insert(name.clone(), Value::Null);
-            let definition = self.to_published_schema(self.generator.definitions()[type_name].clone());
+            let definition = self.finish_schema(self.generator.definitions()[type_name].clone());
             self.definitions.insert(name.clone(), definition);
         }
         format!("#/$defs/{name}")

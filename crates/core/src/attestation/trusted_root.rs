@@ -89,7 +89,7 @@ impl UsableTrustedRoot {
             match parsed {
                 Ok(authority) => authorities.push(authority),
                 Err(why) => {
-                    ignored_entries.push(describe_ignored_entry("certificateAuthorities", at, &entry, &why))
+                    ignored_entries.push(describe_ignored_entry("certificateAuthorities", at, &entry, &why));
                 }
             }
         }
@@ -121,7 +121,7 @@ impl UsableTrustedRoot {
             match parsed {
                 Ok(authority) => timestamp_authorities.push(authority),
                 Err(why) => {
-                    ignored_entries.push(describe_ignored_entry("timestampAuthorities", at, &entry, &why))
+                    ignored_entries.push(describe_ignored_entry("timestampAuthorities", at, &entry, &why));
                 }
             }
         }

@@ -92,12 +92,18 @@ impl ContentReader {
         self.start.extend_from_slice(head);
         if self.readers.is_none() && self.start.len() == HEAD_BYTES {
             let mut hasher = TimelessHasher::for_file(&self.path, &self.start);
-            hasher.iter_mut().for_each(|hasher| hasher.update(&self.start));
+            if let Some(hasher) = &mut hasher {
+                hasher.update(&self.start);
+            }
             self.readers = Some((hasher, self.start.starts_with(ELF_MAGIC).then(GoBuildScanner::default)));
         }
         if let Some((hasher, scanner)) = &mut self.readers {
-            hasher.iter_mut().for_each(|hasher| hasher.update(rest));
-            scanner.iter_mut().for_each(|scanner| scanner.update(rest));
+            if let Some(hasher) = hasher {
+                hasher.update(rest);
+            }
+            if let Some(scanner) = scanner {
+                scanner.update(rest);
+            }
         }
         if self.is_kept_whole {
             self.start.extend_from_slice(rest);

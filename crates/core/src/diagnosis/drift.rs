@@ -312,7 +312,7 @@ impl DockerfileScan<'_> {
                     if OPTIONS_WITH_VALUE.contains(&option)
                         && (option != "-f" || program.starts_with("pip")) => {}
                 [_, word] if word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '@') => {
-                    packages.push(word)
+                    packages.push(word);
                 }
                 _ => {}
             }

@@ -205,6 +205,9 @@ struct VersionChange {
     separator: &'static str,
 }
 
+/// The index of a path's change, and the start of the checksum that its package records.
+type RecordedPath = (usize, Option<[u8; 8]>);
+
 /// The packages with different versions, and their files.
 #[derive(Debug, Default)]
 pub(super) struct ChangedPackages {
@@ -212,7 +215,7 @@ pub(super) struct ChangedPackages {
     /// Files and folders that belong to a change, with everything below them.
     trees: HashMap<String, usize>,
     /// The paths in the records of each side.
-    recorded: [HashMap<u64, (usize, Option<[u8; 8]>)>; 2],
+    recorded: [HashMap<u64, RecordedPath>; 2],
 }
 
 impl ChangedPackages {
@@ -330,9 +333,9 @@ impl ChangedPackages {
         }
         // A nested npm package has a version of its own.
         let least_length = find_node_package(path).filter(|_| !path.contains("/.pnpm/")).map_or(0, str::len);
-        let trees =
+        let mut trees =
             [path].into_iter().chain(list_folders_above(path)).filter(|tree| tree.len() >= least_length);
-        let mut change = trees.filter_map(|tree| self.trees.get(tree).copied()).next();
+        let mut change = trees.find_map(|tree| self.trees.get(tree).copied());
         let is_in_tree = change.is_some();
         for (recorded, entry) in self.recorded.iter().zip(entries) {
             let Some(entry) = entry else { continue };

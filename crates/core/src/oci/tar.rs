@@ -171,7 +171,7 @@ impl<V: Visit> TarReader<V> {
                         TarBodyKind::Entry => self.visitor.content(piece),
                         TarBodyKind::Ignored => {}
                         TarBodyKind::Pax | TarBodyKind::GnuPath | TarBodyKind::GnuLink => {
-                            self.buffer.extend_from_slice(piece)
+                            self.buffer.extend_from_slice(piece);
                         }
                     }
                     *remaining -= piece.len() as u64;

@@ -203,15 +203,7 @@ fn random_case(rng: &mut SeededRng) -> Option<(Value, Verdict)> {
         }
     }
 
-    let rejections: Vec<(Option<String>, BundleRejection)> = (0..if rng.chance_percent(20) { 2 } else { 0 })
-        .map(|_| {
-            let about = &images[rng.next_below(images.len())];
-            rejection_for(
-                rng.chance_percent(80).then(|| format!("b{}", rng.next_below(builders))),
-                about.image.digest(),
-            )
-        })
-        .collect();
+    let rejections = random_rejections(rng, builders, &images);
     let expected = random_expectations(rng);
     let evidence = ImageEvidence {
         attestations: signed
@@ -255,6 +247,23 @@ fn random_case(rng: &mut SeededRng) -> Option<(Value, Verdict)> {
         "verdict": verdict_json(&verdict),
     });
     Some((case, verdict))
+}
+
+/// Rejected bundles, each with the name of its signer if that is known.
+fn random_rejections(
+    rng: &mut SeededRng,
+    builders: usize,
+    images: &[ModelChild],
+) -> Vec<(Option<String>, BundleRejection)> {
+    (0..if rng.chance_percent(20) { 2 } else { 0 })
+        .map(|_| {
+            let about = &images[rng.next_below(images.len())];
+            rejection_for(
+                rng.chance_percent(80).then(|| format!("b{}", rng.next_below(builders))),
+                about.image.digest(),
+            )
+        })
+        .collect()
 }
 
 /// The git refs in votes, and git tags that can replace them.

@@ -281,13 +281,8 @@ fn tally_platform<'a>(
     for provenance in &provenances {
         let result = if has_conflict(provenance.builder) {
             let (status, reason) = (VoteStatus::Equivocation, Some(Reason::Equivocation));
-            BuilderVoteResult {
-                status,
-                reason,
-                detail: nar_hash_conflict(provenance.builder),
-                content: None,
-                is_full_vote: false,
-            }
+            let detail = nar_hash_conflict(provenance.builder);
+            BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
         } else {
             judge_provenance(provenance, system, manifest, agreed, &consistent)
         };

@@ -105,37 +105,40 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
         );
     }
     for builder in builders {
-        let name = &builder.name;
-        for (matcher, claims) in
-            builder.credentials.iter().filter_map(|credential| match &credential.may_sign {
-                AcceptedSigner::Certificate(matcher) => Some((matcher, credential.claims)),
-                AcceptedSigner::Key(_) => None,
-            })
-        {
-            if matcher.san.is_uri() && !requires_stable_id(matcher) {
-                report(
-                    WeakSpotCode::NoOwnerId,
-                    format!(
-                        "{name}: if the repository's owner is renamed, the next owner of the name can sign; add an id to `require`"
-                    ),
-                );
-            }
-            let is_foreign_workflow =
-                claims == CommitClaimSource::Source && !is_workflow_in_sources(matcher, &rule.sources);
-            if rule.refs.is_empty()
-                && (accepts_any_ref(matcher) || is_foreign_workflow && !requires_ref(matcher))
-            {
-                report(
-                    WeakSpotCode::AnyRef,
-                    format!("{name}: certificates for more than one ref are accepted"),
-                );
-            }
-        }
+        report_loose_certificates(rule, builder, &mut report);
         report_monitoring_gaps(policy, builder, &mut report);
     }
     spots.extend(find_release_log_weak_spots(policy, rule));
     spots.extend(find_unmatchable_values(rule));
     spots
+}
+
+/// Finds the identities of a builder that accept the certificates of other owners or refs.
+fn report_loose_certificates(
+    rule: &ImageRule,
+    builder: &Builder,
+    report: &mut impl FnMut(WeakSpotCode, String),
+) {
+    let name = &builder.name;
+    for (matcher, claims) in builder.credentials.iter().filter_map(|credential| match &credential.may_sign {
+        AcceptedSigner::Certificate(matcher) => Some((matcher, credential.claims)),
+        AcceptedSigner::Key(_) => None,
+    }) {
+        if matcher.san.is_uri() && !requires_stable_id(matcher) {
+            report(
+                WeakSpotCode::NoOwnerId,
+                format!(
+                    "{name}: if the repository's owner is renamed, the next owner of the name can sign; add an id to `require`"
+                ),
+            );
+        }
+        let is_foreign_workflow =
+            claims == CommitClaimSource::Source && !is_workflow_in_sources(matcher, &rule.sources);
+        if rule.refs.is_empty() && (accepts_any_ref(matcher) || is_foreign_workflow && !requires_ref(matcher))
+        {
+            report(WeakSpotCode::AnyRef, format!("{name}: certificates for more than one ref are accepted"));
+        }
+    }
 }
 
 /// Finds out whether logs show every signature of a builder, so that its owner can monitor them.

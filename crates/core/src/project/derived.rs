@@ -58,7 +58,7 @@ pub struct ReleaseJobs<'a> {
     /// All jobs that can push the image.
     pushing_jobs: Vec<&'a CiImageJob>,
     /// The jobs among them that describe a release. A job for nightly images can have other platforms.
-    release_jobs: Vec<&'a CiImageJob>,
+    describing_jobs: Vec<&'a CiImageJob>,
 }
 
 impl<T> DerivedSetting<T> {
@@ -88,7 +88,7 @@ impl ExistingCiJobs {
     pub fn derive_image(&self, forge: Forge, home: &ForgeRepository) -> Option<DerivedSetting<Repository>> {
         let default: Option<Repository> =
             forge.default_image_repository(home).and_then(|image| image.parse().ok());
-        let jobs = self.select_release_jobs(None).release_jobs;
+        let jobs = self.select_release_jobs(None).describing_jobs;
         let pushes = || jobs.iter().flat_map(|job| &job.pushes);
         let named_pushes = || pushes().filter_map(|push| Some((push.repository.as_ref()?, &push.line)));
         let project_name = home.path().rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
@@ -137,17 +137,17 @@ impl ExistingCiJobs {
             let jobs = pushing_jobs.iter().copied().filter(|job| workflows.contains(&*job.workflow));
             Some(jobs.collect::<Vec<_>>()).filter(|jobs| !jobs.is_empty())
         };
-        let release_jobs = select(&|job| job.runs_for_git_tags)
+        let describing_jobs = select(&|job| job.runs_for_git_tags)
             .or_else(|| select(&|job| job.pushes.iter().any(|push| is_release_tag(&push.tag))))
             .unwrap_or_else(|| pushing_jobs.clone());
-        ReleaseJobs { image, pushing_jobs, release_jobs }
+        ReleaseJobs { image, pushing_jobs, describing_jobs }
     }
 }
 
 impl ReleaseJobs<'_> {
     /// The platforms of a release. `published` has the platforms of the current `latest`, if they are known.
     pub fn derive_systems(&self, published: &[Platform]) -> DerivedSetting<Vec<NixSystem>> {
-        let mentions = || self.release_jobs.iter().flat_map(|job| &job.platforms);
+        let mentions = || self.describing_jobs.iter().flat_map(|job| &job.platforms);
         let named_platforms = || mentions().filter_map(|(line, platform)| Some((line, platform.as_ref()?)));
         let mut platforms: BTreeSet<Platform> =
             named_platforms().map(|(_, platform)| platform).chain(published).cloned().collect();
@@ -155,17 +155,17 @@ impl ReleaseJobs<'_> {
         let sources = join_first_distinct(named_platforms().map(|(line, _)| line.to_string()).chain(current));
 
         let hint = self
-            .release_jobs
+            .describing_jobs
             .iter()
             .find_map(|job| job.multi_platform_hint.as_ref())
             .filter(|_| platforms.len() < 2);
         let script = self
-            .release_jobs
+            .describing_jobs
             .iter()
             .filter(|job| job.pushes.is_empty())
             .find_map(|job| job.probable_push.as_ref());
         let unread = mentions().find(|(_, platform)| platform.is_none()).map(|(line, _)| line);
-        let push = self.release_jobs.iter().flat_map(|job| &job.pushes).map(|push| &push.line).next();
+        let push = self.describing_jobs.iter().flat_map(|job| &job.pushes).map(|push| &push.line).next();
         let unclear = unread
             .or(hint)
             .or(script)
@@ -197,7 +197,7 @@ impl ReleaseJobs<'_> {
 
     /// The text before the version in the tags of the image, such as `v`.
     pub fn derive_tag_prefix(&self) -> DerivedSetting<String> {
-        let pushes = || self.release_jobs.iter().flat_map(|job| &job.pushes);
+        let pushes = || self.describing_jobs.iter().flat_map(|job| &job.pushes);
         let mut prefixes = BTreeMap::new();
         // If no version is pushed under the name of the image, the project's other images show the form.
         let is_own = |push: &&ImagePush| self.is_same_image(push.repository.as_ref());
@@ -210,7 +210,7 @@ impl ReleaseJobs<'_> {
         let Some(((_, prefix), line)) = prefixes.pop_first() else {
             let unread = pushes().find(|push| push.tag == PushedTagKind::Unknown).map(|push| &push.line);
             let unread =
-                unread.or_else(|| self.release_jobs.iter().find_map(|job| job.probable_push.as_ref()));
+                unread.or_else(|| self.describing_jobs.iter().find_map(|job| job.probable_push.as_ref()));
             let doubt = unread.map(|line| {
                 format!("`init` cannot read the tags at {line}; if they begin with `v`, write `v{{version}}` in the policy")
             });
@@ -258,7 +258,7 @@ impl ReleaseJobs<'_> {
         });
         let dockerfiles: Vec<(&FileLine, &DockerfileBuild)> = dockerfiles.collect();
         if !dockerfiles.is_empty() {
-            let mut pushes = self.release_jobs.iter().flat_map(|job| &job.pushes);
+            let mut pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
             let other = pushes.find(|push| !self.is_same_image(push.repository.as_ref()));
             let doubt =
                 other.map(|push| format!("it may be the build of the other image that {} pushes", push.line));
@@ -269,7 +269,7 @@ impl ReleaseJobs<'_> {
             return select_flake_image(&built_images);
         }
         let mut unread = self
-            .release_jobs
+            .describing_jobs
             .iter()
             .find_map(|job| job.probable_push.as_ref())
             .map(|line| (line, "a script"));
@@ -312,7 +312,7 @@ impl ReleaseJobs<'_> {
 
     /// The builds of the old release.
     pub fn builds(&self) -> impl Iterator<Item = &(FileLine, ExistingBuild)> {
-        self.release_jobs.iter().flat_map(|job| &job.builds)
+        self.describing_jobs.iter().flat_map(|job| &job.builds)
     }
 
     /// The images among the flake outputs that the jobs build.

@@ -30,7 +30,7 @@ impl Player<'_> {
                 self.promote_and_wait(&before, &request, step.fault, steps, *are_slow);
             }
             ConcurrentEvent::Rival { step, after } => {
-                self.promote_with_rival(&before, &request, step, *after)
+                self.promote_with_rival(&before, &request, step, *after);
             }
         }
     }

@@ -54,7 +54,7 @@ impl ReleaseLog {
 
     /// The released name of [`Self::append`].
     pub fn add(&mut self, release: ReleaseRecord) {
-        self.append(release)
+        self.append(release);
     }
 
     /// The released name of [`Self::checkpoint_body`].
@@ -64,7 +64,7 @@ impl ReleaseLog {
 
     /// The released name of [`Self::add_checkpoint`].
     pub fn seal(&mut self, note: SignedCheckpoint, log_rule: &ReleaseLogRule, now: Timestamp) {
-        self.add_checkpoint(note, log_rule, now)
+        self.add_checkpoint(note, log_rule, now);
     }
 
     /// The released name of [`Self::size_cosigned_by`].

@@ -102,12 +102,12 @@ impl AdmissionDecision {
 impl ContainerdConfig {
     /// The released name of [`Self::check_sandbox_image`].
     pub fn refuse_sandbox(&mut self, is_covered: impl Fn(&Repository) -> bool) {
-        self.check_sandbox_image(is_covered)
+        self.check_sandbox_image(is_covered);
     }
 
     /// The released name of [`Self::check_verifier_folder`].
     pub fn look(&mut self, entries: Vec<ImageVerifierFile>, needed_timeout: SignedDuration) {
-        self.check_verifier_folder(entries, needed_timeout)
+        self.check_verifier_folder(entries, needed_timeout);
     }
 }
 
@@ -153,7 +153,7 @@ impl KeptVotes {
 
     /// The released name of [`Self::merge`].
     pub fn join(&mut self, other: Self) {
-        self.merge(other)
+        self.merge(other);
     }
 }
 

@@ -59,31 +59,31 @@ impl LayerEntries {
 impl NarHasher {
     /// The released name of [`Self::begin_file`].
     pub fn file(&mut self, executable: bool, length: u64) {
-        self.begin_file(executable, length)
+        self.begin_file(executable, length);
     }
 
     /// The released name of [`Self::add_content`].
     pub fn content(&mut self, bytes: &[u8]) {
-        self.add_content(bytes)
+        self.add_content(bytes);
     }
 
     /// The released name of [`Self::add_symlink`].
     pub fn symlink(&mut self, target: &[u8]) {
-        self.add_symlink(target)
+        self.add_symlink(target);
     }
 
     /// The released name of [`Self::begin_directory`].
     pub fn directory(&mut self) {
-        self.begin_directory()
+        self.begin_directory();
     }
 
     /// The released name of [`Self::begin_entry`].
     pub fn entry(&mut self, name: &[u8]) {
-        self.begin_entry(name)
+        self.begin_entry(name);
     }
 
     /// The released name of [`Self::end_directory`].
     pub fn end(&mut self) {
-        self.end_directory()
+        self.end_directory();
     }
 }

@@ -95,7 +95,7 @@ pub(crate) mod tar {
 impl Annotations {
     /// The released name of [`Self::add_missing`].
     pub fn fill(&mut self, other: Self) {
-        self.add_missing(other)
+        self.add_missing(other);
     }
 
     /// The released name of [`Self::for_descriptor`].

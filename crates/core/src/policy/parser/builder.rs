@@ -105,6 +105,15 @@ pub(super) fn check_builders_are_distinct(builders: &[Builder]) -> Result<(), Po
     Ok(())
 }
 
+fn parse_builder_systems(table: &str, names: &[String]) -> Result<BTreeSet<NixSystem>, PolicyError> {
+    if names.is_empty() {
+        return Err(table_error(table, "systems: the list is empty, so the builder could never vote"));
+    }
+    let parse =
+        |name| NixSystem::from_any_name(name).map_err(|why| table_error(table, format!("systems: {why}")));
+    names.iter().map(String::as_str).map(parse).collect()
+}
+
 impl RawBuilder {
     /// `read_key_file` returns the text of a key file.
     pub(super) fn parse(
@@ -171,22 +180,7 @@ impl RawBuilder {
                 "there must be `key`, `keys`, `issuer` and `san`, or `identities`",
             ));
         }
-        let systems = match self.systems {
-            Some(systems) if systems.is_empty() => {
-                return Err(table_error(
-                    table,
-                    "systems: the list is empty, so the builder could never vote",
-                ));
-            }
-            systems => systems
-                .map(|systems| {
-                    systems.iter().map(|system| NixSystem::from_any_name(system)).collect::<Result<_, _>>()
-                })
-                .transpose()
-                .map_err(|e: crate::oci::platform::PlatformError| {
-                    table_error(table, format!("systems: {e}"))
-                })?,
-        };
+        let systems = self.systems.map(|names| parse_builder_systems(table, &names)).transpose()?;
         let domains = [
             (IndependenceDomain::Organisation, self.organisation),
             (IndependenceDomain::Jurisdiction, self.jurisdiction),

@@ -11,7 +11,7 @@ use super::tag::{self, RawTagRule, RawWithdrawal};
 use crate::attestation::Provenance;
 use crate::attestation::source::normalize_source;
 use crate::oci::pattern::RepositoryPattern;
-use crate::oci::{NixSystem, Platform};
+use crate::oci::{NixSystem, Platform, Repository};
 use crate::policy::builder::{Builder, IndependenceDomain, IndependenceDomains};
 use crate::policy::distinct_builders::{MAX_BUILDERS_COMPARED, count_distinct_builders};
 use crate::policy::model::{AgreementLevel, ImageRule, OptionalVoteField};
@@ -144,21 +144,7 @@ impl RawImageRule {
     ) -> Result<ImageRule, PolicyError> {
         let types = self.parse_predicate_types(table)?;
         let pattern = RepositoryPattern::parse(&self.repository).map_err(|why| table_error(table, why))?;
-        let names = self
-            .names
-            .iter()
-            .map(|name| {
-                name.parse().map_err(|e: crate::oci::reference::ReferenceError| {
-                    table_error(table, format!("names: {e}"))
-                })
-            })
-            .collect::<Result<_, _>>()?;
-        if matches!(pattern, RepositoryPattern::Below(_)) && !self.names.is_empty() {
-            return Err(table_error(
-                table,
-                "names: only allowed for a single repository, not for a path with `*`",
-            ));
-        }
+        let accepted_names = self.parse_accepted_names(table, &pattern)?;
         let mut seen = BTreeSet::new();
         let required = parse_platforms(table, "platforms", &self.platforms, &mut seen)?;
         let mut optional = parse_platforms(table, "optional", &self.optional, &mut seen)?;
@@ -176,11 +162,9 @@ impl RawImageRule {
             (None, Some(environments)) if !environments.is_empty() => {
                 environments.keys().try_for_each(|text| check_name(table, "environments", text))?;
                 let strictest = environments.iter().max_by_key(|(_, quorum)| **quorum);
-                let bar = strictest.map(|(name, quorum)| RequiredQuorum {
-                    quorum: *quorum,
-                    environment: Some(name.clone()),
-                });
-                (bar.ok_or_else(|| table_error(table, "environments: there is none"))?, environments)
+                let (name, &quorum) =
+                    strictest.ok_or_else(|| table_error(table, "environments: there is none"))?;
+                (RequiredQuorum { quorum, environment: Some(name.clone()) }, environments)
             }
             _ => {
                 return Err(table_error(
@@ -233,7 +217,7 @@ impl RawImageRule {
         };
         Ok(ImageRule {
             pattern,
-            accepted_names: names,
+            accepted_names,
             required,
             optional,
             since,
@@ -257,6 +241,24 @@ impl RawImageRule {
             withdrawn,
             tag_rules: tags,
         })
+    }
+
+    fn parse_accepted_names(
+        &self,
+        table: &str,
+        pattern: &RepositoryPattern,
+    ) -> Result<BTreeSet<Repository>, PolicyError> {
+        let parse = |name: &String| {
+            name.parse::<Repository>().map_err(|why| table_error(table, format!("names: {why}")))
+        };
+        let names = self.names.iter().map(parse).collect::<Result<_, _>>()?;
+        if matches!(pattern, RepositoryPattern::Below(_)) && !self.names.is_empty() {
+            return Err(table_error(
+                table,
+                "names: only allowed for a single repository, not for a path with `*`",
+            ));
+        }
+        Ok(names)
     }
 }
 
