@@ -8,11 +8,20 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::{UpstreamProject, first_build_detail};
 use quorate_support::{ProgramOutput, SOURCE, build_image, run_git};
 
+use crate::reproducible::architecture;
+
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers
             .trial("rebuild_lfs::all_files_are_fetched_or_nothing_is_built", [Peer::GitLfs], |_| all_files()),
         peers.trial("rebuild_lfs::another_server_needs_permission", [Peer::GitLfs], |_| other_server()),
+        peers.trial(
+            "rebuild_lfs::a_check_uses_files_that_are_not_pushed",
+            [Peer::GitLfs, Peer::Bwrap],
+            |_| {
+                unpushed_files();
+            },
+        ),
     ]
 }
 
@@ -58,6 +67,30 @@ fn all_files() {
     let run = build_from(&project, &server, &[]).exits(3);
     assert!(first_build_detail(&run).contains("cannot fetch the LFS files"), "{}", run.stdout);
     assert!(!project.env.path("seen").exists());
+}
+
+fn unpushed_files() {
+    let project = UpstreamProject::new();
+    let server = GitServer::start(project.env.folder());
+    project.git(&["remote", "add", "origin", &server.url("empty")]);
+    project.git(&["init", "--quiet", "theme"]);
+    add_model(&project, "origin/theme");
+    project.git(&["submodule", "--quiet", "add", &server.url("theme"), "theme"]);
+    project.env.write("origin/image.tar", build_image(architecture().0, "one").docker_archive());
+    add_model(&project, "origin");
+    let script = "test $(cat model.bin theme/model.bin) = originorigin/theme; cp image.tar \"$RESULT\"";
+    let mut check = project.env.command(&[
+        "rebuild",
+        "--check",
+        "--state",
+        "../state",
+        "--min-free",
+        "0",
+        "--build",
+        script,
+    ]);
+    ProgramOutput::from_command(check.current_dir(project.env.path("origin"))).exits(0);
+    assert_eq!(server.connections(), 0);
 }
 
 fn other_server() {

@@ -1,6 +1,7 @@
 //! Replaces the LFS pointers of one working tree with their files, as `git lfs pull` does.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
@@ -53,15 +54,15 @@ impl CheckoutCompletion<'_> {
         let alternates = staging.join("objects/info/alternates");
         fs::write(&alternates, format!("{}/objects\n", repository.display()))
             .map_err(unwritable_path_error(&alternates))?;
+        // An absolute `lfs.storage` would also apply to a source on this machine.
+        let storage = repository.join("lfs");
+        fs::create_dir_all(&storage)
+            .and_then(|()| symlink(&storage, staging.join("lfs")))
+            .map_err(unwritable_path_error(&storage))?;
         let fetch = |origin: &str, server: Option<String>| {
             let mut git = git_command_with_user_settings(staging);
             git.current_dir(staging).args(ALL_FILES).args(["-c", &format!("remote.origin.url={origin}")]);
-            git.args([
-                "-c",
-                "lfs.fetchrecentalways=false",
-                "-c",
-                &format!("lfs.storage={}/lfs", repository.display()),
-            ]);
+            git.args(["-c", "lfs.fetchrecentalways=false", "-c", "lfs.storage=lfs"]);
             git.args(server.into_iter().flat_map(|server| ["-c".to_owned(), format!("lfs.url={server}")]));
             git.args(["lfs", "fetch", "origin", &tree.commit]);
             git
