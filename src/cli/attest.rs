@@ -173,8 +173,10 @@ impl CliCommand for AttestArgs {
             let has_failed = |report: &AttestOutcome| {
                 matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
             };
-            if !reports.iter().any(has_failed) {
-                self.signing.token_exposure_warning(key, &services).inspect(|text| session.warn(text));
+            if !reports.iter().any(has_failed)
+                && let Some(warning) = self.signing.token_exposure_warning(key, &services)
+            {
+                session.warn(&warning);
             }
             reports
         };

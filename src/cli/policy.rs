@@ -87,7 +87,7 @@ Examples:
             value_name = "URL",
             env = "QUORATE_ISSUER",
             requires = "san",
-            conflicts_with = "read_public_key"
+            conflicts_with = "public_key"
         )]
         issuer: Option<String>,
         /// For a CI job without a key: identity in its certificates

@@ -146,13 +146,19 @@ fn data_flows_one_way() {
 
 #[test]
 fn only_the_tag_writer_writes_tags() {
-    let mut writers = find_violations("src", &[".push_tagged(", ".put_tag(", ".move_tag("]);
+    let calls = [".push_manifest_with_tags(", ".put_tag(", ".move_tag("];
+    for call in calls {
+        assert!(!find_violations("src/registry", &[call]).is_empty(), "`{call}` has another name now");
+    }
+    let mut writers = find_violations("src", &calls);
     writers.retain(|violation| !violation.starts_with("src/registry/"));
     assert!(writers.is_empty(), "{}", writers.join("\n"));
     // Only the decision creates approvals.
     let makers: Vec<String> = ["src", "crates/core/src"]
         .iter()
         .flat_map(|folder| find_violations(folder, &["Approval {"]))
+        // `compat` adds methods, but cannot see the fields.
+        .filter(|violation| !violation.starts_with("crates/core/src/compat/"))
         .filter(|violation| {
             !violation.starts_with("crates/core/src/policy/decision.rs")
                 && !violation.starts_with("crates/core/src/policy/approval.rs")

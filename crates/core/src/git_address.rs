@@ -38,7 +38,7 @@ impl GitHost {
             None => (text, None),
         };
         let is_valid = match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')) {
-            Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
+            Some(address) => address.parse::<core::net::Ipv6Addr>().is_ok(),
             None => has_only_allowed_characters(name, "._-"),
         };
         if is_valid { Ok(Self { name: name.to_ascii_lowercase(), port }) } else { Err(GitAddressError::Host) }
