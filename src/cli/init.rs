@@ -24,8 +24,9 @@ use crate::ops::init::{
 };
 use crate::project::{
     BUILDKIT_VERSION, BuildMethod, DerivedSetting, ExistingCiJobs, FlakeImage, FlakePackage, Forge,
-    ForgeRepository, GeneratedFile, LatestTagState, LinkedSources, OptionalProjectSettings, POLICY_PATH,
-    ProjectError, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
+    ForgeRepository, GeneratedFile, LatestTagState, OptionalProjectSettings, POLICY_PATH, ProjectError,
+    ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, SubmodulesAndLfsFiles, TRUSTED_ROOT_PATH,
+    WorkflowSource,
 };
 use crate::report::init::{self as report, DerivedSettingRow, ForgeChanges, InitAdvice};
 use crate::terminal::{Printer, is_interactive};
@@ -99,7 +100,7 @@ struct DetectedProject {
     home: ForgeRepository,
     old_jobs: ExistingCiJobs,
     flake_images: Vec<FlakeImage>,
-    linked_sources: LinkedSources,
+    linked_sources: SubmodulesAndLfsFiles,
     sigstore: PrivateSigstore,
 }
 
@@ -201,7 +202,7 @@ impl InitArgs {
         let old_jobs = init::find_old_jobs(&checkout.top, &home, &checkout.tags);
         let flake_images = init::find_image_packages(&checkout.top);
         let linked_sources =
-            LinkedSources::find(&home, |path| init::read_checkout_file(&checkout.top, path).ok());
+            SubmodulesAndLfsFiles::find(&home, |path| init::read_checkout_file(&checkout.top, path).ok());
         Ok(DetectedProject { checkout, home, old_jobs, flake_images, linked_sources, sigstore })
     }
 
@@ -372,7 +373,7 @@ impl InitArgs {
             origin => (self.pieces.clone().or(origin), None),
         };
         let required = RequiredSettings { forge, home: home.clone(), image, systems, package };
-        let project = ProjectSettings::from_settings(required, pieces, extras)
+        let project = ProjectSettings::from_required_settings(required, pieces, extras)
             .map_err(|why| settings.explain_refusal(why))?;
         let project = project.with_git_tags(checkout.tags.clone()).with_program_source(source);
         Ok(project.with_image_tag_prefix(&settings.image_tag_prefix.value))

@@ -17,7 +17,7 @@ use super::value_parsers::{parse_image_name, parse_page_url};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
 use crate::ops::pack::{PackRequest, pack_image};
-use crate::page::data::{Base64Bytes, EmptyPage, PageData};
+use crate::page::data::{Base64Bytes, PageData, ReleasePageTemplate};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::pack as report;
@@ -142,14 +142,14 @@ impl PackArgs {
     }
 }
 
-fn read_empty_page(path: &Path) -> Result<EmptyPage, Error> {
+fn read_empty_page(path: &Path) -> Result<ReleasePageTemplate, Error> {
     let hint = "in the source of quorate, `.ci/page build FILE` creates the empty page";
     let file = files::read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the empty page `{}`", format_path(path)))
             .caused_by(error)
             .hint(hint)
     })?;
-    EmptyPage::parse(&file).ok_or_else(|| {
+    ReleasePageTemplate::parse(&file).ok_or_else(|| {
         Error::invalid_request(format!("`{}` is not an empty release page", format_path(path))).hint(hint)
     })
 }

@@ -30,7 +30,7 @@ pub(crate) mod html {
 }
 
 pub(crate) mod init {
-    use crate::project::{ExistingCiJobs, LatestTagState, LinkedSources, ProjectSettings};
+    use crate::project::{ExistingCiJobs, LatestTagState, ProjectSettings, SubmodulesAndLfsFiles};
     use crate::report::init::{ForgeChanges, InitAdvice};
 
     /// The next steps of a project that released no images before.
@@ -39,7 +39,7 @@ pub(crate) mod init {
             project,
             settings: &[],
             old_jobs: &ExistingCiJobs::default(),
-            linked_sources: &LinkedSources::default(),
+            linked_sources: &SubmodulesAndLfsFiles::default(),
             has_new_script: false,
             latest: LatestTagState::Absent,
             key_file: None,

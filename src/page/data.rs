@@ -123,9 +123,9 @@ impl PageData {
 }
 
 /// A release page without data: the text before and after the place of the data.
-pub(crate) struct EmptyPage(String, String);
+pub(crate) struct ReleasePageTemplate(String, String);
 
-impl EmptyPage {
+impl ReleasePageTemplate {
     /// `None` if the file is not an empty page for this version of the data.
     pub(crate) fn parse(file: &[u8]) -> Option<Self> {
         let (before, after) =

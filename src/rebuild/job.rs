@@ -34,7 +34,7 @@ pub(crate) struct RebuildJob {
 
 /// The git refs for which the result of a build is valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ResultScope {
+pub(crate) enum ResultRefScope {
     /// Only the ref that was built. A command can read the ref, for example with `git describe`.
     OneRef,
     /// All refs of the commit. A flake cannot read the ref.
@@ -43,9 +43,9 @@ pub(crate) enum ResultScope {
 
 impl RebuildJob {
     /// The name of the job's folder and of its stored results. A result is never compared with another image.
-    pub(crate) fn id(&self, scope: ResultScope) -> String {
+    pub(crate) fn folder_name(&self, scope: ResultRefScope) -> String {
         let repository = self.repository.to_string();
-        let git_ref = (scope == ResultScope::OneRef).then_some(&self.git_ref);
+        let git_ref = (scope == ResultRefScope::OneRef).then_some(&self.git_ref);
         let rest = serde_json::json!([
             repository,
             self.source_uri,

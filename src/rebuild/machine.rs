@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use super::flake_build::{FlakeBuild, SecondBuildResult};
 use super::id_mapping::IdMapping;
-use super::job::ResultScope;
+use super::job::ResultRefScope;
 use super::mirror::GitMirror;
 use super::nix::NixSettings;
 use super::output::{BuildFolder, force_remove_folder};
@@ -96,10 +96,10 @@ impl BuildMachine {
     }
 
     /// The git refs for which the result of one build is valid.
-    pub(crate) fn result_scope(&self) -> ResultScope {
+    pub(crate) fn result_scope(&self) -> ResultRefScope {
         match self.recipe {
-            BuildRecipe::Flake(..) => ResultScope::AllRefs,
-            BuildRecipe::Command(_) => ResultScope::OneRef,
+            BuildRecipe::Flake(..) => ResultRefScope::AllRefs,
+            BuildRecipe::Command(_) => ResultRefScope::OneRef,
         }
     }
 

@@ -16,12 +16,12 @@ use crate::files;
 /// The jobs that still need a build.
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "mediaType")]
-pub(crate) enum WorkList {
+pub(crate) enum RebuildWorkList {
     #[serde(rename = "application/vnd.quorate.rebuild-work.v1+json")]
     V1 { jobs: Vec<RebuildJob> },
 }
 
-impl WorkList {
+impl RebuildWorkList {
     /// Writes the list. A build may have replaced the file, or anything in the folder `builds`, with a link to a file of
     /// the signing half. Such links are not followed.
     pub(crate) fn write(&self, path: &Path, builds: &Path) -> Result<(), Error> {

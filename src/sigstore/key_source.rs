@@ -43,7 +43,8 @@ impl KeySource {
 
     /// Whether the user passed a private key instead of a file name.
     pub fn is_inline_key(&self) -> bool {
-        self.missing_file_name().is_some_and(|text| pem::restore_pem(text, "KEY").contains("-----BEGIN"))
+        self.missing_file_name()
+            .is_some_and(|text| pem::normalize_pem_block(text, "KEY").contains("-----BEGIN"))
     }
 
     /// The file name, if no such file exists.

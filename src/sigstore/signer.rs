@@ -82,7 +82,7 @@ impl KeyPair {
                 .caused_by(error)
                 .hint("`--key` takes a key file, or `env:NAME` for a variable")
         })?;
-        let text = pem::restore_pem(&text, PKCS8_LABEL);
+        let text = pem::normalize_pem_block(&text, PKCS8_LABEL);
         let refused = |why: &str| {
             Error::invalid_request(format!("the key `{source}` cannot be used: {why}"))
                 .hint("`quorate key generate` creates a key; `openssl pkcs8 -topk8` converts other formats")

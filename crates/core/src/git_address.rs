@@ -39,7 +39,7 @@ impl GitHost {
         };
         let is_valid = match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')) {
             Some(address) => address.parse::<core::net::Ipv6Addr>().is_ok(),
-            None => has_only_allowed_characters(name, "._-"),
+            None => is_alphanumeric_or_allowed(name, "._-"),
         };
         if is_valid { Ok(Self { name: name.to_ascii_lowercase(), port }) } else { Err(GitAddressError::Host) }
     }
@@ -103,7 +103,7 @@ impl GitServer {
             authority.split_once('@').map_or((None, authority), |(login, host)| (Some(login), host));
         // For ssh, git decodes `%` before it looks for the host.
         let allowed_signs = if scheme.is_web() { "._-~+=!*$&,;:%" } else { "._-+" };
-        if login.is_some_and(|login| !has_only_allowed_characters(login, allowed_signs)) {
+        if login.is_some_and(|login| !is_alphanumeric_or_allowed(login, allowed_signs)) {
             return Err(GitAddressError::Host);
         }
         Ok(Self { scheme, login: login.map(str::to_owned), host: GitHost::parse(host)? })
@@ -219,7 +219,7 @@ impl fmt::Debug for GitAddress {
 }
 
 /// Whether a text has only letters, digits and `allowed_signs`, and is not an option.
-fn has_only_allowed_characters(text: &str, allowed_signs: &str) -> bool {
+fn is_alphanumeric_or_allowed(text: &str, allowed_signs: &str) -> bool {
     !text.is_empty()
         && !text.starts_with('-')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || allowed_signs.contains(c))

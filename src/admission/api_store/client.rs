@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::entry::{CacheEntry, TRUSTED_ROOTS_ENTRY};
+use super::entry::{TRUSTED_ROOTS_ENTRY, VoteStoreObject};
 use crate::admission::server::ServerIdentity;
 use crate::admission::tuf_archive::TufCacheArchive;
 use crate::error::Error;
@@ -78,23 +78,23 @@ impl KubernetesVoteStore {
     }
 
     /// The TUF repositories in an entry. There are none unless a replica wrote it.
-    pub(super) fn decode_roots(&self, entry: Option<&CacheEntry>) -> TufCacheArchive {
+    pub(super) fn decode_roots(&self, entry: Option<&VoteStoreObject>) -> TufCacheArchive {
         let content = entry
             .filter(|entry| entry.is_authentic(&self.identity.current_key()))
-            .and_then(CacheEntry::decode_content);
+            .and_then(VoteStoreObject::decode_content);
         content.and_then(|content| serde_json::from_slice(&content).ok()).unwrap_or_default()
     }
 
-    pub(super) async fn fetch_entry(&self, name: &str) -> Result<Option<CacheEntry>, ApiStoreError> {
+    pub(super) async fn fetch_entry(&self, name: &str) -> Result<Option<VoteStoreObject>, ApiStoreError> {
         with_request_timeout(self.client.get(&self.entries, name)).await
     }
 
     /// Writes `entry` if the store still has `replaced`. Returns `None` if another replica was faster.
     pub(super) async fn write_entry(
         &self,
-        mut entry: CacheEntry,
-        replaced: Option<&CacheEntry>,
-    ) -> Result<Option<CacheEntry>, ApiStoreError> {
+        mut entry: VoteStoreObject,
+        replaced: Option<&VoteStoreObject>,
+    ) -> Result<Option<VoteStoreObject>, ApiStoreError> {
         let written = if let Some(replaced) = replaced {
             entry.metadata.resource_version.clone_from(&replaced.metadata.resource_version);
             with_request_timeout(self.client.update(&self.entries, &entry.metadata.name, &entry)).await

@@ -22,10 +22,10 @@ pub(super) const TRUSTED_ROOTS_ENTRY: &str = "trusted-roots";
 /// The name of an image's entry is this prefix and the hash of its reference.
 const IMAGE_ENTRY_PREFIX: &str = "image-";
 
-/// An object of the store.
+/// An object of the store, of the kind `CacheEntry`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct CacheEntry {
+pub(super) struct VoteStoreObject {
     api_version: String,
     kind: String,
     pub(super) metadata: ObjectMetadata,
@@ -59,7 +59,7 @@ pub(super) fn parse_image_key(name: &str) -> Option<Digest> {
     Digest::from_hex(name.strip_prefix(IMAGE_ENTRY_PREFIX)?).ok()
 }
 
-impl CacheEntry {
+impl VoteStoreObject {
     /// Creates and signs an entry.
     pub(super) fn new(
         name: &str,
@@ -142,14 +142,14 @@ mod tests {
         let [own, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let key = issue_key(own.path(), "quorate.quorate.svc");
         let signed_entry = |content: &[u8], key: &ReplicaKey| {
-            CacheEntry::new("a", String::new(), content, true, key).unwrap()
+            VoteStoreObject::new("a", String::new(), content, true, key).unwrap()
         };
         let entry = signed_entry(b"votes", &key);
         assert_eq!(entry.decode_content().unwrap(), b"votes");
         assert!(entry.is_authentic(&key));
         assert!(entry.is_authentic(&issue_key(own.path(), "quorate.quorate.svc")), "after a renewal");
 
-        let changed = |change: &dyn Fn(&mut CacheEntry)| {
+        let changed = |change: &dyn Fn(&mut VoteStoreObject)| {
             let mut entry = entry.clone();
             change(&mut entry);
             entry

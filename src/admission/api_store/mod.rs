@@ -38,7 +38,7 @@ use crate::kubernetes::{KubernetesError, WatchEvent, WatchStream};
 use crate::oci::{Digest, Reference};
 pub(super) use client::KubernetesVoteStore;
 use client::{ApiStoreError, with_request_timeout};
-use entry::{CacheEntry, MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, image_entry_name, parse_image_key};
+use entry::{MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key};
 use retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 
 /// The most images in the store. Their size has the same limit as the folder of a replica.
@@ -202,7 +202,7 @@ impl VoteStoreSync {
     async fn import_all_entries(&mut self) -> Result<String, ApiStoreError> {
         let (mut listed, mut continue_token) = (HashSet::new(), None);
         let version = loop {
-            let request = self.store.client.list_page::<CacheEntry>(
+            let request = self.store.client.list_page::<VoteStoreObject>(
                 &self.store.entries,
                 ENTRIES_PER_PAGE,
                 continue_token.as_deref(),
@@ -224,7 +224,7 @@ impl VoteStoreSync {
         Ok(version)
     }
 
-    fn apply_event(&mut self, event: WatchEvent<CacheEntry>) {
+    fn apply_event(&mut self, event: WatchEvent<VoteStoreObject>) {
         let entry = match event {
             WatchEvent::Bookmark(version) => {
                 self.watch_version = Some(version);
@@ -251,7 +251,7 @@ impl VoteStoreSync {
     }
 
     /// Imports an entry, unless this version of it is known.
-    fn apply_change(&mut self, entry: &CacheEntry) {
+    fn apply_change(&mut self, entry: &VoteStoreObject) {
         let Some(key) = parse_image_key(&entry.metadata.name) else { return };
         if self
             .stored_images
@@ -264,7 +264,7 @@ impl VoteStoreSync {
     }
 
     /// Adds the votes of an entry to the folder. Returns them if a replica wrote the entry.
-    fn import_entry(&mut self, key: Digest, entry: &CacheEntry) -> Result<Option<SharedVotes>, Error> {
+    fn import_entry(&mut self, key: Digest, entry: &VoteStoreObject) -> Result<Option<SharedVotes>, Error> {
         let content = entry.decode_content().unwrap_or_default();
         let kept = KeptVotes::parse(&content).ok().filter(|kept| hash_reference(&kept.about.image()) == key);
         let (rules, has_dissent) = (self.webhook.guard.rules(), entry.claims_dissent());
@@ -401,13 +401,13 @@ impl VoteStoreSync {
         &self,
         key: Digest,
         mut votes: SharedVotes,
-    ) -> Result<Option<(CacheEntry, SharedVotes)>, Error> {
+    ) -> Result<Option<(VoteStoreObject, SharedVotes)>, Error> {
         let image = votes.kept.about.image();
         let too_large =
             || Error::undecided(format!("the votes on `{image}` are too large for the Kubernetes API"));
         let encode = |votes: &SharedVotes| {
             let content = votes.kept.to_bytes().map_err(|error| too_large().caused_by(error))?;
-            CacheEntry::new(
+            VoteStoreObject::new(
                 &image_entry_name(key),
                 image.to_string(),
                 &content,
@@ -455,7 +455,7 @@ impl VoteStoreSync {
         self.has_stored_roots = merged == stored || {
             // Serializing strings and numbers cannot fail.
             let content = serde_json::to_vec(&merged).unwrap_or_default();
-            let entry = CacheEntry::new(
+            let entry = VoteStoreObject::new(
                 TRUSTED_ROOTS_ENTRY,
                 "trusted roots".to_owned(),
                 &content,

@@ -36,7 +36,7 @@ use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;
 use crate::rebuild::state::StateFolder;
 use crate::rebuild::unwritable_path_error;
-use crate::rebuild::work_list::WorkList;
+use crate::rebuild::work_list::RebuildWorkList;
 use crate::registry::{Access, Registry};
 use crate::report::RenderReport as _;
 use crate::report::rebuild::RebuildReport;
@@ -267,7 +267,7 @@ impl RebuildArgs {
         };
         let (report, jobs) = rebuild.run(folder).await?;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
-            WorkList::V1 { jobs }.write(path, builds)?;
+            RebuildWorkList::V1 { jobs }.write(path, builds)?;
         }
         let (notified, metrics) =
             (self.notify_of_new_findings(&report, folder, session).await, report.render_metrics());
@@ -429,7 +429,7 @@ fn unknown_builder_error() -> Error {
 }
 
 fn read_jobs(path: &Path) -> Result<Vec<RebuildJob>, Error> {
-    let WorkList::V1 { jobs } = serde_json::from_slice(&read_option_file(path)?).map_err(|error| {
+    let RebuildWorkList::V1 { jobs } = serde_json::from_slice(&read_option_file(path)?).map_err(|error| {
         Error::invalid_request(format!("`{}` is not a list of builds", format_path(path)))
             .caused_by(error)
             .hint("write it with `--sign-only DIR --work FILE`")

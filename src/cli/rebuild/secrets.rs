@@ -77,6 +77,6 @@ fn is_signing_variable(name: &str) -> bool {
 /// Whether `text`, the content of `source`, is a private key in a form that `--key` reads. Keys that are encrypted or of
 /// another type also count.
 fn is_private_key(source: &KeySource, text: &str) -> bool {
-    pem::restore_pem(text, "KEY").matches(PEM_PRIVATE_KEY_MARKER).count() >= 2
+    pem::normalize_pem_block(text, "KEY").matches(PEM_PRIVATE_KEY_MARKER).count() >= 2
         || KeyPair::load(source, "").is_ok()
 }

@@ -43,7 +43,7 @@ pub(super) async fn choose_compressed_form(
         outgoing = outgoing.compress(&compression, None).await?;
     }
     if let Some(ExistingTaggedImage { destination, manifest, .. }) =
-        search.choose_tagged(tagged, &outgoing).await
+        search.find_image_with_same_content(tagged, &outgoing).await
     {
         let is_own = manifest == outgoing.manifest;
         return Ok(if is_own {
@@ -129,7 +129,7 @@ impl<'a> ExistingImageSearch<'a> {
     }
 
     /// The first of `images` with the configuration of `outgoing`, and with the layers that it names.
-    async fn choose_tagged(
+    async fn find_image_with_same_content(
         &self,
         mut images: Vec<ExistingTaggedImage<'a>>,
         outgoing: &OutgoingImage,

@@ -4,7 +4,7 @@ use super::RebuildRun;
 use crate::attestation::BuildContent;
 use crate::clock;
 use crate::error::{Error, ErrorKind};
-use crate::rebuild::job::{RebuildJob, ResultScope};
+use crate::rebuild::job::{RebuildJob, ResultRefScope};
 use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
 use crate::rebuild::mirror::GitMirror;
 use crate::rebuild::output::{BuildFolder, BuildResult};
@@ -107,7 +107,7 @@ impl RebuildRun<'_> {
     /// know the recipe.
     pub(super) fn build_id(&self, job: &RebuildJob) -> String {
         let machine = self.machine.as_ref().filter(|_| self.sign.is_some());
-        job.id(machine.map_or(ResultScope::OneRef, BuildMachine::result_scope))
+        job.folder_name(machine.map_or(ResultRefScope::OneRef, BuildMachine::result_scope))
     }
 
     fn build_folder(&self, job: &RebuildJob, build_number: usize) -> BuildFolder {

@@ -7,7 +7,8 @@ use crate::attestation::summary::SUMMARY_V1;
 use crate::oci::NixSystem;
 use crate::project::{
     BUILDER_KEY_SECRET, BUILDKIT_VERSION, DerivedSetting, ExistingBuild, ExistingCiJobs, Forge,
-    LatestTagState, LinkedSources, POLICY_PATH, ProjectSettings, PushingLineKind, SIGNING_RUNNER_LABEL,
+    LatestTagState, POLICY_PATH, ProjectSettings, PushingLineKind, SIGNING_RUNNER_LABEL,
+    SubmodulesAndLfsFiles,
 };
 use crate::report::style::push_line_wrapped_at;
 use crate::text::to_printable_line;
@@ -37,7 +38,7 @@ pub(crate) struct InitAdvice<'a> {
     pub(crate) project: &'a ProjectSettings,
     pub(crate) settings: &'a [DerivedSettingRow],
     pub(crate) old_jobs: &'a ExistingCiJobs,
-    pub(crate) linked_sources: &'a LinkedSources,
+    pub(crate) linked_sources: &'a SubmodulesAndLfsFiles,
     /// Whether `init` writes the script that runs BuildKit.
     pub(crate) has_new_script: bool,
     pub(crate) latest: LatestTagState,
@@ -233,7 +234,7 @@ impl InitAdvice<'_> {
 
     /// The step for a project with submodules or LFS files, if the user may have to act.
     fn describe_linked_sources(&self) -> Option<AdviceParagraph> {
-        let LinkedSources { has_submodules, has_lfs_files, .. } = *self.linked_sources;
+        let SubmodulesAndLfsFiles { has_submodules, has_lfs_files, .. } = *self.linked_sources;
         match self.project.build_command() {
             Some(_) if has_submodules => Some(AdviceParagraph::new(
                 "the jobs fetch all submodules. If a submodule is private, add the secret PULL_LOGIN, with a read-only login \

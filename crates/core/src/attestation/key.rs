@@ -59,7 +59,7 @@ impl PublicKey {
     /// Reads a key that a user supplies: a PEM `PUBLIC KEY` block, base64 of it, or only its body. Secret
     /// stores and cloud consoles make such forms.
     pub fn from_text(text: &str) -> Result<Self, PublicKeyError> {
-        Self::from_pem(&pem::restore_pem(text, "PUBLIC KEY"))
+        Self::from_pem(&pem::normalize_pem_block(text, "PUBLIC KEY"))
     }
 
     /// Reads a PEM `PUBLIC KEY` block (RFC 7468). Text around the block is ignored.

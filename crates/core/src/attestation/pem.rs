@@ -22,7 +22,7 @@ const LINE_WIDTH: usize = 64;
 /// - base64 of a PEM block
 /// - only the body of a PEM block, which becomes a block with this `label`, such as `PUBLIC KEY`
 #[doc(hidden)]
-pub fn restore_pem<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
+pub fn normalize_pem_block<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
     let unquoted = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\''));
     if unquoted.contains(BEGIN_MARKER) {
         return normalize_pem(unquoted).into();
@@ -113,7 +113,7 @@ mod tests {
     }
 
     fn restore_and_decode(text: &str) -> Option<Vec<u8>> {
-        let pem = restore_pem(text, LABEL);
+        let pem = normalize_pem_block(text, LABEL);
         let base64 =
             pem.split_once("-----BEGIN PUBLIC KEY-----\n")?.1.split_once("\n-----END PUBLIC KEY-----")?.0;
         STANDARD.decode(base64.replace('\n', "")).ok()
@@ -160,7 +160,7 @@ mod tests {
             encode_pem_block(LABEL, &sample_key_der()),
             encode_pem_block("PRIVATE KEY", &sample_key_der())
         );
-        assert_eq!(restore_pem(&STANDARD.encode(&two), LABEL).matches(BEGIN_MARKER).count(), 2);
+        assert_eq!(normalize_pem_block(&STANDARD.encode(&two), LABEL).matches(BEGIN_MARKER).count(), 2);
     }
 
     #[test]
@@ -181,7 +181,7 @@ mod tests {
 
         #[test]
         fn no_block_is_lost(any in "((-----BEGIN [AB]-----)|(-----END [AB]-----)|[ \n:a-zA-Z]|\\\\n){0,20}x") {
-            let (before, after) = (any.matches(BEGIN_MARKER).count(), restore_pem(&any, LABEL));
+            let (before, after) = (any.matches(BEGIN_MARKER).count(), normalize_pem_block(&any, LABEL));
             prop_assert!(after.matches(BEGIN_MARKER).count() >= before, "{after:?}");
         }
 

@@ -263,7 +263,7 @@ impl ChangedPackages {
             for (path, entry) in listings[side].entries_with_prefix(&prefix) {
                 if separator == ':' || !path[prefix.len()..].contains('.') {
                     self.trees.insert(path.to_owned(), change);
-                    self.add_record(side, entry, change);
+                    self.add_paths_of_package(side, entry, change);
                 }
             }
         }
@@ -291,7 +291,7 @@ impl ChangedPackages {
             for (side, path) in [our_path, their_path].into_iter().enumerate() {
                 self.trees.insert((*path).to_owned(), change);
                 if let Some(record) = listings[side].get(&format!("{path}/RECORD")) {
-                    has_record |= self.add_record(side, record, change);
+                    has_record |= self.add_paths_of_package(side, record, change);
                 }
             }
             if ending.ends_with("-info") && !has_record {
@@ -311,7 +311,7 @@ impl ChangedPackages {
     }
 
     /// Adds the paths in a record, and returns whether it has any.
-    fn add_record(&mut self, side: usize, entry: &ListedEntry, change: usize) -> bool {
+    fn add_paths_of_package(&mut self, side: usize, entry: &ListedEntry, change: usize) -> bool {
         let package = record_of(entry).and_then(|record| record.packages.first());
         let paths = package.map_or(&[][..], |package| &package.paths);
         self.add_paths(side, paths, change);

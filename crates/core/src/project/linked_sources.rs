@@ -8,7 +8,7 @@ use crate::attestation::to_source_uri;
 /// The submodules and LFS files of a project, according to the files at the top of its checkout.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LinkedSources {
+pub struct SubmodulesAndLfsFiles {
     /// Whether the project has submodules.
     pub has_submodules: bool,
     /// Whether the project has LFS files.
@@ -17,7 +17,7 @@ pub struct LinkedSources {
     pub other_hosts: BTreeSet<String>,
 }
 
-impl LinkedSources {
+impl SubmodulesAndLfsFiles {
     /// Reads the settings of git. `read_file` returns the text of a file in the checkout.
     pub fn find(home: &ForgeRepository, read_file: impl Fn(&str) -> Option<String>) -> Self {
         let [modules, lfs_settings, attributes] =
@@ -64,9 +64,10 @@ mod tests {
         ];
         let modules = urls.map(|url| format!("[submodule \"a\"]\n\turl = {url}\n")).concat();
         let home = "https://github.com/acme/app".parse().unwrap();
-        let found = LinkedSources::find(&home, |path| (path == ".gitmodules").then(|| modules.clone()));
+        let found =
+            SubmodulesAndLfsFiles::find(&home, |path| (path == ".gitmodules").then(|| modules.clone()));
         assert!(found.has_submodules && !found.has_lfs_files);
         assert_eq!(Vec::from_iter(found.other_hosts), ["code.example", "git.example:8443"]);
-        assert_eq!(LinkedSources::find(&home, |_| None), LinkedSources::default());
+        assert_eq!(SubmodulesAndLfsFiles::find(&home, |_| None), SubmodulesAndLfsFiles::default());
     }
 }

@@ -27,7 +27,7 @@ pub use flake::find_image_package;
 pub use flake::{FlakeImage, find_flake_images};
 pub use home::{ForgeRepository, ForgeRepositoryError};
 #[doc(hidden)]
-pub use linked_sources::LinkedSources;
+pub use linked_sources::SubmodulesAndLfsFiles;
 pub use pieces::{FlakePackage, FlakePackageError, WorkflowSource, WorkflowSourceError};
 #[doc(hidden)]
 pub use release_tags::GitTagFormat;
@@ -254,7 +254,7 @@ impl ProjectSettings {
         workflow_source: WorkflowSource,
         extras: OptionalProjectSettings,
     ) -> Result<Self, ProjectError> {
-        Self::from_settings(
+        Self::from_required_settings(
             RequiredSettings { forge, home: repository, image, systems, package },
             Some(workflow_source),
             extras,
@@ -263,7 +263,7 @@ impl ProjectSettings {
 
     /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
     #[doc(hidden)]
-    pub fn from_settings(
+    pub fn from_required_settings(
         RequiredSettings { forge, home, image, systems, package }: RequiredSettings,
         pieces: Option<WorkflowSource>,
         extras: OptionalProjectSettings,

@@ -99,7 +99,9 @@ impl<'a> CiJobReader<'a> {
     fn find_tool_reader(word: &str) -> Option<ToolCommandReader<'a>> {
         Some(match word.rsplit(['/', '#']).next()? {
             "docker" | "podman" | "buildah" | "nerdctl" if !word.starts_with('.') => Self::read_docker,
-            "skopeo" | "crane" | "gcrane" | "regctl" | "oras" | "manifest-tool" => Self::read_registry_client,
+            "skopeo" | "crane" | "gcrane" | "regctl" | "oras" | "manifest-tool" => {
+                Self::read_registry_tool_command
+            }
             "executor" if word.contains("kaniko") => Self::read_kaniko,
             "buildctl" | "buildctl-daemonless.sh" => Self::read_buildctl,
             "ko" => Self::read_ko,
@@ -200,7 +202,7 @@ impl<'a> CiJobReader<'a> {
     }
 
     /// Reads skopeo, crane, regctl, oras and manifest-tool.
-    fn read_registry_client(&mut self, line: usize, mut arguments: ToolArguments) {
+    fn read_registry_tool_command(&mut self, line: usize, mut arguments: ToolArguments) {
         if arguments.take_subcommand(&["push from-args", "push from-spec", "index append"]) {
             self.record_multi_platform_hint(line);
             self.add_platforms(&arguments.option_values(&["--platforms"]));
