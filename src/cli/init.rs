@@ -130,7 +130,7 @@ impl CliCommand for InitArgs {
         let top = &detected.checkout.top;
         let (forge, answers) = self.ask_for_missing(&detected, session).await?;
         let settings = self.derive_settings(forge, &detected, &answers, session).await?;
-        let (public_key, new_key) = self.choose_key(forge, &detected, &answers)?;
+        let (public_key, new_key) = self.choose_ci_builder_key(forge, &detected, &answers)?;
         let origin = if self.pieces.is_some() { None } else { find_installation_origin().await };
         let extras = OptionalProjectSettings {
             key: public_key,
@@ -333,7 +333,7 @@ impl InitArgs {
     }
 
     /// The public key of the jobs, if they need one, and its private key if `init` creates it.
-    fn choose_key(
+    fn choose_ci_builder_key(
         &self,
         forge: Forge,
         detected: &DetectedProject,

@@ -214,7 +214,7 @@ impl ServiceClient {
     async fn send_with_retries(
         &self,
         url: &Url,
-        limit: usize,
+        max_body_bytes: usize,
         request: impl Fn(&Client) -> RequestBuilder,
     ) -> Result<ServiceResponse, ServiceFailure> {
         let route = ConnectionRoute::for_user_named_host(url.host_str().unwrap_or_default());
@@ -222,7 +222,7 @@ impl ServiceClient {
         let client = client
             .map_err(|error| ServiceFailure { kind: ServiceFailureKind::Unreachable, error: error.into() })?;
         // Boxed to keep the futures of all callers small.
-        let attempt = |_| Box::pin(send_once(request(&client), url, limit));
+        let attempt = |_| Box::pin(send_once(request(&client), url, max_body_bytes));
         let timeout = || {
             let message = format!("no answer from {}: the time of the run is over", redact_url(url));
             ServiceFailure {

@@ -160,7 +160,7 @@ impl BuildOutput {
     }
 
     /// Whether the build result is a script, such as the result of `streamLayeredImage`.
-    pub(crate) fn is_program(&self) -> bool {
+    pub(crate) fn is_image_script(&self) -> bool {
         matches!(self.detect_format(), Ok(BuildOutputFormat::Script))
     }
 
@@ -170,7 +170,7 @@ impl BuildOutput {
         if let Some(hint) = skopeo_dir_hint(self.path()) {
             return error.hint(hint);
         }
-        if self.is_program() {
+        if self.is_image_script() {
             return error.hint(
                 "it is a program: if it prints an image, write its output to a file and name that with `--built-image`",
             );

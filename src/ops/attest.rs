@@ -33,7 +33,7 @@ use crate::registry::{CollectedBundles, RawManifest, Registry};
 use crate::report::attest::{
     AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport, UnfinishedVote,
 };
-use crate::sigstore::pending_bundle::PendingBundle;
+use crate::sigstore::pending_bundle::PendingBundleFile;
 
 /// The builds to attest, and where their votes go.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
@@ -468,7 +468,7 @@ fn verify_new_bundle(
 }
 
 /// Adds the place of a signed vote to the hint of an error, if the vote was stored.
-fn add_pending_vote_hint(error: Error, pending: &PendingBundle) -> Error {
+fn add_pending_vote_hint(error: Error, pending: &PendingBundleFile) -> Error {
     let Some(path) = pending.path() else { return error };
     let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
     error.hint(format!(
@@ -624,11 +624,11 @@ fn find_unfinished_bundle(
     may_sign: &AcceptedSigner,
     prepared: &PreparedVote,
     log_count: usize,
-) -> (PendingBundle, Option<EarlierSignedBundle>) {
+) -> (PendingBundleFile, Option<EarlierSignedBundle>) {
     let expected = strip_run_details(&prepared.statement);
     let name = format!("{may_sign}\n{}\n{:?}\n", request.store, expected.1).into_bytes();
     let pending =
-        PendingBundle::new(&Digest::of(&[name, expected.0.to_payload().unwrap_or_default()].concat()));
+        PendingBundleFile::new(&Digest::of(&[name, expected.0.to_payload().unwrap_or_default()].concat()));
     let parse_if_matching = |bytes: Vec<u8>| {
         // A run that was killed may have attached it.
         let is_new = !prepared.attached_votes.bundles.contains(&bytes);

@@ -264,7 +264,7 @@ async fn compare_layers(
     let mut comparison = diagnosis.compare_layers(pair);
     let list =
         |side: usize, selection| images[side].list_layers(registry, pair.layers[side].clone(), selection);
-    while let Some(selection) = comparison.next_window() {
+    while let Some(selection) = comparison.next_path_batch() {
         let Some(one) = list(0, selection).await? else {
             let ours = format!("{ours}, which is not in the registry");
             return Ok(vec![BuildDifference { cause: DifferenceCauseCode::Unknown, at: name, ours, theirs }]);
@@ -273,7 +273,7 @@ async fn compare_layers(
             let theirs = format!("{theirs}, which is not in the registry");
             return Ok(vec![BuildDifference { cause: DifferenceCauseCode::Unknown, at: name, ours, theirs }]);
         };
-        comparison.add_window([&one, &other]);
+        comparison.add_path_batch([&one, &other]);
     }
     while let Some((side, layers, selection)) = comparison.next_lookup() {
         // Without the lower layers, the entries stay unexplained.

@@ -18,7 +18,7 @@ use crate::policy::{Approval, Builder, Candidate, Policy};
 use crate::reason::Reason;
 use crate::registry::CollectedBundles;
 use crate::report::promote::PromotionRecordOutcome;
-use crate::sigstore::pending_bundle::PendingBundle;
+use crate::sigstore::pending_bundle::PendingBundleFile;
 
 /// The slot of the record in registries without the referrers API.
 const RECORD_SLOT: &str = "record";
@@ -93,7 +93,7 @@ pub(super) async fn sign_and_attach_record(
         let (record, bundle) = signing
             .sign_and_log(
                 summary.to_payload(),
-                &PendingBundle::default(),
+                &PendingBundleFile::default(),
                 None,
                 VerifiedPromotionRecord::verify,
             )

@@ -21,7 +21,7 @@ use crate::registry::{BundleLocation, Registry};
 use crate::report::attest::AttachedBundleReport;
 use crate::sigstore::fulcio::{CertifiedKey, KeylessSigner};
 use crate::sigstore::log::{LogSubmission, RekorLog};
-use crate::sigstore::pending_bundle::PendingBundle;
+use crate::sigstore::pending_bundle::PendingBundleFile;
 use crate::sigstore::program::SigningProgram;
 use crate::sigstore::signer::KeyPair;
 use crate::sigstore::signing_config::SigningServices;
@@ -102,7 +102,7 @@ impl SigningSetup<'_> {
     pub(super) async fn sign_and_log<T>(
         &self,
         payload: Result<Vec<u8>, serde_json::Error>,
-        pending: &PendingBundle,
+        pending: &PendingBundleFile,
         mut earlier_bundle: Option<sigstore_types::Bundle>,
         verify_bundle: impl Fn(&[u8], &AcceptedSigner, &SigstoreTrust) -> Result<T, (Reason, String)>,
     ) -> Result<(T, Vec<u8>), Error> {
@@ -189,7 +189,7 @@ impl SigningSetup<'_> {
         &self,
         key: &SigningKey<'_>,
         mut bundle: sigstore_types::Bundle,
-        pending: &PendingBundle,
+        pending: &PendingBundleFile,
     ) -> Result<Option<sigstore_types::Bundle>, Error> {
         let SignatureContent::DsseEnvelope(envelope) = bundle.content.clone() else { return Ok(None) };
         pending.write(&serialize_bundle(&bundle)?);

@@ -6,7 +6,7 @@ use tokio::process::Command;
 
 use super::build_log::read_log_tail;
 use super::nix::{NO_FLAKE_HINT, NixSettings, nix_command, nix_store_command};
-use super::nix_store::{DerivationClosure, check_closure_origin, has_known_outputs};
+use super::nix_store::{DerivationClosure, check_closure_origin, has_input_addressed_outputs};
 use super::output::BuildFolder;
 use super::programs::{run_for_text, run_logged};
 use super::sandbox::Sandbox;
@@ -76,7 +76,7 @@ impl FlakeBuild<'_> {
             return Ok(SecondBuildResult::Impossible);
         }
         for last in &derivations {
-            if !has_known_outputs(last).await {
+            if !has_input_addressed_outputs(last).await {
                 return Ok(SecondBuildResult::Impossible);
             }
             for step in DerivationClosure::query(last).await?.locally_built_derivations(self.nix).await? {

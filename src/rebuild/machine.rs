@@ -225,7 +225,7 @@ impl BuildMachine {
                         SecondBuildResult::Impossible => return folder.mark_not_repeatable(),
                     },
                 };
-                let is_program = BuildOutput::Path(stored.clone()).is_program();
+                let is_program = BuildOutput::Path(stored.clone()).is_image_script();
                 let copy = if is_program { folder.program_path() } else { folder.image_path() };
                 run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
                 if is_program { self.run_image_program(&stored, folder).await } else { Ok(()) }

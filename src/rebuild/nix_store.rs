@@ -71,7 +71,7 @@ impl DerivationClosure {
 
 /// Whether the output paths of a derivation follow from its inputs. They do not if it depends on a content-addressed
 /// derivation, whose output cannot be told from an output with a fixed hash.
-pub(super) async fn has_known_outputs(derivation: &str) -> bool {
+pub(super) async fn has_input_addressed_outputs(derivation: &str) -> bool {
     run_for_text(nix_store_command(None).args(["--query", "--outputs", derivation])).await.is_ok()
 }
 

@@ -8,9 +8,9 @@ use crate::oci::Digest;
 
 /// The file of one bundle. `None` if there is no folder for state: then the bundle is not stored.
 #[derive(Debug, Default)]
-pub(crate) struct PendingBundle(Option<PathBuf>);
+pub(crate) struct PendingBundleFile(Option<PathBuf>);
 
-impl PendingBundle {
+impl PendingBundleFile {
     /// The file for the statement with this digest.
     pub(crate) fn new(statement: &Digest) -> Self {
         Self(

@@ -51,12 +51,12 @@ impl SourceCommit {
 fn find_commit(root: &Path, stated_id: Option<&str>) -> Option<SourceCommit> {
     stated_id
         .and_then(SourceCommit::parse)
-        .or_else(|| read_package_commit(root))
+        .or_else(|| read_commit_of_packaged_crate(root))
         .or_else(|| read_checkout_commit(root))
 }
 
 /// Reads the commit that `cargo package` writes into a crate.
-fn read_package_commit(root: &Path) -> Option<SourceCommit> {
+fn read_commit_of_packaged_crate(root: &Path) -> Option<SourceCommit> {
     let json = fs::read_to_string(root.join(".cargo_vcs_info.json")).ok()?;
     let (_, after_key) = json.split_once("\"sha1\"")?;
     SourceCommit::parse(after_key.split('"').nth(1)?)

@@ -30,7 +30,7 @@ fn diagnose(configs: [&[u8]; 2], layers: [&LayerListing; 2]) -> Vec<CauseGroup> 
     let mut diagnosis = DifferenceDiagnosis::new(images, 1);
     for pair in diagnosis.layer_pairs() {
         let mut comparison = diagnosis.compare_layers(&pair);
-        comparison.add_window(layers);
+        comparison.add_path_batch(layers);
         comparison.finish();
     }
     let groups = diagnosis.finish();

@@ -53,7 +53,7 @@ impl PromotionRun<'_> {
         if self.named_tags.is_empty() || self.request.wait.is_some() || self.request.to.is_some() {
             return None;
         }
-        Some(self.read_tags_and_list(image.clone(), &self.named_tags).await)
+        Some(self.fetch_tag_targets_and_tag_list(image.clone(), &self.named_tags).await)
     }
 
     /// Reads the tags of the release, unless they were read `read_early`, and searches for newer releases.
@@ -64,7 +64,7 @@ impl PromotionRun<'_> {
     ) -> Result<CurrentTags, Error> {
         let mut tags = match read_early {
             Some(tags) => tags?,
-            None => self.read_tags_and_list(image.manifest(), &self.release_tags(image)).await?,
+            None => self.fetch_tag_targets_and_tag_list(image.manifest(), &self.release_tags(image)).await?,
         };
         let options = self.request.tag_options();
         self.check_logs_of_kept_releases(image, &mut tags, &options).await?;
@@ -108,7 +108,7 @@ impl PromotionRun<'_> {
             .collect()
     }
 
-    async fn read_tags_and_list(
+    async fn fetch_tag_targets_and_tag_list(
         &self,
         image: RawManifest,
         tags: &[(Tag, TagKind)],

@@ -66,7 +66,7 @@ pub fn archives(ours: &Files, theirs: &Files) -> BuildDifference {
     let mut diagnosis = DifferenceDiagnosis::new(images, 1);
     let found = diagnosis.layer_pairs().first().and_then(|pair| {
         let mut layers = diagnosis.compare_layers(pair);
-        layers.add_window([&ours.0, &theirs.0]);
+        layers.add_path_batch([&ours.0, &theirs.0]);
         layers.finish()
     });
     found.unwrap_or(BuildDifference {

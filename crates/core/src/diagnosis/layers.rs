@@ -1,4 +1,4 @@
-//! Compares the entries of a pair of layers, window by window.
+//! Compares the entries of a pair of layers, batch by batch.
 
 use std::ops::Range;
 
@@ -11,19 +11,19 @@ use super::table::DifferenceCause;
 use crate::oci::difference::{BuildDifference, DifferenceCauseCode, cut_long_value};
 
 /// How often a pair of layers is read at most. It is enough for two million entries with usual paths.
-const MAX_WINDOWS: usize = 32;
+const MAX_BATCHES: usize = 32;
 
 /// The comparison of a pair of layers.
 ///
-/// The caller passes listings to [`Self::add_window`] until [`Self::next_window`] returns `None`, and then answers
+/// The caller passes listings to [`Self::add_path_batch`] until [`Self::next_path_batch`] returns `None`, and then answers
 /// [`Self::next_lookup`].
 #[derive(Debug)]
 pub struct LayerComparison<'a> {
     images: &'a ImagePair<'a>,
     pair: &'a LayerPair,
     groups: &'a mut GroupCollector,
-    next_window: Option<PathSelection>,
-    windows: usize,
+    next_path_batch: Option<PathSelection>,
+    batches: usize,
     /// Entries without a cause so far, by the side that lacks them.
     missing: [Vec<(String, ListedEntry)>; 2],
     most_severe: MostSevere,
@@ -35,17 +35,25 @@ impl<'a> LayerComparison<'a> {
         pair: &'a LayerPair,
         groups: &'a mut GroupCollector,
     ) -> Self {
-        let (next_window, most_severe) = (Some(PathSelection::default()), MostSevere::default());
-        Self { images, pair, groups, next_window, windows: 0, missing: [Vec::new(), Vec::new()], most_severe }
+        let (next_path_batch, most_severe) = (Some(PathSelection::default()), MostSevere::default());
+        Self {
+            images,
+            pair,
+            groups,
+            next_path_batch,
+            batches: 0,
+            missing: [Vec::new(), Vec::new()],
+            most_severe,
+        }
     }
 
     /// The paths to list next. `None` if all were compared, or if the layers have too many entries.
-    pub fn next_window(&self) -> Option<PathSelection> {
-        self.next_window.clone().filter(|_| self.windows < MAX_WINDOWS)
+    pub fn next_path_batch(&self) -> Option<PathSelection> {
+        self.next_path_batch.clone().filter(|_| self.batches < MAX_BATCHES)
     }
 
     /// Compares two listings. The second one was read with the selection of the first one.
-    pub fn add_window(&mut self, listings: [&LayerListing; 2]) {
+    pub fn add_path_batch(&mut self, listings: [&LayerListing; 2]) {
         let rules = EntryRules::new(listings, self.images.has_other_tools());
         let (mut last_path, mut last_folder) = ("", "");
         for pair in pair_entries(listings) {
@@ -83,8 +91,8 @@ impl<'a> LayerComparison<'a> {
         }
         self.compare_order(listings);
         let cut = listings.map(LayerListing::selection).into_iter().find(PathSelection::is_cut);
-        self.next_window = cut.map(|selection| selection.continue_after(last_path));
-        self.windows += 1;
+        self.next_path_batch = cut.map(|selection| selection.continue_after(last_path));
+        self.batches += 1;
     }
 
     fn can_defer(&self, side: usize, path: &str) -> bool {
@@ -124,7 +132,7 @@ impl<'a> LayerComparison<'a> {
             );
             BuildDifference { cause: kind, at: String::new(), ours: text.to_owned(), theirs: text.to_owned() }
         };
-        if self.next_window.is_some() {
+        if self.next_path_batch.is_some() {
             let unknown = add_for_layer(
                 DifferenceCause::Unexplained,
                 DifferenceCauseCode::Unknown,

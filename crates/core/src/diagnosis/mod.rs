@@ -3,7 +3,7 @@
 //! ```text
 //! table                            every cause, with its paths and its fix
 //! history, fields                  the build steps, and the differences between two configurations
-//! listing                          the entries of a layer, in windows of bounded size
+//! listing                          the entries of a layer, in batches of bounded size
 //! content                          what the rules need to know about one file
 //! timeless, go_build, packages     readers of file formats
 //! layers, entries, lower_layers    the cause of each entry that differs

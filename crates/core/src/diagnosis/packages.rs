@@ -43,17 +43,17 @@ struct RecordedPackage {
     name: String,
     version: String,
     #[serde(skip)]
-    paths: Vec<OwnedPath>,
+    paths: Vec<PathOfPackage>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct OwnedPath {
+struct PathOfPackage {
     path_hash: u64,
     /// The first bytes of the SHA-256 of the content, if the record has it.
     content: Option<[u8; 8]>,
 }
 
-impl OwnedPath {
+impl PathOfPackage {
     fn new(path: &str) -> Self {
         Self { path_hash: hash_path(path), content: None }
     }
@@ -88,7 +88,9 @@ impl RecordFormat {
         let mut packages = match self {
             Self::DpkgStatus => parse_paragraphs(&text, "Package: ", "Version: "),
             Self::ApkDatabase => parse_paragraphs(&text, "P:", "V:"),
-            Self::DpkgList => with_paths(text.lines().take(MAX_OWNED_PATHS).map(OwnedPath::new).collect()),
+            Self::DpkgList => {
+                with_paths(text.lines().take(MAX_OWNED_PATHS).map(PathOfPackage::new).collect())
+            }
             Self::PythonRecord => with_paths(parse_python_record(parent_of(parent_of(path)), &text)),
             Self::PackageJson => serde_json::from_str::<RecordedPackage>(&text).into_iter().collect(),
         };
@@ -103,7 +105,7 @@ impl PackageRecord {
         let bytes_of = |package: &RecordedPackage| {
             160 + package.name.len()
                 + package.version.len()
-                + package.paths.capacity() * size_of::<OwnedPath>()
+                + package.paths.capacity() * size_of::<PathOfPackage>()
         };
         self.packages.iter().map(bytes_of).sum()
     }
@@ -119,12 +121,12 @@ fn parse_paragraphs(text: &str, name_key: &str, version_key: &str) -> Vec<Record
         let paths = paragraph.lines().filter_map(|line| match line.split_at_checked(2)? {
             ("F:", name) if name.len() <= MAX_NAME_BYTES => {
                 folder = name;
-                Some(OwnedPath::new(folder))
+                Some(PathOfPackage::new(folder))
             }
-            ("R:", name) => Some(OwnedPath::new(&format!("{folder}/{name}"))),
+            ("R:", name) => Some(PathOfPackage::new(&format!("{folder}/{name}"))),
             _ => None,
         });
-        let paths: Vec<OwnedPath> = paths.take(room).collect();
+        let paths: Vec<PathOfPackage> = paths.take(room).collect();
         room -= paths.len();
         Some(RecordedPackage { name, version, paths })
     };
@@ -132,7 +134,7 @@ fn parse_paragraphs(text: &str, name_key: &str, version_key: &str) -> Vec<Record
 }
 
 /// Reads the lines `PATH,sha256=BASE64,SIZE` of a package in the folder `site`.
-fn parse_python_record(site: &str, text: &str) -> Vec<OwnedPath> {
+fn parse_python_record(site: &str, text: &str) -> Vec<PathOfPackage> {
     let mut paths = Vec::new();
     for line in text.lines().take(MAX_OWNED_PATHS / 2) {
         let mut fields = line.rsplitn(3, ',').skip(1);
@@ -146,7 +148,10 @@ fn parse_python_record(site: &str, text: &str) -> Vec<OwnedPath> {
             let path = format!("{folder}/{file}");
             let hash = hash.strip_prefix("sha256=").and_then(|hash| URL_SAFE_NO_PAD.decode(hash).ok());
             let content = hash.and_then(|hash| hash.first_chunk().copied());
-            paths.extend([OwnedPath { content, ..OwnedPath::new(&path) }, OwnedPath::new(parent_of(&path))]);
+            paths.extend([
+                PathOfPackage { content, ..PathOfPackage::new(&path) },
+                PathOfPackage::new(parent_of(&path)),
+            ]);
         }
     }
     paths
@@ -318,7 +323,7 @@ impl ChangedPackages {
         !paths.is_empty()
     }
 
-    fn add_paths(&mut self, side: usize, paths: &[OwnedPath], change: usize) {
+    fn add_paths(&mut self, side: usize, paths: &[PathOfPackage], change: usize) {
         self.recorded[side].extend(paths.iter().map(|path| (path.path_hash, (change, path.content))));
     }
 

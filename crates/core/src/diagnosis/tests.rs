@@ -66,8 +66,8 @@ fn diagnose_with(images: [(&Value, &[Vec<u8>]); 2], memory: usize, piece: usize)
         while let Some(selection) = next {
             let ours = list_layers(images[0].1, pair.layers[0].clone(), selection, piece);
             let theirs = list_layers(images[1].1, pair.layers[1].clone(), ours.selection(), piece);
-            comparison.add_window([&ours, &theirs]);
-            next = comparison.next_window();
+            comparison.add_path_batch([&ours, &theirs]);
+            next = comparison.next_path_batch();
         }
         while let Some((side, layers, selection)) = comparison.next_lookup() {
             comparison.add_lookup(side, &list_layers(images[side].1, layers, selection, piece));

@@ -17,12 +17,12 @@ use crate::reason::Reason;
 #[derive(Debug, Clone, Default)]
 pub(super) struct CommitSet {
     pub rules: Vec<TagRule>,
-    pub commits: Vec<CommitFacts>,
+    pub commits: Vec<CommitFactsFromVotes>,
 }
 
 /// The facts that votes state about one commit.
 #[derive(Debug, Clone)]
-pub(super) struct CommitFacts {
+pub(super) struct CommitFactsFromVotes {
     pub group: VoteGroup,
     /// Whether the caller accepts this commit. With `--expect-commit`, other commits give the image no tag.
     pub is_expected: bool,
@@ -116,7 +116,7 @@ impl CommitSet {
 
     fn best_position_among<'a>(
         &'a self,
-        commits: impl Iterator<Item = &'a CommitFacts>,
+        commits: impl Iterator<Item = &'a CommitFactsFromVotes>,
         tag: &Tag,
     ) -> Result<ReleasePosition<'a>, TagMismatch> {
         let (index, rule) = self.find_rule_with_index(tag).ok_or(TagMismatch::NoRule)?;
@@ -151,7 +151,7 @@ impl CommitSet {
     }
 
     /// The commits that the caller accepts.
-    pub(super) fn expected_commits(&self) -> impl DoubleEndedIterator<Item = &CommitFacts> {
+    pub(super) fn expected_commits(&self) -> impl DoubleEndedIterator<Item = &CommitFactsFromVotes> {
         self.commits.iter().filter(|commit| commit.is_expected)
     }
 
@@ -186,13 +186,13 @@ impl CommitSet {
 
     fn rules_with_facts<'a>(
         &'a self,
-        commit: &'a CommitFacts,
+        commit: &'a CommitFactsFromVotes,
     ) -> impl Iterator<Item = (&'a TagRule, &'a TagRuleFacts)> {
         self.rules.iter().zip(&commit.facts_by_rule).filter_map(|(rule, facts)| Some((rule, facts.as_ref()?)))
     }
 }
 
-impl CommitFacts {
+impl CommitFactsFromVotes {
     fn facts_for_rule(&self, rule_index: usize) -> Option<&TagRuleFacts> {
         self.facts_by_rule.get(rule_index)?.as_ref()
     }

@@ -294,7 +294,7 @@ mod tests {
     use super::*;
     use crate::policy::RequiredQuorum;
     use crate::policy::approval::ReportedCommit;
-    use crate::policy::commits::{CommitFacts, CommitSet, TagRuleFacts};
+    use crate::policy::commits::{CommitFactsFromVotes, CommitSet, TagRuleFacts};
     use crate::policy::tag::default_tag_rules;
     use crate::policy::version::GitTagTemplate;
     use crate::policy::vote::VoteGroup;
@@ -314,8 +314,12 @@ mod tests {
             nameable_versions: None,
         };
         let by_rule = vec![Some(facts); rules.len()];
-        let commits =
-            vec![CommitFacts { group: group.clone(), is_expected: true, versions, facts_by_rule: by_rule }];
+        let commits = vec![CommitFactsFromVotes {
+            group: group.clone(),
+            is_expected: true,
+            versions,
+            facts_by_rule: by_rule,
+        }];
         Approval {
             repository,
             digest: Digest::of(format!("{version} {sequence}").as_bytes()),

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::approval::Approval;
 use super::candidate::Candidate;
-use super::commits::CommitFacts;
+use super::commits::CommitFactsFromVotes;
 use super::decision::{DecisionInput, ExtraRequirements};
 use super::model::Policy;
 use super::question::{ImageEvidence, ReleaseExpectations};
@@ -142,7 +142,7 @@ fn find_commit_in_tag<'a>(approval: &'a Approval, tag: &'a Tag) -> Option<&'a st
     let voted_commits = || {
         approval.approved_commits.commits.iter().rev().chain(approval.pending_commits.commits.iter().rev())
     };
-    let is_named_by_hash = |commit: &&CommitFacts| {
+    let is_named_by_hash = |commit: &&CommitFactsFromVotes| {
         let mut words = tag.as_str().split(['-', '_', '.']);
         words
             .any(|word| word.len() >= MIN_DIGITS_TO_COMPARE && commit.group.commit.as_str().starts_with(word))
@@ -150,8 +150,9 @@ fn find_commit_in_tag<'a>(approval: &'a Approval, tag: &'a Tag) -> Option<&'a st
     let version = ReleaseVersion::find_in_name(tag.as_str())
         .map(|(_, version)| version)
         .filter(|version| !version.is_release_line());
-    let is_named_by_version =
-        |commit: &&CommitFacts| version.as_ref().is_some_and(|version| commit.versions.contains(version));
+    let is_named_by_version = |commit: &&CommitFactsFromVotes| {
+        version.as_ref().is_some_and(|version| commit.versions.contains(version))
+    };
     let commit = voted_commits().find(is_named_by_hash).or_else(|| voted_commits().find(is_named_by_version));
     let without_votes = || tag.as_str().strip_prefix("git-").filter(|digits| is_commit_hash(digits));
     commit.map(|commit| commit.group.commit.as_str()).or_else(without_votes)
@@ -177,7 +178,7 @@ fn find_awaited_version<'a>(
     named_commit: Option<&str>,
 ) -> Option<AwaitedVotes<'a>> {
     let pending = &approval.pending_commits;
-    let is_needed = |commit: &&CommitFacts| {
+    let is_needed = |commit: &&CommitFactsFromVotes| {
         if !tags.is_empty() {
             let would_fit = |tag: &Tag| pending.position_of_group(&commit.group, tag).is_ok();
             return tags.iter().any(|tag| approval.position_for_tag(tag).is_err() && would_fit(tag));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
 use super::candidate::PlatformImage;
-use super::commits::{CommitFacts, CommitSet, TagRuleFacts};
+use super::commits::{CommitFactsFromVotes, CommitSet, TagRuleFacts};
 use super::model::ImageRule;
 use super::tag::{TagPattern, TagRule};
 use super::tally::{CountedVote, GroupOutcome, JudgedGroup};
@@ -61,11 +61,13 @@ impl CommitFactFinder<'_> {
         let approved = undisputed().filter_map(|JudgedCommit { group, votes, is_expected, .. }| {
             let facts = |(rule, evidence)| self.confirmed_facts(rule, group, votes, evidence);
             let by_rule: Vec<_> = rules.iter().zip(evidence.iter().copied()).map(facts).collect();
-            (votes.outcome == GroupOutcome::Met || by_rule.iter().any(Option::is_some)).then(|| CommitFacts {
-                group: group.clone(),
-                is_expected: *is_expected,
-                versions: self.confirmed_versions(votes, self.release_quorum),
-                facts_by_rule: by_rule,
+            (votes.outcome == GroupOutcome::Met || by_rule.iter().any(Option::is_some)).then(|| {
+                CommitFactsFromVotes {
+                    group: group.clone(),
+                    is_expected: *is_expected,
+                    versions: self.confirmed_versions(votes, self.release_quorum),
+                    facts_by_rule: by_rule,
+                }
             })
         });
         CommitSet { rules: rules.to_vec(), commits: approved.collect() }
@@ -85,7 +87,7 @@ impl CommitFactFinder<'_> {
                 versions: versions.clone(),
                 nameable_versions: (rule.tags == TagPattern::Version).then(|| versions.clone()),
             };
-            (!is_complete).then(|| CommitFacts {
+            (!is_complete).then(|| CommitFactsFromVotes {
                 group: group.clone(),
                 is_expected: *is_expected,
                 facts_by_rule: rules.iter().map(|rule| Some(facts(rule))).collect(),

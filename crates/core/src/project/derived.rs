@@ -52,7 +52,7 @@ impl BuildMethod {
 
 /// The old jobs that release one image.
 #[doc(hidden)]
-pub struct ReleaseJobs<'a> {
+pub struct ExistingReleaseJobs<'a> {
     /// The image, if the old jobs name it.
     image: Option<&'a Repository>,
     /// All jobs that can push the image.
@@ -118,7 +118,7 @@ impl ExistingCiJobs {
     }
 
     /// The jobs that release an image. If no job names this image, each job may be its job.
-    pub fn select_release_jobs<'a>(&'a self, image: Option<&'a Repository>) -> ReleaseJobs<'a> {
+    pub fn select_release_jobs<'a>(&'a self, image: Option<&'a Repository>) -> ExistingReleaseJobs<'a> {
         let names_image = |job: &CiImageJob| {
             job.pushes.iter().any(|push| {
                 push.repository.as_ref().map(last_path_component) == image.map(last_path_component)
@@ -140,11 +140,11 @@ impl ExistingCiJobs {
         let describing_jobs = select(&|job| job.runs_for_git_tags)
             .or_else(|| select(&|job| job.pushes.iter().any(|push| is_release_tag(&push.tag))))
             .unwrap_or_else(|| pushing_jobs.clone());
-        ReleaseJobs { image, pushing_jobs, describing_jobs }
+        ExistingReleaseJobs { image, pushing_jobs, describing_jobs }
     }
 }
 
-impl ReleaseJobs<'_> {
+impl ExistingReleaseJobs<'_> {
     /// The platforms of a release. `published` has the platforms of the current `latest`, if they are known.
     pub fn derive_systems(&self, published: &[Platform]) -> DerivedSetting<Vec<NixSystem>> {
         let mentions = || self.describing_jobs.iter().flat_map(|job| &job.platforms);

@@ -17,7 +17,7 @@ mod workflow;
 #[doc(hidden)]
 pub use build_script::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
 #[doc(hidden)]
-pub use derived::{BuildMethod, DerivedSetting, ReleaseJobs};
+pub use derived::{BuildMethod, DerivedSetting, ExistingReleaseJobs};
 #[doc(hidden)]
 pub use existing::{
     DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, PushingLineKind,
