@@ -146,10 +146,8 @@ impl CliCommand for AttestArgs {
             let policy_builder = policy
                 .as_ref()
                 .and_then(|policy| policy.builders().iter().find(|b| b.has_name_or_id(builder)));
-            let slot = self
-                .slot
-                .clone()
-                .or_else(|| policy_builder.and_then(|builder| builder.slots.first().cloned()));
+            let policy_slot = policy_builder.and_then(|builder| builder.slots.first());
+            let slot = self.slot.as_ref().or(policy_slot).cloned();
             let request = AttestRequest {
                 image: self.image.clone(),
                 builds,
