@@ -22,12 +22,21 @@ pub(super) fn read_log_tail(log: &Path, bytes: u64) -> io::Result<String> {
 
 /// The last lines of a log, safe to print.
 pub(super) fn read_last_lines(log: &Path) -> io::Result<Vec<String>> {
-    let end = read_log_tail(log, SEARCHED_BYTES)?;
+    let end = remove_colors(&read_log_tail(log, SEARCHED_BYTES)?);
     // A progress bar ends its lines with a carriage return.
     let whole = end.lines().filter_map(|line| line.trim_end().rsplit('\r').next());
     let shown = whole.filter(|line| !line.is_empty() && !is_stack_frame(line));
     let mut lines: Vec<String> = shown.map(|line| strip_hidden_chars(&line.replace('\t', "    "))).collect();
     Ok(lines.split_off(lines.len().saturating_sub(MAX_SHOWN_LINES)))
+}
+
+/// Removes the sequences that set colours. Maven prints them even into a file.
+fn remove_colors(text: &str) -> String {
+    let is_parameter = |c: char| c.is_ascii_digit() || c == ';';
+    let mut parts = text.split("\u{1b}[");
+    let first = parts.next();
+    let rest = parts.map(|part| part.trim_start_matches(is_parameter).strip_prefix('m').unwrap_or(part));
+    first.into_iter().chain(rest).collect()
 }
 
 /// The frames of Java and Node.js would push the message of their exception out of the shown lines.
@@ -56,7 +65,10 @@ mod tests {
     #[test]
     fn only_whole_and_printable_lines_are_shown() {
         let frames = "\tat org.example.Main.run(Main.java:1)\n".repeat(50);
-        let log = format!("{}\n10%\r100%\r\n\nError: \u{1b}no file\n{frames}", "x".repeat(40_000));
+        let log = format!(
+            "{}\n10%\r100%\r\n\n\u{1b}[1;31mError: \u{1b}no file\n\u{1b}[0m\n{frames}",
+            "x".repeat(40_000)
+        );
         assert_eq!(last_lines(&log), ["100%", "Error: no file"]);
         let numbers: Vec<String> = (0..30).map(|number| number.to_string()).collect();
         assert_eq!(last_lines(&numbers.join("\n")), numbers[10..]);
