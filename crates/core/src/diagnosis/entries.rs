@@ -262,13 +262,12 @@ impl<'a> EntryRules<'a> {
                 && listing.entries_with_prefix(&format!("{folder}/")).next().is_none()
         };
         let folder = list_folders_above(pair.path).take_while(has_no_entries).last()?;
-        let is_submodule = match listing.get(folder) {
-            Some(entry) => entry.kind == EntryType::Folder,
+        let is_submodule = if let Some(entry) = listing.get(folder) {
+            entry.kind == EntryType::Folder
+        } else {
             // Some tools leave out empty folders.
-            None => {
-                let mut lists = list_folders_above(folder).map(|project| format!("{project}/.gitmodules"));
-                listing.get(".gitmodules").is_some() || lists.any(|path| listing.get(&path).is_some())
-            }
+            let mut lists = list_folders_above(folder).map(|project| format!("{project}/.gitmodules"));
+            listing.get(".gitmodules").is_some() || lists.any(|path| listing.get(&path).is_some())
         };
         (is_submodule && !is_below_any(folder, &SYSTEM_FOLDERS)).then_some(folder)
     }
