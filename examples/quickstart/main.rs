@@ -86,6 +86,7 @@ fn main() -> ExitCode {
     if options.keep {
         let trial = Project::create(&bed, &program, "acme/trial");
         prepare_trial(&trial);
+        print_access_to_releases(&project);
         let _ = std::io::stdin().read(&mut [0]);
     }
     ExitCode::SUCCESS
@@ -202,13 +203,26 @@ fn move_latest_by_hand(project: &Project) {
 fn prepare_trial(trial: &Project) {
     trial.push_image(&trial.build_image("amd64", "from before"), "latest");
     trial.push_images(&FIRST);
-    print_title(
-        "The servers run until you press Enter. For the trial in docs/first-release.md, paste this into a second terminal",
-    );
+    print_title("For the trial in docs/first-release.md, paste this into a second terminal");
     println!("cd '{}'", trial.shell.folder().display());
     println!("export PATH=\"$PWD/bin:$PATH\"");
     println!("export IMAGE={}", trial.image);
     print!("{}", trial.shell.format_exports());
+}
+
+/// Scripts read these lines, so their form stays. They work in any folder.
+fn print_access_to_releases(project: &Project) {
+    let folder = project.shell.folder().display();
+    print_title(
+        "The servers stay up until you press Enter. To look at the releases above, paste this instead",
+    );
+    println!("cd {folder}");
+    println!("export PATH={folder}/bin:$PATH");
+    println!("export QUORATE_POLICY={folder}/quorate.toml");
+    println!("export QUORATE_TRUSTED_ROOT={folder}/trusted_root.json");
+    println!("export QUORATE_REKOR_URL={}", project.bed.log.url());
+    println!("export QUORATE_TSA_URL={}", project.bed.tsa.url());
+    println!("quorate verify {}:{}", project.image, SECOND.candidate_tag());
 }
 
 fn print_title(text: &str) {
