@@ -36,6 +36,12 @@ check_scripts() {
         tests/peers/causes/build tests/peers/cluster/{cluster,cluster-node,control-plane}
 }
 
+# The picture in the README shows what the program prints today.
+check_picture() {
+    cargo run --quiet --example quickstart -- --picture "$scratch/refusal.svg" >/dev/null
+    diff docs/pictures/refusal.svg "$scratch/refusal.svg"
+}
+
 check_licenses() {
     made cargo-deny .ci/requirements.txt -- make_cargo_deny
     PATH="$made/bin:$PATH" cargo deny --log-level error check bans licenses sources
