@@ -119,7 +119,7 @@ pub(crate) async fn check_contracts(
                 verdict = verdict.with_refusal(Refusal { reason: Reason::AnchorMissing, detail });
             }
             ContractAnswer::Unusable(ReleaseLogProblem::Refused(refusal)) => {
-                verdict = verdict.with_refusal(refusal)
+                verdict = verdict.with_refusal(refusal);
             }
             ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)) => {
                 if !can_pass_without_log(contract.may_be_missed, &error) {
