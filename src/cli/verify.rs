@@ -19,7 +19,7 @@ use crate::files::{self, BundleFiles};
 use crate::oci::{Reference, Repository};
 use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use crate::ops::verify::{VerifyRequest, VerifySource, verify_images};
-use crate::policy::{Policy, Verdict, VerdictPurpose};
+use crate::policy::{Policy, Verdict, VerdictOutcome, VerdictPurpose};
 use crate::registry::{Access, Registry};
 use crate::report::verdict::{self as report, to_refusal_error};
 use crate::report::verify::VerifyReport;
@@ -125,6 +125,11 @@ impl CliCommand for VerifyArgs {
                     if matches!(source, VerifySource::Registry) && is_refused_as_platform_image(verified) =>
                 {
                     Some(add_parent_index_hint(error, &registry, &verified.verdict).await)
+                }
+                Some(error)
+                    if self.explain_split && matches!(verified.verdict.outcome, VerdictOutcome::Dissent) =>
+                {
+                    Some(error.hint("find the cause of each difference above before you trust either build"))
                 }
                 error => error,
             },

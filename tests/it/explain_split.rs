@@ -70,6 +70,8 @@ fn the_first_file_that_differs_is_named() {
         "{said}"
     );
     // Without the option, no images are fetched or compared.
+    let hint = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stderr;
+    assert!(!hint.contains("--explain-split"), "{hint}");
     let plain = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
     assert!(plain["split"].is_null());
 }
