@@ -20,7 +20,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("nix_caches::what_was_built_is_taken_from_a_cache", [Peer::Nix], |[nix]| {
             reuse_cached_build(nix)
         }),
-        peers.trial("nix_caches::one_that_fails_stops_no_build", [Peer::Nix], |[nix]| survive_failing_cache(nix)),
+        peers.trial("nix_caches::one_that_fails_stops_no_build", [Peer::Nix], |[nix]| {
+            survive_failing_cache(nix)
+        }),
     ]
 }
 
@@ -170,6 +172,6 @@ fn survive_failing_cache(nix: &Path) {
     assert!(image.starts_with("one "), "{said}");
     assert!(!machine.is_kept(&machine.path("attic").display().to_string()));
     for failed in ["attic use failed", "attic push failed", "cachix use failed", "nix copy failed"] {
-        assert!(said.contains(&format!("{failed}, and the build goes on without it")), "{failed}: {said}");
+        assert!(said.contains(&format!("{failed}, and the build continues without it")), "{failed}: {said}");
     }
 }
