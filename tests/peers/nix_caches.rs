@@ -127,7 +127,7 @@ fn reuse_cached_build(nix: &Path) {
     ];
     for caches in caches {
         let (first, said) = machine.build("one", caches);
-        assert!(!said.contains("goes on without it"), "{said}");
+        assert!(!said.contains("continues without it"), "{said}");
         let tool = first.strip_prefix("one ").unwrap();
         if caches.iter().any(|(name, _)| *name == "ATTIC_TOKEN") {
             assert!(machine.is_kept(&attic));
