@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::context::JudgingContext;
 use super::image_parts::{fetch_required_manifest, verify_any_bundle};
 use super::log_check::{RegistryLogSource, ReleaseLogCheck, RunLogCache, check_release_logs};
-use super::requirements::{build_requirements, check_quorum_not_lowered};
+use super::requirements::{build_requirements, refuse_quorum_below_policy};
 use crate::attestation::{CommitHash, NamedTrusts};
 pub use crate::compat::ops::pack::*;
 pub use crate::compat::renamed::ops::pack::*;
@@ -81,7 +81,7 @@ pub(crate) async fn pack_image(
         note(VerdictNoteCode::OriginUnread);
     }
     let verdict = judged.verdict;
-    check_quorum_not_lowered(policy, repository, &expected, &verdict)?;
+    refuse_quorum_below_policy(policy, repository, &expected, &verdict)?;
     parts.bundles.retain(is_from_known_signer);
     if !matches!(verdict.outcome, VerdictOutcome::Met(_)) {
         return Ok(PackReport { verdict, packed: None });

@@ -40,7 +40,7 @@ pub(crate) fn build_requirements(
 ///
 /// # Errors
 /// If `--quorum` is lower.
-pub(crate) fn check_quorum_not_lowered(
+pub(crate) fn refuse_quorum_below_policy(
     policy: &Policy,
     repository: &Repository,
     expected: &ReleaseExpectations,

@@ -12,7 +12,7 @@ use super::context::JudgingContext;
 use super::explain::explain_disagreements;
 use super::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
 use super::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
-use super::requirements::{build_requirements, check_quorum_not_lowered};
+use super::requirements::{build_requirements, refuse_quorum_below_policy};
 use crate::attestation::{CommitHash, NamedTrusts};
 use crate::clock;
 pub use crate::compat::ops::verify::*;
@@ -194,7 +194,7 @@ async fn verify_once(
             expected: &expected,
             now: clock::now(),
         })?;
-        check_quorum_not_lowered(policy, repository, &expected, &logs.verdict)?;
+        refuse_quorum_below_policy(policy, repository, &expected, &logs.verdict)?;
         (gathered, logs)
     } else {
         let (gathered, verdict) = if matches!(request.source, VerifySource::Registry) {
@@ -208,7 +208,7 @@ async fn verify_once(
             let verdict = decide(policy, &gathered.candidate, &gathered.evidence, clock::now(), &expected);
             (gathered, verdict)
         };
-        check_quorum_not_lowered(policy, repository, &expected, &verdict)?;
+        refuse_quorum_below_policy(policy, repository, &expected, &verdict)?;
         (gathered, Box::pin(check_release_logs(&log_source, policy, tag.as_ref(), verdict)).await?)
     };
     let split = if request.explain {

@@ -14,7 +14,7 @@ use crate::ops::attachment_copy::copy_attachments;
 use crate::ops::context::{ImageRepositories, JudgedImage};
 use crate::ops::copy;
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::ops::requirements::check_quorum_not_lowered;
+use crate::ops::requirements::refuse_quorum_below_policy;
 use crate::policy::promotion::{UnapprovedCommitAction, decide_promotion};
 use crate::policy::{DecisionInput, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::RawManifest;
@@ -57,7 +57,7 @@ impl PromotionRun<'_> {
             judged = self
                 .decide_for_request(context.judge_without_origins(destination, copy, &self.expected).await?);
         }
-        check_quorum_not_lowered(self.context.policy, destination, &self.expected, &judged.verdict)?;
+        refuse_quorum_below_policy(self.context.policy, destination, &self.expected, &judged.verdict)?;
         journal.append_step("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
         let JudgedImage { gathered, verdict, .. } = judged;
         let are_tags_named = !self.request.tags.is_empty();

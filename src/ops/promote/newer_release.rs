@@ -136,7 +136,7 @@ impl NewerReleaseSearch<'_> {
                     || best.release_order_for(tag).is_some_and(|(version, _)| version.is_some())
                 {
                     unapproved.extend(rivals);
-                    return Err(too_many_rival_tags_error(tag, &unapproved));
+                    return Err(too_many_newer_tags_error(tag, &unapproved));
                 }
                 // Without versions, the names of tags tell which releases are newer.
                 break;
@@ -219,7 +219,7 @@ impl NewerReleaseSearch<'_> {
 }
 
 /// The error if too many tags look newer and name no valid release.
-fn too_many_rival_tags_error(tag: &Tag, rivals: &[Tag]) -> Error {
+fn too_many_newer_tags_error(tag: &Tag, rivals: &[Tag]) -> Error {
     let shown: Vec<&str> = rivals.iter().take(MAX_TAGS_IN_MESSAGE).map(Tag::as_str).collect();
     let more = rivals.len() - shown.len();
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
