@@ -111,9 +111,9 @@ pub mod image {
 
     /// Checks layers against a configuration.
     pub mod layers {
+        pub use crate::compat::wrappers::bind;
         pub use crate::image::layers::{
             LayerCheckDepth as Depth, LayerMismatch as Unbound, ProgramsByMachine as Machines,
-            check_layers as bind,
         };
     }
 

@@ -12,15 +12,30 @@ use crate::diagnosis::PathSelection;
 use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::image::contents::{list_built_layer, list_stored_layer};
+use crate::image::layers::{LayerCheck, LayerCheckDepth, LayerMismatch, ProgramsByMachine, check_layers};
 use crate::image::outgoing_image::OutgoingImage;
 use crate::interrupt::Interrupt;
 use crate::oci::difference::Files;
-use crate::oci::{Digest, ImageStore, Repository};
+use crate::oci::{Digest, ImageConfig, ImageStore, Manifest, Repository};
 use crate::registry::Registry;
 use crate::registry::tag_writer::{CandidateTag, write_candidate_tags};
 use crate::sigstore::log::{EntryVerifier, LogSubmission, RekorLog, submit_envelope, submit_hashedrekord};
 use crate::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityToken, IdentityTokenSource};
 use crate::terminal::Printer;
+
+/// Compares all layers of `manifest` with the `diff_ids` of `config`. The inner error is the first mismatch.
+///
+/// # Errors
+/// When a layer cannot be read.
+pub async fn bind(
+    registry: &Registry,
+    store: &ImageStore,
+    manifest: &Manifest,
+    config: &ImageConfig,
+    depth: LayerCheckDepth,
+) -> Result<Result<ProgramsByMachine, LayerMismatch>, Error> {
+    check_layers(registry, store, manifest, config, depth).await.map(LayerCheck::into_result)
+}
 
 /// Logs an envelope, and returns the entry with its inclusion proof.
 ///

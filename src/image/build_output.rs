@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use super::archive::{self, ImageReadError};
-use super::layers::{self, LayerCheckDepth};
+use super::layers::{self, LayerCheck, LayerCheckDepth};
 use super::layout::{ImageLayout, skopeo_dir_hint};
 use crate::error::Error;
 use crate::files;
@@ -244,7 +244,9 @@ pub(super) async fn read_image_in_layout(
     let config = ImageConfig::parse(&bytes).map_err(|error| malformed(&error))?;
     let store = ImageStore::Layout(folder.to_owned());
     match layers::check_layers(registry, &store, &manifest, &config, LayerCheckDepth::Bind).await? {
-        Ok(_) => Ok((manifest, config)),
-        Err(mismatch) => Err(malformed(&format!("{} ({})", mismatch.detail, mismatch.reason))),
+        LayerCheck::Matches(_) => Ok((manifest, config)),
+        LayerCheck::Differs(mismatch) => {
+            Err(malformed(&format!("{} ({})", mismatch.detail, mismatch.reason)))
+        }
     }
 }

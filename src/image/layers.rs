@@ -109,16 +109,14 @@ impl LayerCheck {
 ///
 /// # Errors
 /// When a layer cannot be read.
-pub async fn check_layers(
+pub(crate) async fn check_layers(
     registry: &Registry,
     store: &ImageStore,
     manifest: &Manifest,
     config: &ImageConfig,
     depth: LayerCheckDepth,
-) -> Result<Result<ProgramsByMachine, LayerMismatch>, Error> {
-    check_layers_with_cache(registry, store, manifest, config, depth, &LayerCache::default())
-        .await
-        .map(LayerCheck::into_result)
+) -> Result<LayerCheck, Error> {
+    check_layers_with_cache(registry, store, manifest, config, depth, &LayerCache::default()).await
 }
 
 /// Like [`check_layers`], but only checks that a layer exists if the cache has its content. Adds the other layers to the cache.

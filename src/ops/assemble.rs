@@ -190,7 +190,7 @@ async fn check_layer_content(registry: &Registry, image: &SourceImage) -> Result
     let read =
         layers::check_layers(registry, &store, &image.manifest, &image.config, layers::LayerCheckDepth::Read)
             .await?;
-    let programs = read.map_err(|unbound| AssemblyRefusal {
+    let programs = read.into_result().map_err(|unbound| AssemblyRefusal {
         fault: ImageFaultCode::Content,
         detail: format!("`{}`: {}: {}", image.place, unbound.reason, unbound.detail),
     })?;

@@ -168,7 +168,7 @@ impl ComparedImage {
         manifest.layers.iter_mut().for_each(|layer| layer.annotations.clear());
         let checked =
             layers::check_layers(registry, store, &manifest, &self.config, LayerCheckDepth::Bind).await?;
-        Ok(checked.err().map(|mismatch| {
+        Ok(checked.into_result().err().map(|mismatch| {
             let differs = [BuildMismatchCode::LayerDiffers, BuildMismatchCode::LayersDiffer]
                 .map(BuildMismatchCode::code);
             (
