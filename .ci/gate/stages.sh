@@ -11,7 +11,7 @@ readonly PEERS='docker-registry skopeo nix bash mandoc openssl node node-sigstor
     forge-modules crane regctl oras manifest-tool buildx image-spec log-entries cosign kyverno fulcio ct-log rekor-server
     timestamp-server aics-witness aics-tlog nix2container go helm kubectl prometheus buildkit git-lfs other-go dpkg rpm npm jar
     ssh-keygen dbus-uuidgen'
-readonly DOCKERFILE_PEERS='buildkit base-images bwrap git-lfs skopeo gitea gitea-runner forge-modules node docker-registry'
+readonly DOCKERFILE_PEERS='buildah buildkit base-images bwrap git-lfs skopeo gitea gitea-runner forge-modules node docker-registry'
 readonly CLUSTER_PEERS='etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl containerd
     containerd-shim-runc-v2 coredns docker-registry helm'
 readonly KUBERNETES_PEERS='etcd kube-apiserver kubectl containerd crictl gatekeeper'
