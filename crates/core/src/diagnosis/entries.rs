@@ -224,7 +224,7 @@ impl<'a> EntryRules<'a> {
             }
             _ => !pair.is_program(),
         };
-        if !is_harmless || !pair.present().all(is_plain) {
+        if !is_harmless || !pair.present().all(is_plain_file_or_folder) {
             return None;
         }
         let PathMatch { rule, target } = find_path_rule(pair.path)?;
@@ -242,8 +242,9 @@ impl<'a> EntryRules<'a> {
 
     /// The cause of a data file or folder that only one side has.
     fn find_leftover_cause(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
-        let (_, entry) =
-            pair.find_missing_side().filter(|(_, entry)| is_plain(entry) && !entry.is_program)?;
+        let (_, entry) = pair
+            .find_missing_side()
+            .filter(|(_, entry)| is_plain_file_or_folder(entry) && !entry.is_program)?;
         if self.has_other_tools && entry.size == 0 && MOUNT_POINTS.contains(&pair.path) {
             return Some(CauseFinding::from_cause(DifferenceCause::BuildTool));
         }
@@ -273,7 +274,7 @@ impl<'a> EntryRules<'a> {
     }
 }
 
-fn is_plain(entry: &ListedEntry) -> bool {
+fn is_plain_file_or_folder(entry: &ListedEntry) -> bool {
     match entry.kind {
         EntryType::Folder => true,
         EntryType::File => entry.mode & SET_ID_BITS == 0,

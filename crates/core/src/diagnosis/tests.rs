@@ -9,7 +9,7 @@ use super::*;
 use crate::oci::Digest;
 use crate::oci::tar::{TAR_BLOCK_BYTES, TarReader};
 
-fn seeded() -> ProptestConfig {
+fn seeded_config() -> ProptestConfig {
     ProptestConfig {
         rng_seed: RngSeed::Fixed(55),
         failure_persistence: None,
@@ -35,7 +35,7 @@ fn write_entry(path: &str, kind: u8, mode: u32, mtime: u32, content: &[u8]) -> V
     header
 }
 
-fn file(path: &str, content: impl AsRef<[u8]>) -> Vec<u8> {
+fn file_entry(path: &str, content: impl AsRef<[u8]>) -> Vec<u8> {
     write_entry(path, b'0', 0o644, 0, content.as_ref())
 }
 
@@ -77,12 +77,12 @@ fn diagnose_with(images: [(&Value, &[Vec<u8>]); 2], memory: usize, piece: usize)
     diagnosis.finish()
 }
 
-fn diagnose(ours: &[Vec<u8>], theirs: &[Vec<u8>]) -> Vec<CauseGroup> {
+fn diagnose_layers(ours: &[Vec<u8>], theirs: &[Vec<u8>]) -> Vec<CauseGroup> {
     diagnose_with([(&Value::Null, ours), (&Value::Null, theirs)], 1 << 20, 4096)
 }
 
 /// `CAUSE PATH` for each entry.
-fn summarize(groups: &[CauseGroup]) -> Vec<String> {
+fn summarize_groups(groups: &[CauseGroup]) -> Vec<String> {
     let of_group = |group: &CauseGroup| -> Vec<String> {
         group.entries.iter().map(|entry| format!("{} {}", group.cause.code(), entry.path)).collect()
     };
@@ -90,7 +90,7 @@ fn summarize(groups: &[CauseGroup]) -> Vec<String> {
 }
 
 fn find_cause(path: &str, ours: &[u8], theirs: &[u8], piece: usize) -> DifferenceCause {
-    let [ours, theirs] = [ours, theirs].map(|content| [file(path, content)]);
+    let [ours, theirs] = [ours, theirs].map(|content| [file_entry(path, content)]);
     diagnose_with([(&Value::Null, &ours), (&Value::Null, &theirs)], 1 << 20, piece)[0].cause
 }
 
@@ -134,7 +134,7 @@ fn write_timed_files(time: u8, data: &[u8]) -> Vec<(DifferenceCause, &'static st
 }
 
 proptest! {
-    #![proptest_config(seeded())]
+    #![proptest_config(seeded_config())]
 
     #[test]
     fn a_time_explains_a_file_only_if_all_other_bytes_are_equal(
@@ -164,10 +164,10 @@ proptest! {
     ) {
         let layer = |content: fn(&(u8, u8)) -> u8| -> [Vec<u8>; 1] {
             let present = files.iter().rev().filter(|(_, sides)| content(sides) > 0);
-            [present.flat_map(|(path, sides)| file(path, [content(sides)])).collect()]
+            [present.flat_map(|(path, sides)| file_entry(path, [content(sides)])).collect()]
         };
         let (ours, theirs) = (layer(|sides| sides.0), layer(|sides| sides.1));
-        let mut found = summarize(&diagnose_with([(&Value::Null, &ours), (&Value::Null, &theirs)], memory, 512));
+        let mut found = summarize_groups(&diagnose_with([(&Value::Null, &ours), (&Value::Null, &theirs)], memory, 512));
         found.sort();
         let changed = files.iter().filter(|(_, (ours, theirs))| ours != theirs);
         prop_assert_eq!(found, changed.map(|(path, _)| format!("unexplained {path}")).collect::<Vec<_>>());
@@ -177,7 +177,7 @@ proptest! {
     fn the_go_version_is_found_at_any_place(before in 0..3_000_usize, piece in 1..700_usize, minor in 19..99_u8) {
         let program = |version: &str| {
             let header = [&b"\xff Go buildinf:\x08\x02"[..], &[0; 16], &[8], version.as_bytes(), &[0]].concat();
-            [file("app", [&b"\x7fELF\0\0\0\0\xff Go buildinf:"[..], &vec![1; before], &header].concat())]
+            [file_entry("app", [&b"\x7fELF\0\0\0\0\xff Go buildinf:"[..], &vec![1; before], &header].concat())]
         };
         let (ours, theirs) = (program("go1.18.1"), program(&format!("go1.{minor}.0")));
         let groups = diagnose_with([(&Value::Null, &ours), (&Value::Null, &theirs)], 1 << 20, piece);
@@ -191,13 +191,13 @@ proptest! {
             let package = json!({ "name": name, "version": format!("{version}{name}") }).to_string();
             let database = format!("P:{name}\nV:{version}{name}\n");
             [[
-                file(&format!("{name}/.npm/x"), version),
-                file(&format!("var/log/{name}"), version),
-                file("node_modules/a/package.json", package),
-                file("lib/apk/db/installed", database),
+                file_entry(&format!("{name}/.npm/x"), version),
+                file_entry(&format!("var/log/{name}"), version),
+                file_entry("node_modules/a/package.json", package),
+                file_entry("lib/apk/db/installed", database),
             ].concat()]
         };
-        for fix in diagnose(&layer("1"), &layer("2")).into_iter().flat_map(|group| group.fixes) {
+        for fix in diagnose_layers(&layer("1"), &layer("2")).into_iter().flat_map(|group| group.fixes) {
             let words = fix.line.trim_start_matches("&& rm -rf ");
             prop_assert!(!words.contains(['$', ';', '`', '*', '\'', ' ', '(', '\n']), "{}", fix.line);
         }
@@ -207,12 +207,12 @@ proptest! {
     fn only_the_files_of_a_changed_package_have_its_cause(name in "[a-m]{1,8}", other in "[n-z]{1,8}") {
         let layer = |version: &str| {
             let database = format!("P:{name}\nV:{version}\nF:bin\nR:{name}\n\nP:{other}\nV:1\nF:bin\nR:{other}\n\n");
-            let programs = [&name, &other].map(|name| file(&format!("bin/{name}"), version)).concat();
-            [[programs, file("lib/apk/db/installed", database)].concat()]
+            let programs = [&name, &other].map(|name| file_entry(&format!("bin/{name}"), version)).concat();
+            [[programs, file_entry("lib/apk/db/installed", database)].concat()]
         };
-        let groups = diagnose(&layer("1.9-r0"), &layer("1.10-r0"));
+        let groups = diagnose_layers(&layer("1.9-r0"), &layer("1.10-r0"));
         let expected = [format!("unexplained bin/{other}"), format!("package-versions bin/{name}")];
-        prop_assert_eq!(&summarize(&groups)[..2], expected);
+        prop_assert_eq!(&summarize_groups(&groups)[..2], expected);
         prop_assert_eq!(&groups[1].fixes[0].line, &format!("{name}=1.10-r0"));
     }
 
@@ -228,19 +228,19 @@ proptest! {
 fn a_path_never_explains_a_program_or_a_link() {
     let pax = write_entry("pax", b'x', 0, 0, b"38 SCHILY.xattr.security.capability=x\n");
     for (path, entry) in [
-        ("var/log/a.log", file("var/log/a.log", "\x7fELF")),
+        ("var/log/a.log", file_entry("var/log/a.log", "\x7fELF")),
         ("var/log/a.log", write_entry("var/log/a.log", b'0', 0o755, 0, b"2")),
         ("var/log/a.log", write_entry("var/log/a.log", b'2', 0o644, 0, b"/etc/shadow")),
-        ("var/log/a.log", [pax, file("var/log/a.log", "1")].concat()),
-        ("root/.cache/x/libc.so.6", file("root/.cache/x/libc.so.6", "2")),
-        ("tmp/a", file("tmp/a", "#!/bin/sh")),
+        ("var/log/a.log", [pax, file_entry("var/log/a.log", "1")].concat()),
+        ("root/.cache/x/libc.so.6", file_entry("root/.cache/x/libc.so.6", "2")),
+        ("tmp/a", file_entry("tmp/a", "#!/bin/sh")),
         ("tmp/device", write_entry("tmp/device", b'3', 0o644, 0, b"")),
-        ("etc/profile", file("var/log/../../etc/profile", "2")),
+        ("etc/profile", file_entry("var/log/../../etc/profile", "2")),
     ] {
-        let layer = |number: &str, more: &[u8]| [[&file("root/.npm/log", number), more].concat()];
-        let ours = if path == "var/log/a.log" { file(path, "1") } else { Vec::new() };
-        let groups = diagnose(&layer("1", &ours), &layer("2", &entry));
-        assert_eq!(summarize(&groups), [&format!("unexplained {path}"), "cache-files root/.npm/log"]);
+        let layer = |number: &str, more: &[u8]| [[&file_entry("root/.npm/log", number), more].concat()];
+        let ours = if path == "var/log/a.log" { file_entry(path, "1") } else { Vec::new() };
+        let groups = diagnose_layers(&layer("1", &ours), &layer("2", &entry));
+        assert_eq!(summarize_groups(&groups), [&format!("unexplained {path}"), "cache-files root/.npm/log"]);
     }
 }
 
@@ -264,7 +264,7 @@ fn paths_of_other_ecosystems_have_their_fix() {
         ("root/.composer/cache/repo/a.json", "cache-files", "/root/.composer/cache"),
         ("var/cache/fontconfig/a-le64.cache-8", "cache-files", "/var/cache/fontconfig/*"),
     ] {
-        let groups = diagnose(&[file(path, "1")], &[file(path, "2")]);
+        let groups = diagnose_layers(&[file_entry(path, "1")], &[file_entry(path, "2")]);
         assert_eq!(
             (groups[0].cause.code(), &groups[0].fixes[0].line),
             (cause, &format!("&& rm -rf {target}"))
@@ -276,10 +276,10 @@ fn paths_of_other_ecosystems_have_their_fix() {
 fn an_equal_program_in_a_random_cache_folder_is_no_changed_program() {
     let layer = |folder: &str, code: &str| {
         let cached = format!("root/.cache/uv/{folder}/a.py");
-        [[file(&cached, code), write_entry("usr/lib/a.py", b'1', 0o644, 0, cached.as_bytes())].concat()]
+        [[file_entry(&cached, code), write_entry("usr/lib/a.py", b'1', 0o644, 0, cached.as_bytes())].concat()]
     };
     let causes = |code| {
-        diagnose(&layer("x", "1"), &layer("y", code))
+        diagnose_layers(&layer("x", "1"), &layer("y", code))
             .iter()
             .map(|group| (group.cause, group.count))
             .collect::<Vec<_>>()
@@ -291,10 +291,10 @@ fn an_equal_program_in_a_random_cache_folder_is_no_changed_program() {
 #[test]
 fn noise_does_not_take_the_place_of_a_program() {
     let layers = |content: &str| {
-        let noise = (0..2_500).flat_map(|number| file(&format!("data/{number}"), content));
-        [noise.chain(file("z/app.js", content)).collect(), file("server.py", content)]
+        let noise = (0..2_500).flat_map(|number| file_entry(&format!("data/{number}"), content));
+        [noise.chain(file_entry("z/app.js", content)).collect(), file_entry("server.py", content)]
     };
-    let groups = diagnose(&layers("1"), &layers("2"));
+    let groups = diagnose_layers(&layers("1"), &layers("2"));
     let firsts: Vec<_> = groups.iter().map(|group| (group.count, &*group.entries[0].path)).collect();
     assert_eq!(firsts, [(2_501, "z/app.js"), (1, "server.py")]);
 }
@@ -302,8 +302,10 @@ fn noise_does_not_take_the_place_of_a_program() {
 #[test]
 fn a_deleted_file_that_returns_is_no_copy_of_the_lower_layer() {
     let causes = |middle: &str| {
-        let layers = |more: Vec<u8>| [file("etc/a", "1"), file(middle, ""), [file("b", ""), more].concat()];
-        summarize(&diagnose(&layers(file("etc/a", "1")), &layers(Vec::new())))
+        let layers = |more: Vec<u8>| {
+            [file_entry("etc/a", "1"), file_entry(middle, ""), [file_entry("b", ""), more].concat()]
+        };
+        summarize_groups(&diagnose_layers(&layers(file_entry("etc/a", "1")), &layers(Vec::new())))
     };
     assert_eq!(causes("etc/.wh.other"), ["storage-driver etc/a"]);
     for whiteout in ["etc/.wh.a", ".wh.etc", "etc/.wh..wh..opq"] {
@@ -313,16 +315,19 @@ fn a_deleted_file_that_returns_is_no_copy_of_the_lower_layer() {
 
 #[test]
 fn the_programs_of_a_missing_submodule_stay_unexplained() {
-    let theme = [file("www/theme/a.css", ""), file("www/theme/a.js", "")].concat();
-    let causes = |sign: Vec<u8>| summarize(&diagnose(&[[&sign[..], &theme].concat()], &[sign]));
+    let theme = [file_entry("www/theme/a.css", ""), file_entry("www/theme/a.js", "")].concat();
+    let causes = |sign: Vec<u8>| summarize_groups(&diagnose_layers(&[[&sign[..], &theme].concat()], &[sign]));
     let expected =
         ["unexplained www/theme/a.js", "missing-submodule www/theme/a.css", "missing-submodule www/theme"];
-    assert_eq!(causes(file("www/.gitmodules", "")), expected);
+    assert_eq!(causes(file_entry("www/.gitmodules", "")), expected);
     assert_eq!(
-        causes([file("www/a", ""), write_entry("www/theme/", b'5', 0o755, 0, b"")].concat()),
+        causes([file_entry("www/a", ""), write_entry("www/theme/", b'5', 0o755, 0, b"")].concat()),
         expected
     );
-    assert_eq!(causes(file("www/a", "")), ["unexplained www/theme/a.js", "unexplained www/theme/a.css"]);
+    assert_eq!(
+        causes(file_entry("www/a", "")),
+        ["unexplained www/theme/a.js", "unexplained www/theme/a.css"]
+    );
 }
 
 #[test]
@@ -331,13 +336,16 @@ fn the_history_shows_a_moved_base_image() {
     let image = |base_time: &str, base: &[&str], app: &str| {
         let steps = base.iter().map(|_| json!({ "created": base_time, "created_by": "ADD rootfs.tar /" }));
         let own = json!({ "created": COMMIT, "created_by": "COPY app / # buildkit", "comment": "buildkit.dockerfile.v0" });
-        let layers: Vec<_> =
-            base.iter().map(|content| file("libc.so", content)).chain([file("app", app)]).collect();
+        let layers: Vec<_> = base
+            .iter()
+            .map(|content| file_entry("libc.so", content))
+            .chain([file_entry("app", app)])
+            .collect();
         (json!({ "created": COMMIT, "history": steps.chain([own]).collect::<Vec<_>>() }), layers)
     };
     let ours = image("2025-10-01T00:00:00Z", &["1"], "1");
     let causes = |theirs: (Value, Vec<Vec<u8>>)| {
-        summarize(&diagnose_with([(&ours.0, &ours.1), (&theirs.0, &theirs.1)], 1 << 20, 512))
+        summarize_groups(&diagnose_with([(&ours.0, &ours.1), (&theirs.0, &theirs.1)], 1 << 20, 512))
     };
     let moved = ["base-image libc.so", "base-image base image"];
     assert_eq!(causes(image("2025-11-01T00:00:00Z", &["2", "3"], "1")), moved);
@@ -352,7 +360,10 @@ fn many_labels_do_not_hide_the_user() {
         json!({ "config": { "Labels": labels, "User": value } })
     };
     let groups = diagnose_with([(&config("1"), &[]), (&config("0"), &[])], 0, 1);
-    assert_eq!((summarize(&groups)[0].as_str(), groups[1].count), ("unexplained config/config/User", 50));
+    assert_eq!(
+        (summarize_groups(&groups)[0].as_str(), groups[1].count),
+        ("unexplained config/config/User", 50)
+    );
 }
 
 fn list_warnings(dockerfile: &str) -> Vec<String> {
@@ -394,7 +405,7 @@ fn inputs_without_a_version_are_named() {
 #[test]
 fn a_day_after_the_commit_is_a_warning() {
     let layers = list_layers(
-        &[file("./etc/shadow", "app:!:20414::::::\n")],
+        &[file_entry("./etc/shadow", "app:!:20414::::::\n")],
         0..1,
         PathSelection::of_shadow_file(),
         512,

@@ -125,7 +125,7 @@ struct ProofSibling {
     hash: Digest,
 }
 
-/// The hashes of an inclusion proof, each with whether it is a left sibling (RFC 9162, section 2.1.3.2).
+/// The siblings in an inclusion proof, from the leaf to the root (RFC 9162, section 2.1.3.2).
 fn classify_proof_siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<ProofSibling>> {
     let (mut node, mut last) = (index, size.checked_sub(1).filter(|last| index <= *last)?);
     let mut siblings = Vec::new();
