@@ -73,7 +73,7 @@ run_peer_tests() {
 # The tests with registries, clients, verifiers and a forge.
 with_peers() {
     local required=$PEERS
-    if [[ -n $vectors && (-d $vectors || ${CI:-} == true || -n ${QUORATE_VECTORS-}) ]]; then
+    if [[ -n $vectors && (-d $vectors || $vectors_are_required == true || -n ${QUORATE_VECTORS-}) ]]; then
         required+=' vectors'
     else
         echo "without the golden data"

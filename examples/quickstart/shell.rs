@@ -48,9 +48,12 @@ impl Shell {
         let (mut reader, writer) = io::pipe().expect("a pipe");
         let mut child = Command::new(self.folder().join("bin/quorate"))
             .args(arguments.split_whitespace().filter(|word| *word != "\\"))
+            // The commands behave as in a new terminal, also in a CI job. The launcher of the npm package needs `PATH`.
+            .env_clear()
+            .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
+            .env("HOME", self.folder())
+            .env("QUORATE_COLOR", "always")
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
-            // In a CI job, these commands write no step outputs or annotations.
-            .envs([("QUORATE_COLOR", "always"), ("QUORATE_CI", "none")])
             .current_dir(self.folder())
             .stdin(Stdio::null())
             .stdout(writer.try_clone().expect("a pipe"))

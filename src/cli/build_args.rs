@@ -193,7 +193,8 @@ impl BuildArgs {
             let missing: Vec<_> =
                 options.iter().filter(|(_, is_missing)| *is_missing).map(|(option, _)| *option).collect();
             return Err(Error::invalid_request(format!("{} must be given", missing.join(" and "))).hint(
-                "`--builder` is the name in the policy; `--result x86_64-linux=PATH` also sets the system",
+                "`--builder` is the name in the policy, and a CI job must always give it; \
+                 `--result x86_64-linux=PATH` also sets the system",
             ));
         };
         if let Some(target) = self.target.as_ref().filter(|target| NixSystem::is_named_in_attribute(target)) {
