@@ -20,8 +20,14 @@ pub(crate) async fn list_tracked_files(patterns: &[&str]) -> Result<Vec<String>,
 }
 
 /// The content of a file. `None` if the commit does not have it.
-pub(crate) async fn read_committed_file(path: &str) -> Option<String> {
-    run_for_text(git_in_checkout().args(["cat-file", "blob", &format!("HEAD:{path}")])).await.ok()
+pub(crate) async fn read_committed_file(path: &str) -> Result<Option<String>, Error> {
+    let list = ["--literal-pathspecs", "ls-tree", "--full-tree", "HEAD", "--", path];
+    // The mode, the type and the ID of the entry come before its name.
+    let entry = run_for_text(git_in_checkout().args(list)).await?;
+    match entry.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, "blob", id, ..] => run_for_text(git_in_checkout().args(["cat-file", "blob", id])).await.map(Some),
+        _ => Ok(None),
+    }
 }
 
 /// Whether the checkout has changed or new files.

@@ -57,12 +57,12 @@ pub(super) async fn run_for_text(command: &mut Command) -> Result<String, Error>
     Ok(String::from_utf8_lossy(&output).into_owned())
 }
 
-/// Runs a program that ends each record with a zero byte, and returns the records that are `keep_record`.
+/// Runs a program that ends each record with a zero byte, and returns the records that `keep_record` accepts.
 pub(super) async fn read_nul_separated_output(
     command: &mut Command,
     keep_record: impl Fn(&str) -> bool,
 ) -> Result<Vec<String>, Error> {
-    let (mut read_nul_separated_output, mut record, mut room) = (Vec::new(), Vec::new(), MAX_TEXT_BYTES);
+    let (mut records, mut record, mut room) = (Vec::new(), Vec::new(), MAX_TEXT_BYTES);
     stream_output(command, |chunk| {
         for part in chunk.split_inclusive(|byte| *byte == 0) {
             append_up_to(room, &mut record, part)?;
@@ -70,7 +70,7 @@ pub(super) async fn read_nul_separated_output(
                 let text = String::from_utf8_lossy(&record).into_owned();
                 if keep_record(&text) {
                     room -= record.len() + 1;
-                    read_nul_separated_output.push(text);
+                    records.push(text);
                 }
                 record.clear();
             }
@@ -78,7 +78,7 @@ pub(super) async fn read_nul_separated_output(
         Ok(())
     })
     .await?;
-    Ok(read_nul_separated_output)
+    Ok(records)
 }
 
 /// Runs a program, and returns the digest of its output, which may have any size.

@@ -122,7 +122,7 @@ impl CheckoutCheck<'_> {
         let BuildRecipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
         let (mut warnings, files) = (Vec::new(), read_dependency_files().await?);
         for path in find_dockerfiles(command).await? {
-            let dockerfile = read_committed_file(&path).await.unwrap_or_default();
+            let dockerfile = read_committed_file(&path).await?.unwrap_or_default();
             let found = find_drifting_inputs(&dockerfile, &files).into_iter();
             warnings.extend(found.map(|warning| FileWarning { file: Some(path.clone()), warning }));
         }
@@ -141,7 +141,7 @@ impl CheckoutCheck<'_> {
 
 /// The Dockerfiles that the command or its script names. If they name none, all Dockerfiles.
 async fn find_dockerfiles(command: &str) -> Result<Vec<String>, Error> {
-    let script = if command.contains(BUILD_SCRIPT) { read_committed_file(BUILD_SCRIPT).await } else { None };
+    let script = if command.contains(BUILD_SCRIPT) { read_committed_file(BUILD_SCRIPT).await? } else { None };
     let build = format!("{command}\n{}", script.unwrap_or_default());
     let code = build.lines().filter(|line| !line.trim_start().starts_with('#'));
     let words = code.flat_map(|line| line.split([' ', '=', '"', '\'', ';']));
@@ -163,7 +163,7 @@ async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
     let mut requirements = list_tracked_files(&["*requirements*.txt", "requirements/*.txt"]).await?;
     requirements.sort_by_key(String::len);
     for path in requirements.iter().take(MAX_READ_FILES) {
-        let content = read_committed_file(path).await.unwrap_or_default();
+        let content = read_committed_file(path).await?.unwrap_or_default();
         files.entry(name_of(path)).or_insert(content);
     }
     Ok(files)
