@@ -12,6 +12,8 @@ use crate::oci::decompress::{CompressionFormat, Decompressor};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
+/// Bytes read at a time if layers are skipped. So much of each layer is read in vain.
+const SCAN_READ_SIZE: usize = 1 << 15;
 /// The largest archive, without compression: 64 GiB.
 const MAX_ARCHIVE_BYTES: u64 = 64 << 30;
 const TOO_LARGE_MESSAGE: &str = "the archive has more than 64 GiB";
@@ -56,7 +58,7 @@ pub(super) fn scan_uncompressed_archive(
     if length > MAX_ARCHIVE_BYTES {
         return Err(TOO_LARGE_MESSAGE.into());
     }
-    let (mut reader, mut buffer, mut offset) = (ArchiveReader::default(), vec![0; READ_SIZE], 0);
+    let (mut reader, mut buffer, mut offset) = (ArchiveReader::default(), vec![0; SCAN_READ_SIZE], 0);
     loop {
         let read = file.read(&mut buffer)?;
         if read == 0 {

@@ -13,13 +13,31 @@ use super::store_layer;
 use crate::error::Error;
 use crate::nix::layer::StorePath;
 use crate::oci::hashing::HashingWriter;
-use crate::oci::{Descriptor, Digest};
+use crate::oci::{Descriptor, Digest, media_type};
 use crate::reason::PushCode;
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
 /// The most store paths that a message lists.
 const MAX_LISTED_PATHS: usize = 5;
+
+/// A blob of an image that is pushed.
+#[derive(Clone)]
+pub(super) struct OutgoingBlob {
+    pub(super) descriptor: Descriptor,
+    pub(super) source: BlobSource,
+}
+
+impl OutgoingBlob {
+    pub(super) fn is_uncompressed_layer(&self) -> bool {
+        self.descriptor.media_type == media_type::LAYER
+    }
+
+    /// Writes the content, and verifies size and digest.
+    pub(super) fn write_verified(&self, output: &mut dyn Write) -> Result<(), Error> {
+        self.source.write_verified(&self.descriptor, output)
+    }
+}
 
 /// The source of a blob's content.
 #[derive(Clone)]
@@ -35,16 +53,11 @@ pub(super) enum BlobSource {
     /// The tar archive of these store paths, which are below a folder.
     StorePaths(Arc<[StorePath]>, PathBuf),
     /// A layer that this machine has compressed before. It is only compressed for a repository that lacks the blob.
-    Reused(Compressor, Arc<(Descriptor, BlobSource)>),
+    Reused(Compressor, Arc<OutgoingBlob>),
 }
 
 impl BlobSource {
-    /// Writes the content, and verifies size and digest.
-    pub(super) fn write_verified(
-        &self,
-        descriptor: &Descriptor,
-        output: &mut dyn Write,
-    ) -> Result<(), Error> {
+    fn write_verified(&self, descriptor: &Descriptor, output: &mut dyn Write) -> Result<(), Error> {
         let mut hashing = HashingWriter::new(output);
         let written = match self {
             Self::Bytes(bytes) => hashing.write_all(bytes),
@@ -62,9 +75,7 @@ impl BlobSource {
             Self::FileRange(path, offset) | Self::Archived(path, offset, None) => {
                 copy_file_range(path, *offset, descriptor.size, &mut hashing)
             }
-            Self::Reused(compressor, plain) => {
-                Ok(compressor.write_compressed(&plain.0, &plain.1, &mut hashing)?)
-            }
+            Self::Reused(compressor, layer) => Ok(compressor.write_compressed(layer, &mut hashing)?),
             Self::ScratchFile(path) => copy_file_range(path, 0, descriptor.size, &mut hashing),
             Self::StorePaths(paths, root) => store_layer::write_store_layer(paths, root, &mut hashing),
         };

@@ -1,14 +1,14 @@
 //! The ways in which `push` compresses a layer. Each writes the same bytes on every machine.
 
 use std::io::{self, Write};
-use std::sync::Arc;
+use std::sync::OnceLock;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use tempfile::NamedTempFile;
 
-use super::blob_source::{BlobSource, unreadable_blob_error};
+use super::blob_source::{BlobSource, OutgoingBlob, unreadable_blob_error};
 use super::gzip::ParallelGzipEncoder;
+use super::scratch_file::compress_into_scratch_file;
 use crate::error::Error;
 use crate::oci::decompress::CompressionFormat;
 use crate::oci::hashing::HashingWriter;
@@ -40,43 +40,32 @@ impl Compressor {
     }
 
     /// Compresses a layer into a scratch file.
-    pub(super) async fn compress_to_scratch_file(
-        self,
-        layer: Descriptor,
-        source: BlobSource,
-    ) -> Result<(Descriptor, BlobSource), Error> {
-        let compressed = tokio::task::spawn_blocking(move || {
-            let file = NamedTempFile::new().map_err(|error| unreadable_blob_error(layer.digest, error))?;
-            let mut written = HashingWriter::new(file.as_file());
-            self.write_compressed(&layer, &source, &mut written)?;
-            let blob = self.blob_descriptor(written.digest(), written.length());
-            Ok((blob, BlobSource::ScratchFile(Arc::new(file.into_temp_path()))))
-        });
-        compressed.await.map_err(|_| Error::undecided("interrupted"))?
+    pub(super) async fn compress_layer(self, layer: OutgoingBlob) -> Result<OutgoingBlob, Error> {
+        compress_into_scratch_file(layer.descriptor.digest, move |file| {
+            let mut written = HashingWriter::new(file);
+            self.write_compressed(&layer, &mut written)?;
+            Ok(self.blob_descriptor(written.digest(), written.length()))
+        })
+        .await
     }
 
     /// Writes a layer in compressed form, and verifies its `diff_id`.
-    pub(super) fn write_compressed(
-        self,
-        layer: &Descriptor,
-        source: &BlobSource,
-        output: &mut dyn Write,
-    ) -> Result<(), Error> {
-        let failed = |error: io::Error| unreadable_blob_error(layer.digest, error);
+    pub(super) fn write_compressed(self, layer: &OutgoingBlob, output: &mut dyn Write) -> Result<(), Error> {
+        let failed = |error: io::Error| unreadable_blob_error(layer.descriptor.digest, error);
         let finished = match self {
             Self::Gzip => {
                 let mut encoder = ParallelGzipEncoder::new(output).map_err(failed)?;
-                source.write_verified(layer, &mut encoder)?;
+                layer.write_verified(&mut encoder)?;
                 encoder.finish()
             }
             Self::GzipOfFirstRelease => {
                 let mut encoder = GzEncoder::new(output, FIRST_RELEASE_GZIP_LEVEL);
-                source.write_verified(layer, &mut encoder)?;
+                layer.write_verified(&mut encoder)?;
                 encoder.finish()
             }
             Self::Zstd => {
                 let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).map_err(failed)?;
-                source.write_verified(layer, &mut encoder)?;
+                layer.write_verified(&mut encoder)?;
                 encoder.finish()
             }
         };
@@ -85,16 +74,22 @@ impl Compressor {
 
     /// The digest of a compressed sample. It tells compressors apart, also versions of their libraries that write
     /// other bytes.
-    pub(super) fn fingerprint(self) -> Result<Digest, Error> {
-        let sample: Vec<u8> = (0_u64..4096).flat_map(|at| (at * at).to_be_bytes()).collect();
-        let (layer, mut blob) = (Descriptor::from_content(media_type::LAYER, &sample), Vec::new());
-        self.write_compressed(&layer, &BlobSource::Bytes(sample.into()), &mut blob)?;
-        Ok(Digest::of(&blob))
+    pub(super) fn fingerprint(self) -> Option<Digest> {
+        static FINGERPRINTS: [OnceLock<Option<Digest>>; 3] = [const { OnceLock::new() }; 3];
+        *FINGERPRINTS.get(self as usize)?.get_or_init(|| {
+            let sample: Vec<u8> = (0_u64..4096).flat_map(|at| (at * at).to_be_bytes()).collect();
+            let descriptor = Descriptor::from_content(media_type::LAYER, &sample);
+            let (layer, mut blob) =
+                (OutgoingBlob { descriptor, source: BlobSource::Bytes(sample.into()) }, Vec::new());
+            self.write_compressed(&layer, &mut blob).ok().map(|()| Digest::of(&blob))
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use tempfile::NamedTempFile;
+
     use super::*;
 
     fn sample_layer() -> (Descriptor, Vec<u8>) {
@@ -118,7 +113,8 @@ mod tests {
         // One write, and many.
         for source in [BlobSource::Bytes(bytes.into()), BlobSource::FileRange(file.path().to_owned(), 0)] {
             let mut blob = Vec::new();
-            Compressor::Zstd.write_compressed(&layer, &source, &mut blob).unwrap();
+            let layer = OutgoingBlob { descriptor: layer.clone(), source };
+            Compressor::Zstd.write_compressed(&layer, &mut blob).unwrap();
             assert_eq!(
                 Digest::of(&blob).to_hex(),
                 "1bc009e8e4d2a44cecb645bb32ce34ebe8f21f59e89592f6315a073a7ebd12d7"

@@ -12,11 +12,9 @@ use super::layout::ImageLayout;
 use crate::error::Error;
 use crate::oci::hashing::HashingWriter;
 use crate::oci::{Descriptor, Digest, ImageLocation, ImageStore, Manifest};
-use crate::registry::{BodySink, RawManifest, Registry};
+use crate::registry::{BodySink, MAX_BLOBS_IN_PROGRESS, RawManifest, Registry};
 use crate::sync::lock;
 
-/// The most blobs of an image that are transferred at a time.
-pub(super) const MAX_CONCURRENT_TRANSFERS: usize = 4;
 /// Bytes read from a file at a time.
 const READ_SIZE: usize = 64 * 1024;
 
@@ -199,7 +197,7 @@ pub async fn copy_images(
         .map(|(from, blob)| (blob.digest, (from, blob)))
         .collect();
     stream::iter(blobs.into_values().map(|(from, blob)| copy_blob(registry, from, destination, blob)))
-        .buffer_unordered(MAX_CONCURRENT_TRANSFERS)
+        .buffer_unordered(MAX_BLOBS_IN_PROGRESS)
         .try_collect::<()>()
         .await?;
     match destination {
@@ -233,6 +231,7 @@ async fn copy_blob(
         (_, ImageStore::Layout(path)) if ImageLayout::create(path)?.has_blob(blob) => return Ok(()),
         _ => {}
     }
+    let _turn = registry.wait_for_transfer_turn(blob.size).await;
     if let (ImageStore::Repository(from), ImageStore::Repository(to)) = (from, to)
         && from.host() != to.host()
         && registry.relay_blob(from, to, blob).await?

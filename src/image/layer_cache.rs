@@ -18,7 +18,7 @@ use crate::oci::decompress::CompressionFormat;
 use crate::oci::{Descriptor, Digest};
 
 /// Layers with less content are always processed, and get no entry.
-const MIN_LAYER_BYTES: u64 = 2 << 20;
+const MIN_LAYER_BYTES: u64 = 64 << 10;
 /// The most bytes that are read of an entry.
 const MAX_ENTRY_BYTES: u64 = 256;
 /// The permission bits for the group and for other users.
@@ -70,12 +70,17 @@ impl LayerCache {
         self.record_checked(blob, compressor.packing(), layer.digest, layer.size);
     }
 
+    /// Whether a layer is large enough for an entry.
+    pub(super) fn is_worth_an_entry(layer: &Descriptor) -> bool {
+        layer.size >= MIN_LAYER_BYTES
+    }
+
     /// `None` if the layer gets no entry.
     fn compression_key(&self, layer: &Descriptor, compressor: Compressor) -> Option<String> {
-        if self.0.is_none() || layer.size < MIN_LAYER_BYTES {
+        if self.0.is_none() || !Self::is_worth_an_entry(layer) {
             return None;
         }
-        let (version, fingerprint) = (env!("CARGO_PKG_VERSION"), compressor.fingerprint().ok()?);
+        let (version, fingerprint) = (env!("CARGO_PKG_VERSION"), compressor.fingerprint()?);
         Some(format!("blob for {} {} by {version} {fingerprint}", layer.digest, layer.size))
     }
 

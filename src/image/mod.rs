@@ -2,8 +2,9 @@
 //!
 //! ```text
 //! build_output ─ layout, archive      the image in a build result
-//! outgoing_image ─ compressor, gzip   an image to be pushed
+//! outgoing_image ─ sending            an image to be pushed, and the upload of its blobs
 //! blob_source ─ store_layer           the content of its blobs; layers from Nix store paths
+//! compression ─ compressor, gzip      its layers are compressed, into a `scratch_file` each
 //! layer_cache                         the layers that this machine has compressed or checked
 //! images                              reading and copying images, in registries and layouts
 //! layers, contents                    layers are compared with the configuration, and with other layers
@@ -13,6 +14,7 @@
 mod archive;
 mod blob_source;
 pub(crate) mod build_output;
+pub(crate) mod compression;
 pub(crate) mod compressor;
 pub(crate) mod contents;
 mod gzip;
@@ -22,5 +24,7 @@ pub(crate) mod layers;
 pub(crate) mod layout;
 pub(crate) mod outgoing_image;
 pub(crate) mod pushed_config;
+mod scratch_file;
+pub(crate) mod sending;
 mod store_layer;
 pub(crate) mod tree;

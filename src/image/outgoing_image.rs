@@ -1,90 +1,48 @@
-//! Prepares images of a build for pushing: their manifests, and the content of their blobs. A blob is
-//! verified in a file before it is sent.
+//! Reads the image of a build for pushing: its manifest, and the source of each blob.
 
-use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::{self, PipeReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use tempfile::{NamedTempFile, TempPath};
 use tokio::process::Child;
-use tokio::sync::Semaphore;
 
 use super::archive;
 use super::archive::ImageReadError;
-use super::blob_source::{BlobSource, unreadable_blob_error};
+use super::blob_source::{BlobSource, OutgoingBlob};
 use super::build_output::{self, BuildOutput, BuildOutputFormat};
-use super::compressor::Compressor;
-use super::images::MAX_CONCURRENT_TRANSFERS;
-use super::layer_cache::LayerCache;
 use super::layout::skopeo_dir_hint;
+use super::sending::StoredBlobs;
 use super::store_layer;
 use crate::error::Error;
 use crate::files;
 use crate::nix::archive::{ArchiveSelection, ArchivedImage};
 use crate::nix::image::{self, NixLayerSource};
 use crate::oci::decompress::CompressionFormat;
-use crate::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem, Repository, media_type};
+use crate::oci::{Descriptor, ImageConfig, Manifest, NixSystem, media_type};
 use crate::process::{keep_only_variables, new_command, start_program};
 use crate::registry::Registry;
 
-/// The most layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
-const MAX_CONCURRENT_COMPRESSIONS: usize = 2;
-/// The most blobs that are in progress. Most of them only need a request that asks whether they exist.
-const MAX_CONCURRENT_BLOBS: usize = 16;
 /// The only variables that are passed to a program that prints an image, in addition to `PATH`.
 const PASSED_VARIABLES: [&str; 2] = ["HOME", "TMPDIR"];
 
 /// An image that is ready to be pushed.
+#[derive(Clone)]
 pub struct OutgoingImage {
     /// The manifest to push.
     pub manifest: Manifest,
     /// The configuration of the image.
     pub config: ImageConfig,
-    blobs: Vec<(Descriptor, BlobSource)>,
+    /// The layers, followed by the configuration.
+    pub(super) blobs: Vec<OutgoingBlob>,
     /// The uncompressed blobs, if layers were compressed here.
-    uncompressed_blobs: Vec<(Descriptor, BlobSource)>,
+    pub(super) uncompressed_blobs: Vec<OutgoingBlob>,
+    /// The result of the uploads during the compression.
+    pub(super) stored_blobs: Option<StoredBlobs>,
     /// Whether the manifest was created here. A manifest of the build is pushed unchanged.
     pub made: bool,
     /// The scratch file with the content of an archive. Blobs are read from it.
-    _scratch: Option<TempPath>,
-}
-
-/// How the layers of an image are compressed.
-pub(crate) struct CompressionPlan<'a> {
-    compressor: Compressor,
-    cache: &'a LayerCache,
-    /// The blobs that need not be written again, by the digest of their layer.
-    reused: BTreeMap<Digest, Descriptor>,
-}
-
-impl<'a> CompressionPlan<'a> {
-    /// Compresses every layer, and records its blob in `cache`.
-    pub(crate) fn new(compressor: Compressor, cache: &'a LayerCache) -> Self {
-        Self { compressor, cache, reused: BTreeMap::new() }
-    }
-
-    /// Skips the layers of `image` that this machine has compressed before, if `repository` has their blobs.
-    pub(crate) async fn reuse_blobs(
-        &mut self,
-        image: &OutgoingImage,
-        registry: &Registry,
-        repository: &Repository,
-    ) {
-        let layers = image.manifest.layers.iter().filter(|layer| layer.media_type == media_type::LAYER);
-        let cached: Vec<_> = layers
-            .filter_map(|layer| Some((layer.digest, self.cache.find_compressed(layer, self.compressor)?)))
-            .collect();
-        // After an error, the layer is compressed. Its upload reports a lasting error.
-        let stored = stream::iter(cached).map(|(layer, blob)| async move {
-            registry.has_blob(repository, blob.digest).await.unwrap_or(false).then_some((layer, blob))
-        });
-        self.reused =
-            stored.buffer_unordered(MAX_CONCURRENT_BLOBS).filter_map(std::future::ready).collect().await;
-    }
+    pub(super) _scratch: Option<Arc<TempPath>>,
 }
 
 /// How an image is prepared.
@@ -172,11 +130,14 @@ impl OutgoingImage {
         let (manifest, config) = build_output::read_image_in_layout(registry, folder, selector).await?;
         let folder = folder.join("blobs/sha256");
         let blobs = manifest.layers.iter().chain([&manifest.config]);
-        let blobs =
-            blobs.map(|blob| (blob.clone(), BlobSource::FileRange(folder.join(blob.digest.to_hex()), 0)));
+        let blobs = blobs.map(|blob| OutgoingBlob {
+            descriptor: blob.clone(),
+            source: BlobSource::FileRange(folder.join(blob.digest.to_hex()), 0),
+        });
         Ok(Self {
             blobs: blobs.collect(),
             uncompressed_blobs: Vec::new(),
+            stored_blobs: None,
             manifest,
             config,
             made: false,
@@ -184,123 +145,16 @@ impl OutgoingImage {
         })
     }
 
-    /// Compresses the layers with gzip, unless they are compressed already. An image with a manifest of the
-    /// build is not changed.
-    ///
-    /// With `early_upload`, each compressed layer is uploaded while the next ones are compressed. Errors are
-    /// ignored there, because [`OutgoingImage::send_blobs`] sends the missing blobs and reports errors.
-    ///
-    /// # Errors
-    /// When a layer cannot be read, or does not have the digest in the image.
-    pub async fn compress_with_gzip(
-        self,
-        early_upload: Option<(&Registry, &Repository)>,
-    ) -> Result<Self, Error> {
-        self.compress(&CompressionPlan::new(Compressor::Gzip, &LayerCache::default()), early_upload).await
-    }
-
-    /// Like [`OutgoingImage::compress_with_gzip`], with any compression. Layers whose blobs it reuses are not read.
-    pub(crate) async fn compress(
-        mut self,
-        compression: &CompressionPlan<'_>,
-        early_upload: Option<(&Registry, &Repository)>,
-    ) -> Result<Self, Error> {
-        if !self.made {
-            return Ok(self);
-        }
-        let &CompressionPlan { compressor, cache, ref reused } = compression;
-        let is_reachable = &AtomicBool::new(true);
-        let compressions = &Semaphore::new(MAX_CONCURRENT_COMPRESSIONS);
-        let transfers = &Semaphore::new(MAX_CONCURRENT_TRANSFERS);
-        self.uncompressed_blobs = std::mem::take(&mut self.blobs);
-        let blobs = self.uncompressed_blobs.clone().into_iter().map(|(blob, content)| async move {
-            if blob.media_type != media_type::LAYER {
-                return Ok((blob, content));
-            }
-            if let Some(compressed) = reused.get(&blob.digest) {
-                return Ok((compressed.clone(), BlobSource::Reused(compressor, Arc::new((blob, content)))));
-            }
-            let turn = compressions.acquire().await;
-            let layer = blob;
-            let (blob, content) = compressor.compress_to_scratch_file(layer.clone(), content).await?;
-            drop(turn);
-            cache.record_compressed(&layer, compressor, &blob);
-            if let Some((registry, to)) = early_upload
-                && is_reachable.load(Ordering::Relaxed)
-                && send_blob(registry, &blob, &content, to, &[], transfers).await.is_err()
-            {
-                // Layers that are compressed after the first failure are not uploaded here.
-                is_reachable.store(false, Ordering::Relaxed);
-            }
-            Ok::<_, Error>((blob, content))
-        });
-        let blobs = stream::iter(blobs).buffered(MAX_CONCURRENT_BLOBS).try_collect().await?;
-        self.with_blobs(blobs)
-    }
-
-    /// Compresses the image as the first release of `quorate` did, if `repository` has that form and not this
-    /// one.
-    ///
-    /// A CI job that is repeated after an update then pushes the same image as before.
-    ///
-    /// # Errors
-    /// When a layer cannot be read, or the registry does not answer.
-    pub async fn match_first_release_blobs(
-        self,
-        registry: &Registry,
-        repository: &Repository,
-    ) -> Result<Self, Error> {
-        let has_manifest = async |manifest: &Manifest| {
-            registry
-                .fetch_manifest(&repository.at_digest(manifest.digest()))
-                .await
-                .map(|found| found.is_some())
-        };
-        let mut blobs = self.uncompressed_blobs.clone();
-        let mut layers: Vec<_> =
-            blobs.iter_mut().filter(|(blob, _)| blob.media_type == media_type::LAYER).collect();
-        if layers.is_empty() || has_manifest(&self.manifest).await? {
-            return Ok(self);
-        }
-        // If the registry does not have the smallest layer in that form, the larger ones are not compressed
-        // again.
-        layers.sort_by_key(|(blob, _)| blob.size);
-        for layer in layers {
-            *layer = Compressor::GzipOfFirstRelease
-                .compress_to_scratch_file(layer.0.clone(), layer.1.clone())
-                .await?;
-            if !registry.has_blob(repository, layer.0.digest).await? {
-                return Ok(self);
-            }
-        }
-        let (config, layers) = split_config_and_layers(&blobs)?;
-        let is_in_registry = match Manifest::new_image(config, layers) {
-            Ok(manifest) => has_manifest(&manifest).await?,
-            Err(_) => false,
-        };
-        if is_in_registry { self.with_blobs(blobs) } else { Ok(self) }
-    }
-
-    /// Replaces the blobs, and creates the manifest for them.
-    fn with_blobs(mut self, blobs: Vec<(Descriptor, BlobSource)>) -> Result<Self, Error> {
-        let (config, layers) = split_config_and_layers(&blobs)?;
-        self.manifest = Manifest::new_image(config, layers).map_err(|error| {
-            Error::undecided("cannot create a manifest for the compressed layers").caused_by(error)
-        })?;
-        self.blobs = blobs;
-        Ok(self)
-    }
-
     /// Writes a layer in the form of the manifest. The first layer has the number 0.
     ///
     /// # Errors
     /// When the layer does not exist, or does not have the digest in the image.
     pub fn write_layer(&self, layer_index: usize, output: &mut impl Write) -> Result<(), Error> {
-        let (descriptor, content) = self
+        let layer = self
             .blobs
             .get(layer_index)
             .ok_or_else(|| Error::invalid_request(format!("the image has no layer {}", layer_index + 1)))?;
-        content.write_verified(descriptor, output)
+        layer.write_verified(output)
     }
 
     /// The configuration, unchanged.
@@ -313,71 +167,6 @@ impl OutgoingImage {
         self.write_layer(self.manifest.layers.len(), &mut bytes)?;
         Ok(bytes)
     }
-
-    /// Sends the blobs to a repository. Existing blobs are skipped. Blobs in one of the `mount_sources` repositories
-    /// of the same registry are mounted.
-    ///
-    /// # Errors
-    /// When a blob cannot be read or sent, or does not have the digest in the image.
-    pub async fn send_blobs(
-        &self,
-        registry: &Registry,
-        to: &Repository,
-        mount_sources: &[Repository],
-    ) -> Result<(), Error> {
-        // Equal layers are one blob.
-        let blobs: BTreeMap<Digest, _> = self.blobs.iter().map(|part| (part.0.digest, part)).collect();
-        let transfers = &Semaphore::new(MAX_CONCURRENT_TRANSFERS);
-        stream::iter(
-            blobs
-                .into_values()
-                .map(|(blob, content)| send_blob(registry, blob, content, to, mount_sources, transfers)),
-        )
-        .buffer_unordered(MAX_CONCURRENT_BLOBS)
-        .try_collect()
-        .await
-    }
-}
-
-/// Sends a blob that the repository lacks, when one of the `transfers` is free.
-async fn send_blob(
-    registry: &Registry,
-    blob: &Descriptor,
-    content: &BlobSource,
-    to: &Repository,
-    mount_sources: &[Repository],
-    transfers: &Semaphore,
-) -> Result<(), Error> {
-    for from in mount_sources.iter().filter(|from| from.host() == to.host()) {
-        if registry.mount_blob(to, from, blob.digest).await? {
-            return Ok(());
-        }
-    }
-    if registry.has_blob(to, blob.digest).await? {
-        return Ok(());
-    }
-    let _turn = transfers.acquire().await;
-    let (descriptor, content) = (blob.clone(), content.clone());
-    let file = tokio::task::spawn_blocking(move || {
-        let failed = |error| unreadable_blob_error(descriptor.digest, error);
-        // A blob that is already in a file is sent from there.
-        let (file, start) = match &content {
-            BlobSource::ScratchFile(path) => (File::open(&**path).map_err(failed)?, 0),
-            BlobSource::Archived(path, offset, _) => {
-                content.write_verified(&descriptor, &mut io::sink())?;
-                (File::open(path).map_err(failed)?, *offset)
-            }
-            _ => {
-                let file = tempfile::tempfile().map_err(failed)?;
-                content.write_verified(&descriptor, &mut &file)?;
-                (file, 0)
-            }
-        };
-        Ok::<_, Error>((file, start..start + descriptor.size))
-    });
-    let (file, part) = file.await.map_err(|_| Error::undecided("interrupted"))??;
-    registry.upload_file(to, file, part, blob.digest).await?;
-    Ok(())
 }
 
 /// Reads the image JSON of nix2container.
@@ -385,7 +174,7 @@ fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageRe
     let parsed = image::parse_nix_image(&files::read_file(path)?)?;
     let mut blobs = Vec::new();
     for layer in parsed.layers {
-        let (content, size) = match layer.content {
+        let (source, size) = match layer.content {
             NixLayerSource::Paths(paths) => {
                 let size = layer.size.ok_or_else(|| format!("the layer {} has no size", layer.digest))?;
                 (BlobSource::StorePaths(paths.into(), root.to_owned()), size)
@@ -402,7 +191,7 @@ fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageRe
         };
         let descriptor =
             Descriptor { digest: layer.digest, size, ..Descriptor::from_content(&layer.media_type, b"") };
-        blobs.push((descriptor, content));
+        blobs.push(OutgoingBlob { descriptor, source });
     }
     with_new_manifest(parsed.config, parsed.config_bytes, blobs, None)
 }
@@ -431,7 +220,10 @@ fn from_archive(
             size: layer.size,
             ..Descriptor::from_content(layer.media_type, b"")
         };
-        (descriptor, BlobSource::Archived(archive_path.to_owned(), layer.offset, layer.crc))
+        OutgoingBlob {
+            descriptor,
+            source: BlobSource::Archived(archive_path.to_owned(), layer.offset, layer.crc),
+        }
     });
     let with_own_manifest =
         with_new_manifest(archived.config, archived.config_bytes, blobs.collect(), scratch)?;
@@ -455,30 +247,22 @@ fn start_image_stream(path: &Path) -> io::Result<(Child, PipeReader)> {
 fn with_new_manifest(
     config: ImageConfig,
     config_bytes: Vec<u8>,
-    mut blobs: Vec<(Descriptor, BlobSource)>,
+    mut blobs: Vec<OutgoingBlob>,
     scratch: Option<TempPath>,
 ) -> Result<OutgoingImage, ImageReadError> {
     let descriptor = Descriptor::from_content(media_type::CONFIG, &config_bytes);
-    let layers = blobs.iter().map(|(layer, _)| layer.clone()).collect();
+    let layers = blobs.iter().map(|layer| layer.descriptor.clone()).collect();
     let manifest = Manifest::new_image(descriptor.clone(), layers)?;
-    blobs.push((descriptor, BlobSource::Bytes(config_bytes.into())));
+    blobs.push(OutgoingBlob { descriptor, source: BlobSource::Bytes(config_bytes.into()) });
     Ok(OutgoingImage {
         manifest,
         config,
         blobs,
         uncompressed_blobs: Vec::new(),
+        stored_blobs: None,
         made: true,
-        _scratch: scratch,
+        _scratch: scratch.map(Arc::new),
     })
-}
-
-/// Splits the blobs into the configuration, which is the last one, and the layers.
-fn split_config_and_layers(
-    blobs: &[(Descriptor, BlobSource)],
-) -> Result<(Descriptor, Vec<Descriptor>), Error> {
-    let mut blobs: Vec<Descriptor> = blobs.iter().map(|(blob, _)| blob.clone()).collect();
-    let config = blobs.pop().ok_or_else(|| Error::invalid_request("the image has no configuration"))?;
-    Ok((config, blobs))
 }
 
 pub(crate) fn not_compressible_error(source: &BuildOutput) -> Error {

@@ -1,6 +1,7 @@
 //! What is known about one registry during a run.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -8,6 +9,7 @@ use reqwest::header::HeaderMap;
 use url::Url;
 
 use super::challenge::AuthChallenge;
+use super::concurrency::RequestQueue;
 use super::error::RegistryError;
 use crate::credentials::{FoundLogin, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
@@ -64,6 +66,10 @@ pub(super) struct RegistryHost {
     /// Locked by the first request, until it is known whether the registry requires authentication.
     pub(super) first_request: tokio::sync::Mutex<()>,
     authentication: Mutex<Option<Authentication>>,
+    /// Whether the last response of the registry came over HTTP/2.
+    pub(super) uses_http2: AtomicBool,
+    /// The HEAD requests, and the downloads of layers.
+    pub(super) reads: RequestQueue,
     /// Locked during a token request, so that concurrent requests share one token.
     pub(super) tokens: tokio::sync::Mutex<Vec<BearerToken>>,
     needed_access: Mutex<BTreeMap<String, Access>>,
@@ -90,6 +96,8 @@ impl RegistryHost {
             route: ConnectionRoute::for_user_named_host(name),
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::default(),
+            uses_http2: AtomicBool::default(),
+            reads: RequestQueue::for_reads(),
             tokens: tokio::sync::Mutex::default(),
             needed_access: Mutex::default(),
             logins: tokio::sync::Mutex::default(),
@@ -109,6 +117,8 @@ impl RegistryHost {
             route: self.route,
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::new(self.authentication()),
+            uses_http2: AtomicBool::default(),
+            reads: RequestQueue::for_reads(),
             tokens: tokio::sync::Mutex::default(),
             needed_access: Mutex::new(self.needed_access()),
             logins: tokio::sync::Mutex::default(),

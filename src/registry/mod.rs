@@ -7,6 +7,7 @@
 //! downloads, retention                 content that a run downloads once; manifests that outlive their tags
 //!        │ RegistryRequest
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
+//!   ├─ concurrency                       how many requests run at a time
 //!   └─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
 //! ```
 //!
@@ -18,6 +19,7 @@ mod auth;
 mod blob;
 mod bundles;
 mod challenge;
+mod concurrency;
 mod downloads;
 mod error;
 mod host;
@@ -56,9 +58,11 @@ use crate::limits::MAX_BYTES_IN_MEMORY;
 use crate::oci::Repository;
 use crate::sync::lock;
 
+use concurrency::RequestQueue;
 use host::RegistryHost;
 
 pub use bundles::{BundleAttachment, BundleLocation, CollectedBundles, SkippedManifest};
+pub(crate) use concurrency::MAX_BLOBS_IN_PROGRESS;
 pub use error::{ErrorResponse, RegistryError, RequestLine};
 pub use host::Access;
 pub use manifest::{HeldManifests, RawManifest};
@@ -129,6 +133,8 @@ struct SharedRegistryState {
     hosts: Mutex<HashMap<String, Arc<RegistryHost>>>,
     /// Limits the memory for response bodies. One permit is 1 MiB.
     body_memory: Semaphore,
+    /// The uploads and copies of blobs, to all registries and layouts.
+    transfers: RequestQueue,
 }
 
 impl Registry {
@@ -159,6 +165,7 @@ impl Registry {
             token_realms,
             hosts: Mutex::default(),
             body_memory: memory,
+            transfers: RequestQueue::for_transfers(),
         });
         Self { http, shared, held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY), downloads: None }
     }

@@ -1,6 +1,7 @@
 //! One request and its answer: limits, redirects, retries.
 
 use std::ops::Range;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
@@ -9,7 +10,7 @@ use reqwest::header::{
     ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE,
     HeaderMap, HeaderValue, LOCATION,
 };
-use reqwest::{Method, RequestBuilder, StatusCode};
+use reqwest::{Method, RequestBuilder, StatusCode, Version};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use url::Url;
@@ -146,6 +147,7 @@ pub(super) struct RegistryResponse {
     pub(super) is_from_other_host: bool,
     /// The URL of the response, after all redirects.
     pub(super) url: Url,
+    version: Version,
 }
 
 impl RegistryResponse {
@@ -218,6 +220,10 @@ impl Registry {
         };
         let (retry, error) = match outcome {
             Ok(response) if retry::is_transient_status(response.status) || response.is_rate_limit() => {
+                if response.is_rate_limit() {
+                    host.reads.throttle();
+                    self.shared.transfers.throttle();
+                }
                 let pause = retry::parse_retry_after(&response.headers, SystemTime::now());
                 let error =
                     transient_status_error(request.request_line(host), host, &response, attempts, pause);
@@ -294,6 +300,12 @@ impl Registry {
         } else {
             host.route
         };
+        let _turn =
+            if request.method == Method::HEAD || matches!(request.receiver, Some(BodyReceiver::Sink(_))) {
+                Some(host.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
+            } else {
+                None
+            };
         let mut is_on_other_host = false;
         for _ in 0..=MAX_REDIRECTS {
             let header = authorization.filter(|_| !is_on_other_host);
@@ -304,6 +316,9 @@ impl Registry {
             tracing::debug!("{} {}{path} {status}", request.method, format_origin(&url));
             let mut response = outcome?;
             response.is_from_other_host = is_on_other_host;
+            if url.origin() == host.api_url.origin() {
+                host.uses_http2.store(response.version == Version::HTTP_2, Ordering::Relaxed);
+            }
             let is_followed = match response.status.as_u16() {
                 // These two statuses keep the method and body of the request.
                 307 | 308 => request.redirects != FollowRedirects::Nowhere,
@@ -438,7 +453,7 @@ impl Registry {
     ) -> Result<RegistryResponse, AttemptError> {
         let broken = |source| AttemptError::ConnectionBroken { source };
         let mut incoming = builder.send().await.map_err(broken)?;
-        let (status, url) = (incoming.status(), incoming.url().clone());
+        let (status, url, version) = (incoming.status(), incoming.url().clone(), incoming.version());
         let headers = incoming.headers().clone();
         let is_encoded =
             headers.get_all(CONTENT_ENCODING).iter().any(|value| value.as_bytes() != b"identity");
@@ -498,7 +513,7 @@ impl Registry {
             }
             body.extend_from_slice(&chunk);
         }
-        Ok(RegistryResponse { status, headers, body, is_from_other_host: false, url })
+        Ok(RegistryResponse { status, headers, body, is_from_other_host: false, url, version })
     }
 }
 

@@ -124,6 +124,7 @@ impl Registry {
         let endpoint = format!("blobs/uploads/?mount={digest}&from={}", from.path());
         let request = host.new_request(Method::POST, into.path(), &endpoint, Access::Push)?;
         let request_line = request.request_line(&host);
+        let _turn = self.wait_for_transfer_turn(0).await;
         match self.send(&host, request).await {
             Ok(response) if response.status == StatusCode::CREATED => {
                 match parse_digest_header(&response, &request_line)? {

@@ -36,6 +36,7 @@ mod latest_tag;
 mod layer_reuse;
 mod layers;
 mod man_pages;
+mod many_layers;
 mod memory;
 mod merkle;
 mod monitor;

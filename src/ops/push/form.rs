@@ -4,14 +4,17 @@
 //! this machine has checked its layers.
 
 use futures_util::future::{join, join_all};
+use tokio::sync::SetOnce;
 
 use super::destination::{ImageToPush, PushDestination, may_hide_an_image};
 use super::request::PushRequest;
 use crate::error::Error;
+use crate::image::compression::CompressionPlan;
 use crate::image::compressor::Compressor;
 use crate::image::layer_cache::LayerCache;
 use crate::image::layers::{self, LayerCheck, LayerCheckDepth};
-use crate::image::outgoing_image::{CompressionPlan, OutgoingImage};
+use crate::image::outgoing_image::OutgoingImage;
+use crate::image::sending::EarlyUpload;
 use crate::oci::{ImageStore, Manifest, Tag, media_type};
 use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
 use crate::registry::Registry;
@@ -23,57 +26,70 @@ const MIN_COMMIT_DIGITS: usize = 7;
 pub(super) async fn choose_compressed_form(
     registry: &Registry,
     request: &PushRequest,
-    mut outgoing: OutgoingImage,
+    uncompressed: OutgoingImage,
     destinations: &[PushDestination<'_>],
 ) -> Result<ImageToPush, Error> {
     let cache = if request.reuse && !request.dry_run { LayerCache::open() } else { LayerCache::default() };
-    let search =
-        ExistingImageSearch { registry, destinations, cache: &cache, accepts_any_form: request.usual };
-    let mut compression =
-        CompressionPlan::new(if request.zstd { Compressor::Zstd } else { Compressor::Gzip }, &cache);
-    let first = destinations.first().map(|destination| (registry, destination.repository));
-    let reuse_blobs = async {
-        if let Some((registry, repository)) = first {
-            compression.reuse_blobs(&outgoing, registry, repository).await;
-        }
+    let compressor = if request.zstd { Compressor::Zstd } else { Compressor::Gzip };
+    let plan = CompressionPlan::new(&uncompressed, compressor, &cache);
+    let search = ExistingImageSearch { registry, destinations, cache: &cache, uncompressed: &uncompressed };
+    if !request.usual {
+        return choose_requested_form(&search, &plan, compressor).await;
+    }
+    let (ExistingImages { tagged, untagged }, compressed) = search.find_while_compressing(&plan).await;
+    let own_forms: Vec<&OutgoingImage> = compressed.iter().flatten().chain([&uncompressed]).collect();
+    if let Some(image) = search.find_image_with_same_content(tagged, &own_forms).await {
+        return Ok(image);
+    }
+    let compressed = match compressed {
+        Some(compressed) => compressed,
+        None => plan.compress(None).await,
     };
-    let ((), (tagged, untagged)) =
-        join(reuse_blobs, join(search.read_tags(), search.find_without_tag(&outgoing.manifest))).await;
-    if !request.usual {
-        outgoing = outgoing.compress(&compression, None).await?;
-    }
-    if let Some(ExistingTaggedImage { destination, manifest, .. }) =
-        search.find_image_with_same_content(tagged, &outgoing).await
-    {
-        let is_own = manifest == outgoing.manifest;
-        return Ok(if is_own {
-            ImageToPush::Built(outgoing)
-        } else {
-            ImageToPush::Stored(destination.repository.clone(), manifest)
-        });
-    }
-    if !request.usual {
-        return Ok(ImageToPush::Built(
-            match destinations.iter().find(|to| to.tags.is_empty() && !request.zstd) {
-                Some(destination) => {
-                    outgoing.match_first_release_blobs(registry, destination.repository).await?
-                }
-                None => outgoing,
-            },
-        ));
-    }
-    let uncompressed = outgoing.manifest.clone();
-    let compressed = outgoing.compress(&compression, first.filter(|_| untagged.is_none())).await;
     match (compressed, untagged) {
         // If the repository has the plain and the compressed form, the compressed form was pushed later.
         (Ok(compressed), Some(destination)) if search.is_stored(destination, &compressed.manifest).await => {
             Ok(ImageToPush::Built(compressed))
         }
-        (_, Some(destination)) => Ok(ImageToPush::Stored(destination.repository.clone(), uncompressed)),
+        (_, Some(destination)) => {
+            Ok(ImageToPush::Stored(destination.repository.clone(), uncompressed.manifest))
+        }
         (Ok(compressed), None) => Ok(ImageToPush::Built(compressed)),
-        (Err(error), None) if first.is_some() => Ok(ImageToPush::Unreadable(uncompressed, error)),
+        (Err(error), None) if !destinations.is_empty() => {
+            Ok(ImageToPush::Unreadable(uncompressed.manifest, error))
+        }
         (Err(error), None) => Err(error.hint("`--compress none` prints a digest without reading the layers")),
     }
+}
+
+/// The image in the format of `--compress`. A destination may have it from another compressor of this format.
+async fn choose_requested_form(
+    search: &ExistingImageSearch<'_>,
+    plan: &CompressionPlan<'_>,
+    compressor: Compressor,
+) -> Result<ImageToPush, Error> {
+    // Without a tag, a repository may have the image as the first release compressed it.
+    let untagged = search.destinations.iter().find(|to| to.tags.is_empty() && compressor == Compressor::Gzip);
+    let is_new = SetOnce::new();
+    let read_tags = async {
+        let tagged = search.read_tags().await;
+        let _ = is_new.set(tagged.is_empty() && untagged.is_none());
+        tagged
+    };
+    let (mut tagged, compressed) = join(read_tags, plan.compress(search.upload_early_if(&is_new))).await;
+    let compressed = compressed?;
+    let own = &compressed.manifest;
+    tagged.retain(|found| {
+        may_be_same_image(&found.manifest, own) && has_same_compression(&found.manifest, own)
+    });
+    if let Some(image) = search.find_image_with_same_content(tagged, &[&compressed]).await {
+        return Ok(image);
+    }
+    Ok(ImageToPush::Built(match untagged {
+        Some(destination) => {
+            compressed.match_first_release_blobs(search.registry, destination.repository).await?
+        }
+        None => compressed,
+    }))
 }
 
 /// Searches the destinations for the image. A destination that cannot be read fails.
@@ -81,11 +97,18 @@ struct ExistingImageSearch<'a> {
     registry: &'a Registry,
     destinations: &'a [PushDestination<'a>],
     cache: &'a LayerCache,
-    /// Whether the layers may have another compression than the layers of the outgoing image.
-    accepts_any_form: bool,
+    /// The image before its compression.
+    uncompressed: &'a OutgoingImage,
 }
 
-/// An image that one of the requested tags names. Nothing in it is checked.
+/// The places that may have the image already.
+struct ExistingImages<'a> {
+    tagged: Vec<ExistingTaggedImage<'a>>,
+    /// A destination without tags that has the image with uncompressed layers.
+    untagged: Option<&'a PushDestination<'a>>,
+}
+
+/// An image with the same configuration that one of the requested tags names. Its layers are not checked.
 struct ExistingTaggedImage<'a> {
     destination: &'a PushDestination<'a>,
     tag: &'a Tag,
@@ -93,6 +116,34 @@ struct ExistingTaggedImage<'a> {
 }
 
 impl<'a> ExistingImageSearch<'a> {
+    /// Reads the destinations, and compresses the image meanwhile. The compression is given up if a tag may name the
+    /// image, because checking layers is faster than compressing them.
+    async fn find_while_compressing(
+        &self,
+        plan: &CompressionPlan<'_>,
+    ) -> (ExistingImages<'a>, Option<Result<OutgoingImage, Error>>) {
+        let (is_new, is_compression_needed) = (SetOnce::new(), SetOnce::new());
+        let find = async {
+            let (tagged, untagged) = join(self.read_tags(), self.find_without_tag()).await;
+            let _ = is_new.set(tagged.is_empty() && untagged.is_none());
+            let _ = is_compression_needed.set(tagged.is_empty() || plan.is_cached());
+            ExistingImages { tagged, untagged }
+        };
+        let compress = async {
+            tokio::select! {
+                compressed = plan.compress(self.upload_early_if(&is_new)) => Some(compressed),
+                false = is_compression_needed.wait() => None,
+            }
+        };
+        join(find, compress).await
+    }
+
+    /// The upload to the first destination. The others can mount its blobs.
+    fn upload_early_if<'b>(&'b self, is_allowed: &'b SetOnce<bool>) -> Option<EarlyUpload<'b>> {
+        let repository = self.destinations.first()?.repository;
+        Some(EarlyUpload { registry: self.registry, repository, is_allowed })
+    }
+
     async fn read_tags(&self) -> Vec<ExistingTaggedImage<'a>> {
         let reads = self.destinations.iter().map(|destination| destination.read_tags(self.registry));
         let mut images = Vec::new();
@@ -108,13 +159,14 @@ impl<'a> ExistingImageSearch<'a> {
                 Err(error) => destination.mark_failed(error),
             }
         }
+        images.retain(|image| may_be_same_image(&image.manifest, &self.uncompressed.manifest));
         images
     }
 
-    /// A destination without tags that has the `uncompressed` manifest, with uncompressed layers.
-    async fn find_without_tag(&self, uncompressed: &Manifest) -> Option<&'a PushDestination<'a>> {
-        let untagged = self.destinations.iter().filter(|to| to.tags.is_empty() && self.accepts_any_form);
-        let found = untagged.map(|to| async move { self.is_stored(to, uncompressed).await.then_some(to) });
+    async fn find_without_tag(&self) -> Option<&'a PushDestination<'a>> {
+        let untagged = self.destinations.iter().filter(|to| to.tags.is_empty());
+        let found = untagged
+            .map(|to| async move { self.is_stored(to, &self.uncompressed.manifest).await.then_some(to) });
         join_all(found).await.into_iter().flatten().next()
     }
 
@@ -128,48 +180,37 @@ impl<'a> ExistingImageSearch<'a> {
         }
     }
 
-    /// The first of `images` with the configuration of `outgoing`, and with the layers that it names.
+    /// The first of `images` that is one of `own_forms`, or has the layers that the configuration names.
     async fn find_image_with_same_content(
         &self,
-        mut images: Vec<ExistingTaggedImage<'a>>,
-        outgoing: &OutgoingImage,
-    ) -> Option<ExistingTaggedImage<'a>> {
-        images.retain(|image| self.may_be_same_image(&image.manifest, &outgoing.manifest));
-        for image in self.sort_by_precedence(images).await {
-            if image.manifest == outgoing.manifest {
-                return Some(image);
+        images: Vec<ExistingTaggedImage<'a>>,
+        own_forms: &[&OutgoingImage],
+    ) -> Option<ImageToPush> {
+        for ExistingTaggedImage { destination, manifest, .. } in self.sort_by_precedence(images).await {
+            // The blobs of the build replace those that the repository has lost.
+            if let Some(&own) = own_forms.iter().find(|own| own.manifest == manifest) {
+                return Some(ImageToPush::Built(own.clone()));
             }
             let (store, config) =
-                (ImageStore::Repository(image.destination.repository.clone()), &outgoing.config);
+                (ImageStore::Repository(destination.repository.clone()), &self.uncompressed.config);
             match layers::check_layers_with_cache(
                 self.registry,
                 &store,
-                &image.manifest,
+                &manifest,
                 config,
                 LayerCheckDepth::Bind,
                 self.cache,
             )
             .await
             {
-                Ok(LayerCheck::Matches(_)) => return Some(image),
+                Ok(LayerCheck::Matches(_)) => {
+                    return Some(ImageToPush::Stored(destination.repository.clone(), manifest));
+                }
                 Ok(LayerCheck::Differs(_)) => {}
-                Err(error) => image.destination.mark_failed(error),
+                Err(error) => destination.mark_failed(error),
             }
         }
         None
-    }
-
-    /// Compares all that needs no download.
-    fn may_be_same_image(&self, found: &Manifest, own: &Manifest) -> bool {
-        let mut layers = found.layers.iter().zip(&own.layers);
-        found.artifact_type.is_none()
-            && media_type::is_config(&found.config.media_type)
-            && (found.config.digest, found.config.size) == (own.config.digest, own.config.size)
-            && !found.config.has_urls
-            && layers.all(|(found, own)| {
-                (found.digest != own.digest || found.size == own.size)
-                    && (self.accepts_any_form || found.media_type == own.media_type)
-            })
     }
 
     /// If tags name different forms, some of them must move. Forms with votes come first. Among these, the tag of a
@@ -192,6 +233,20 @@ impl<'a> ExistingImageSearch<'a> {
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, image)| image).collect()
     }
+}
+
+/// Compares all that needs no download.
+fn may_be_same_image(found: &Manifest, own: &Manifest) -> bool {
+    let mut layers = found.layers.iter().zip(&own.layers);
+    found.artifact_type.is_none()
+        && media_type::is_config(&found.config.media_type)
+        && (found.config.digest, found.config.size) == (own.config.digest, own.config.size)
+        && !found.config.has_urls
+        && layers.all(|(found, own)| found.digest != own.digest || found.size == own.size)
+}
+
+fn has_same_compression(found: &Manifest, own: &Manifest) -> bool {
+    found.layers.iter().zip(&own.layers).all(|(found, own)| found.media_type == own.media_type)
 }
 
 fn has_commit_hash(tag: &Tag) -> bool {
