@@ -11,6 +11,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the tables are its result")]
 
+mod releases;
 mod sample;
 mod table;
 mod version;
@@ -25,7 +26,7 @@ use std::process::Command;
 use quorate_support::peers::clients::{ASSEMBLERS, ImageLocation, RegistryTool};
 use quorate_support::peers::{Peer, Peers};
 
-use sample::Sample;
+use releases::{measure_promotions, measure_pushes, measure_release_tables, measure_votes};
 use table::{FiguresBySetting, Row, Table};
 use workload::{Figures, NetworkSetting, Workload};
 
@@ -62,6 +63,7 @@ fn main() {
     bench.push();
     bench.pull();
     bench.next_release();
+    bench.nix_image();
     bench.copy();
     bench.verify();
     bench.promote();
@@ -75,32 +77,6 @@ fn main() {
 fn load_average() -> String {
     let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
     load.split_whitespace().next().unwrap_or("unknown").to_owned()
-}
-
-/// The figures of three pushes by `quorate`, the same by skopeo, and two votes.
-fn measure_two_releases(workload: &Workload, program: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
-    let at = |tag: &str| format!("{}-next:{tag}", workload.project.repository());
-    // The two builders have a layer cache each.
-    let measure_as = |builder: &str, mut command: Command| {
-        command.env("XDG_CACHE_HOME", workload.project.path(builder));
-        workload.measure_once(command)
-    };
-    let push = |sample: &Sample, tag: &str| {
-        measure_as("first", workload.without_policy(&["push", sample.archive.to_str().unwrap(), &at(tag)]))
-    };
-    let mut figures = vec![push(old, "old"), push(old, "old"), push(new, "new")];
-    // In a registry of its own, because skopeo would mount the layers that `quorate` has pushed.
-    let other = workload.start_another();
-    let (skopeo, target) =
-        (other.client(Peer::Skopeo, program), format!("{}:next", other.project.repository()));
-    figures.extend(
-        [old, old, new].map(|sample| other.measure_once(skopeo.push_command(&sample.archive, &target))),
-    );
-    let attest = |(sample, tag): (&Sample, &str)| {
-        measure_as("second", workload.vote_command(&at(tag), &sample.config_digest))
-    };
-    figures.extend([(old, "old"), (new, "new")].map(attest));
-    figures
 }
 
 /// How a peer does a piece of work in a workload, in the run of a number.
@@ -127,6 +103,8 @@ impl Bench {
                 None => absent.push(peer.name()),
             }
         }
+        absent
+            .extend(self.peers.path_of(Peer::Nix2container).is_none().then_some(Peer::Nix2container.name()));
         let absent = if absent.is_empty() { "none".to_owned() } else { absent.join(", ") };
         let load = load_average();
         let [near, far] = self.workloads.each_ref().map(Workload::run_count);
@@ -203,7 +181,7 @@ impl Bench {
             return;
         }
         let folder = tempfile::tempdir().unwrap();
-        let [sample, _] = Sample::write(folder.path());
+        let [sample, ..] = sample::write_even_image(folder.path());
         let archive = sample.archive.to_str().unwrap();
         let plain = ["push", archive, "--compress", "none"];
         let ours = |arguments: &[&str]| {
@@ -247,7 +225,7 @@ impl Bench {
             return;
         };
         let folder = tempfile::tempdir().unwrap();
-        let [sample, _] = Sample::write(folder.path());
+        let [sample, ..] = sample::write_even_image(folder.path());
         let plain = ["push", sample.archive.to_str().unwrap(), "--compress", "none"];
         let there = |workload: &Workload, form: &str| format!("{}-{form}:1", workload.project.repository());
         for workload in &self.workloads {
@@ -278,7 +256,7 @@ impl Bench {
         // With zstd, skopeo writes another configuration, and so another image.
         let attested = rows(&FORMS[..2], &|workload, image| {
             // With the layer cache, nothing would be downloaded.
-            let mut vote = workload.vote_command(image, &sample.config_digest);
+            let mut vote = workload.vote_command(BUILDERS[1], image, &sample.config_digest);
             vote.arg("--no-reuse");
             vote
         });
@@ -286,33 +264,38 @@ impl Bench {
         self.print_table("attest it as a second builder, as it was pushed by", attested);
     }
 
-    /// A first release, and the next one with one changed layer. Each client has its local cache.
+    /// A first release of the image with 10 layers, and the next ones.
     fn next_release(&mut self) {
-        const PUSHES: [&str; 3] = ["first push", "unchanged", "one layer changed"];
-        let Some(skopeo) = self.peers.path_of(Peer::Skopeo).filter(|_| self.is_selected("next")) else {
+        if !self.is_selected("next") {
             return;
-        };
+        }
         let folder = tempfile::tempdir().unwrap();
-        let samples = Sample::write(folder.path());
-        // Each run has a registry and caches that have not seen these layers.
-        let runs = self.workloads.each_ref().map(|workload| {
-            (0..workload.run_count())
-                .map(|_| measure_two_releases(&workload.start_another(), skopeo, &samples))
-                .collect::<Vec<_>>()
-        });
-        let pushes = ["quorate", "skopeo"]
-            .into_iter()
-            .flat_map(|client| PUSHES.map(|push| format!("{client}, {push}")));
-        let votes = ["quorate, first release", "quorate, one layer changed"].map(str::to_owned);
-        let row = |(step, name): (usize, String)| {
-            let typical =
-                |runs: &Vec<Vec<Figures>>| Figures::summarize(runs.iter().map(|run| run[step]).collect());
-            (name, Some(runs.each_ref().map(typical)))
-        };
-        let mut pushes: Vec<Row> = pushes.chain(votes).enumerate().map(row).collect();
-        let votes = pushes.split_off(2 * PUSHES.len());
-        self.print_table("push the next release of that image", pushes);
-        self.print_table("attest the next release as a second builder", votes);
+        let releases = sample::write_even_image(folder.path());
+        let tables =
+            measure_release_tables(&self.workloads, &self.peers, &releases, &[measure_pushes, measure_votes]);
+        let titles = ["push releases of 300 MB in 10 layers", "attest them as a second builder"];
+        titles.into_iter().zip(tables).for_each(|(title, rows)| self.print_table(title, rows));
+    }
+
+    /// The same for an image as Nix makes them.
+    fn nix_image(&mut self) {
+        if !self.is_selected("nix") {
+            return;
+        }
+        let folder = tempfile::tempdir().unwrap();
+        let releases = sample::write_nix_image(folder.path(), self.peers.path_of(Peer::Nix2container));
+        let tables = measure_release_tables(
+            &self.workloads,
+            &self.peers,
+            &releases,
+            &[measure_pushes, measure_votes, measure_promotions],
+        );
+        let titles = [
+            "push releases of 120 MB in 100 layers",
+            "attest them as a second builder",
+            "promote them to another registry",
+        ];
+        titles.into_iter().zip(tables).for_each(|(title, rows)| self.print_table(title, rows));
     }
 
     fn copy(&mut self) {

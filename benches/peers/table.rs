@@ -21,7 +21,7 @@ struct Column {
     heading: String,
     number: Box<dyn Fn(&FiguresBySetting) -> u64>,
     show: fn(u64) -> String,
-    /// Whether the ratio to the first row is shown.
+    /// Whether the ratio to `quorate` is shown.
     ratio: bool,
 }
 
@@ -84,18 +84,20 @@ impl Table {
                 continue;
             };
             // `skopeo, unchanged` competes with `quorate, unchanged`, if there is such a row.
-            let same_work = name.split_once(", ").map(|(_, work)| format!("quorate, {work}"));
+            let same_work = name
+                .split_once(", ")
+                .filter(|(client, _)| *client != "quorate")
+                .map(|(_, work)| format!("quorate, {work}"));
             let rival = self.rows.iter().find(|(name, _)| Some(name) == same_work.as_ref());
             let rival = rival.and_then(|(_, figures)| figures.as_ref()).unwrap_or(ours);
             let mut better = Vec::new();
             let cells = columns.iter().map(|column| {
-                let (theirs, ours) = ((column.number)(figures), (column.number)(ours));
-                let rival = (column.number)(rival);
+                let (theirs, rival) = ((column.number)(figures), (column.number)(rival));
                 if theirs < rival && (ratio(theirs, rival) < 0.95 || !column.ratio) {
                     better.push(column.heading.as_str());
                 }
                 let shown = (column.show)(theirs);
-                if column.ratio { format!("{shown} ({:.2})", ratio(theirs, ours)) } else { shown }
+                if column.ratio { format!("{shown} ({:.2})", ratio(theirs, rival)) } else { shown }
             });
             let cells: Vec<_> = cells.collect();
             let _ = writeln!(text, "| {name} | {} |", cells.join(" | "));

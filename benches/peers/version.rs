@@ -10,11 +10,12 @@ use quorate_support::peers::project::combined_output;
 pub(crate) fn detect_version(program: &Path) -> String {
     let binary = fs::read(program).unwrap();
     find_go_module_version(&binary).unwrap_or_else(|| {
-        let output = Command::new(program).arg("--version").output().unwrap();
-        let said = combined_output(&output);
-        let words = said.split([' ', ',', '\n']);
-        let mut numbers = words.filter(|word| word.starts_with(|c: char| c.is_ascii_digit()));
-        numbers.next().unwrap_or("unknown").to_owned()
+        let ask = |argument| {
+            let said = combined_output(&Command::new(program).arg(argument).output().unwrap());
+            let mut words = said.lines().next()?.split([' ', ',']);
+            words.find(|word| word.starts_with(|c: char| c.is_ascii_digit())).map(str::to_owned)
+        };
+        ask("--version").or_else(|| ask("version")).unwrap_or_else(|| "unknown".to_owned())
     })
 }
 

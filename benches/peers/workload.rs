@@ -57,6 +57,8 @@ pub(crate) struct Workload {
     setting: NetworkSetting,
     options: RegistryOptions,
     registry: Registry,
+    /// The root certificate of the registry (PEM).
+    authority: String,
     pub(crate) project: PeerProject,
     /// The release, by digest.
     pub(crate) release: String,
@@ -66,9 +68,25 @@ pub(crate) struct Workload {
     pub(crate) large: String,
 }
 
+/// An empty registry, to which a workload pushes or copies.
+pub(crate) struct TargetRegistry {
+    registry: Registry,
+    pub(crate) repository: String,
+}
+
 impl Workload {
-    /// With TLS, through a proxy that leads `r1234.registry.example` to port 1234 of this machine.
     pub(crate) fn start(setting: NetworkSetting) -> Self {
+        let mut workload = Self::start_empty(setting);
+        workload.registry.set_latency(Duration::ZERO);
+        workload.push_platform_images();
+        workload.publish_release();
+        workload.publish_large_release();
+        workload.registry.set_latency(workload.options.latency);
+        workload
+    }
+
+    /// Without images. With TLS, through a proxy that leads `r1234.registry.example` to port 1234 of this machine.
+    fn start_empty(setting: NetworkSetting) -> Self {
         let options = RegistryOptions {
             latency: Duration::from_millis(setting.latency),
             auth: Auth::Bearer {
@@ -82,7 +100,7 @@ impl Workload {
         let registry = Registry::start(options.clone());
         let (host, authority) = address_and_certificate(&registry, setting);
         let mut project = PeerProject::new(&host);
-        fs::write(project.path("ca.pem"), authority).unwrap();
+        fs::write(project.path("ca.pem"), &authority).unwrap();
         if setting.tls {
             let port = |name: &str| name.strip_prefix('r')?.strip_suffix(DOMAIN)?.parse().ok();
             let proxy = proxy::start_tls_proxy_by_name(move |name| {
@@ -92,24 +110,34 @@ impl Workload {
             project.environment.push(("HTTPS_PROXY", OsString::from(format!("http://{proxy}"))));
         }
         let (release, images, large) = Default::default();
-        let mut workload = Self { setting, options, registry, project, release, images, large };
+        let workload = Self { setting, options, registry, authority, project, release, images, large };
         workload.login(&[&host]);
+        workload
+    }
+
+    fn push_platform_images(&self) {
         for (platform, end) in PLATFORMS {
             let (_, architecture) = platform.split_once('/').unwrap();
             let (architecture, variant) =
                 architecture.split_once('/').map_or((architecture, None), |(a, v)| (a, Some(v)));
             // Nothing runs them, so that any program will do.
             let files: [(&str, &[u8], u32); 1] = [("bin/app", &minimal_elf("amd64"), 0o755)];
-            workload.push(&Image::build("linux", architecture, variant, &files), end);
+            self.push(&Image::build("linux", architecture, variant, &files), end);
         }
-        workload.publish_release();
-        workload.publish_large_release();
-        workload
     }
 
-    /// A new workload with the same setting.
+    /// A workload with the same setting, an empty registry, and clients without caches.
     pub(crate) fn start_another(&self) -> Self {
-        Self::start(self.setting)
+        Self::start_empty(self.setting)
+    }
+
+    /// Starts another registry. The clients trust it and are logged in, until the next one starts.
+    pub(crate) fn start_target(&self) -> TargetRegistry {
+        let registry = Registry::start(self.options.clone());
+        let (host, authority) = address_and_certificate(&registry, self.setting);
+        fs::write(self.project.path("ca.pem"), format!("{}{authority}", self.authority)).unwrap();
+        self.login(&[self.project.repository().split('/').next().unwrap(), &host]);
+        TargetRegistry { registry, repository: format!("{host}/{REPOSITORY}") }
     }
 
     /// How many runs the figures are taken from.
@@ -203,10 +231,10 @@ impl Workload {
         .collect()
     }
 
-    /// The vote of a second builder on an image, whose own build needs no reading.
-    pub(crate) fn vote_command(&self, image: &str, config_digest: &str) -> Command {
-        let mut command = self.without_policy(&["attest", image, "--builder", BUILDERS[1], "--again"]);
-        command.args(["--key", &format!("{}.key", BUILDERS[1]), "--config-digest", config_digest]);
+    /// The vote of a builder on an image, whose own build needs no reading.
+    pub(crate) fn vote_command(&self, builder: &str, image: &str, config_digest: &str) -> Command {
+        let mut command = self.without_policy(&["attest", image, "--builder", builder, "--again"]);
+        command.args(["--key", &format!("{builder}.key"), "--config-digest", config_digest]);
         command.args([
             "--nar-hash",
             NAR_HASH,
@@ -240,24 +268,21 @@ impl Workload {
         self.measure_run(&[&self.registry], &[command])
     }
 
-    /// Runs the commands for a reference in a registry that is empty, as often.
+    /// Runs the commands once, and also counts their requests to another registry.
+    pub(crate) fn measure_with_target(&self, target: &TargetRegistry, commands: &[Command]) -> Figures {
+        self.measure_run(&[&self.registry, &target.registry], commands)
+    }
+
+    /// Runs the commands for a reference in a registry that is empty, as often as the setting says.
     pub(crate) fn measure_copy(&self, commands: &dyn Fn(&str) -> Vec<Command>) -> Figures {
-        let ours = fs::read_to_string(self.project.path("ca.pem")).unwrap();
         let one = |_| {
-            let there = Registry::start(self.options.clone());
-            let (host, authority) = address_and_certificate(&there, self.setting);
-            fs::write(self.project.path("ca.pem"), format!("{ours}{authority}")).unwrap();
-            let here = self.project.repository();
-            self.login(&[here.split('/').next().unwrap(), &host]);
-            let mut figures =
-                self.measure_run(&[&self.registry, &there], &commands(&format!("{host}/{REPOSITORY}:large")));
-            figures.sent = pushed_layer_bytes(&there);
-            assert!(there.writes().iter().any(|r| r.path.ends_with("/manifests/large")));
-            figures
+            let target = self.start_target();
+            let figures =
+                self.measure_with_target(&target, &commands(&format!("{}:large", target.repository)));
+            assert!(target.registry.writes().iter().any(|r| r.path.ends_with("/manifests/large")));
+            Figures { sent: pushed_layer_bytes(&target.registry), ..figures }
         };
-        let figures = Figures::summarize((0..self.setting.runs).map(one).collect());
-        fs::write(self.project.path("ca.pem"), ours).unwrap();
-        figures
+        Figures::summarize((0..self.setting.runs).map(one).collect())
     }
 
     /// Runs the commands of one run, and asks these registries what it cost.
@@ -286,6 +311,8 @@ impl Workload {
         let mut measured = Command::new("bash");
         measured.args(["-c", SCRIPT]).arg(&memory).arg(command.get_program()).args(command.get_args());
         measured.envs(self.project.environment.iter().map(|(name, value)| (name, value)));
+        // As root, skopeo would use the cache of the machine instead of one in its home folder.
+        measured.env("_CONTAINERS_ROOTLESS_UID", "1").env_remove("XDG_DATA_HOME");
         for (name, value) in command.get_envs() {
             match value {
                 Some(value) => measured.env(name, value),

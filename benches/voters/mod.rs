@@ -15,20 +15,25 @@ use quorate::oci::{Descriptor, Digest, ImageIndex, NixSystem, Repository, media_
 use quorate::policy::Policy;
 use quorate_bed::client;
 use quorate_bed::image::Image;
-use quorate_support::COMMIT;
+use quorate_support::{COMMIT, SOURCE};
 
 const CONCURRENT_VOTES: usize = 8;
 
 /// Builders with different operators, and the image repository for their votes.
 pub(crate) struct Voters {
-    repository: Repository,
-    keys: Vec<KeyPair>,
+    pub(crate) repository: Repository,
+    /// Each key, also as PEM.
+    pub(crate) keys: Vec<(KeyPair, String)>,
+    /// The commit that the votes name.
+    pub(crate) commit: String,
+    /// The git ref that the votes name. With it, they also name [`SOURCE`] and the target `app`.
+    pub(crate) git_ref: Option<String>,
 }
 
 impl Voters {
     pub(crate) fn new(repository: &str, count: usize) -> Self {
-        let keys = (0..count).map(|_| KeyPair::generate().unwrap().0).collect();
-        Self { repository: repository.parse().unwrap(), keys }
+        let keys = (0..count).map(|_| KeyPair::generate().unwrap()).collect();
+        Self { repository: repository.parse().unwrap(), keys, commit: COMMIT.to_owned(), git_ref: None }
     }
 
     /// A policy with these builders and a quorum of two.
@@ -40,7 +45,7 @@ impl Voters {
             self.repository,
             platforms.join(", ")
         );
-        for (number, key) in self.keys.iter().enumerate() {
+        for (number, (key, _)) in self.keys.iter().enumerate() {
             let pem = key.public().to_pem();
             let named = format!("name = \"b{number}\"\noperator = \"b{number}\"");
             let _ = write!(policy, "[[builder]]\n{named}\nkey = '''{pem}'''\n");
@@ -95,20 +100,20 @@ impl Voters {
         vote: usize,
     ) {
         let builder = vote % self.keys.len();
-        let (key, builder) = (&self.keys[builder], format!("b{builder}"));
+        let (key, builder) = (&self.keys[builder].0, format!("b{builder}"));
         let statement = Statement {
             name: self.repository.clone(),
             subject: child.digest,
             claim: StatementClaim::Build,
             build: BuildPredicate {
-                commit: COMMIT.parse().unwrap(),
+                commit: self.commit.parse().unwrap(),
                 system,
                 content: BuildContent { nar_hash: NarHash::from_bytes([1; 32]), config_digest: config },
                 builder: builder.clone(),
                 sequence: u64::from(number),
-                source_uri: None,
-                git_ref: None,
-                target: None,
+                source_uri: self.git_ref.as_ref().map(|_| SOURCE.to_owned()),
+                git_ref: self.git_ref.clone(),
+                target: self.git_ref.as_ref().map(|_| "app".to_owned()),
                 remarks: BuildRemarks::default(),
             },
         };

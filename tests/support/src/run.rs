@@ -8,9 +8,13 @@ use serde_json::Value;
 
 use crate::schema;
 
-/// The `quorate` that cargo has built for the running test program or benchmark.
+/// The `quorate` that `QUORATE_BED_PROGRAM` names, or else the one that cargo has built for the running test program or
+/// benchmark.
 pub fn quorate_program() -> &'static Path {
     static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {
+        if let Some(program) = std::env::var_os("QUORATE_BED_PROGRAM") {
+            return std::path::absolute(program).unwrap();
+        }
         // Cargo sets this variable for a running test since version 1.94.
         if let Some(program) = std::env::var_os("CARGO_BIN_EXE_quorate") {
             return program.into();

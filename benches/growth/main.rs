@@ -6,6 +6,8 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
 
+mod idle_rebuild;
+#[path = "../voters/mod.rs"]
 mod voters;
 
 use std::fmt::Write as _;
@@ -14,7 +16,7 @@ use std::time::Duration;
 use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::oci::NixSystem;
 use quorate_bed::client;
-use quorate_bed::image::{layered_archive, numbers_layer};
+use quorate_bed::image::{build_archive, layered_archive, numbers_layer};
 use quorate_support::timed;
 use quorate_support::{COMMIT, NAR_HASH, TestEnv};
 use tokio::runtime::Runtime;
@@ -54,6 +56,8 @@ fn main() {
         let what = format!("{command}: MB in 20 layers, one of them changed");
         print_row(&what, [80, 800], |size| if size == 80 { small[at] } else { large[at] });
     }
+    print_row("compare: MB in each of two images", [50, 500], |size| measure_compare(size as u64));
+    print_row("idle round of rebuild: images with 1000 tags each", [5, 50], idle_rebuild::measure_idle_round);
 }
 
 /// What it costs by one size and by another.
@@ -69,15 +73,20 @@ fn print_row(what: &str, [small, large]: [usize; 2], cost: impl Fn(usize) -> Cos
     );
 }
 
-/// Runs a command several times.
+/// Runs a command several times. It must succeed.
 fn measure_runs(env: &TestEnv, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
+    measure_runs_with_exit_code(env, 0, arguments)
+}
+
+fn measure_runs_with_exit_code(env: &TestEnv, code: i32, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
     let mut runs: Vec<(Duration, u64)> = (0..RUNS)
         .map(|run| {
             let words = arguments(run);
             let run =
                 timed::measure_command(&env.command(&words.iter().map(String::as_str).collect::<Vec<_>>()));
-            assert!(
-                run.output.status.success(),
+            assert_eq!(
+                run.output.status.code(),
+                Some(code),
                 "{words:?}: {}",
                 String::from_utf8_lossy(&run.output.stderr)
             );
@@ -140,6 +149,31 @@ fn measure_push(size: usize) -> Cost {
     env.write("image.tar", layered_archive(&[numbers_layer(0, size as u64)]).0);
     measure_runs(&env, &|run| {
         ["push", "image.tar", &format!("{}/run-{run}:a-amd64", env.host())].map(str::to_owned).into()
+    })
+}
+
+/// Two images of so many MB in a registry. Each of their ten layers has files of 50 kB, and one of these differs.
+fn measure_compare(size: u64) -> Cost {
+    let env = TestEnv::start();
+    let tags = ["one", "other"];
+    for tag in tags {
+        let build_layer = |seed: u64| {
+            let (content, own_path) = (numbers_layer(seed, size / 10), format!("{seed}/name"));
+            let pieces: Vec<_> = content
+                .chunks(50_000)
+                .enumerate()
+                .map(|(at, bytes)| (format!("{seed}/{at}"), bytes))
+                .collect();
+            let mut files: Vec<_> =
+                pieces.iter().map(|(path, bytes)| (path.as_str(), *bytes, 0o644)).collect();
+            files.push((&own_path, tag.as_bytes(), 0o644));
+            build_archive(&files)
+        };
+        env.write("image.tar", layered_archive(&(0..10).map(build_layer).collect::<Vec<_>>()).0);
+        env.quorate(&["push", "image.tar", &env.reference(tag)]).exits(0);
+    }
+    measure_runs_with_exit_code(&env, 1, &|_| {
+        vec!["compare".to_owned(), env.reference(tags[0]), env.reference(tags[1])]
     })
 }
 
