@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::num::NonZero;
-use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use flate2::Crc;
@@ -27,17 +26,21 @@ const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 pub(super) struct ParallelGzipEncoder<W> {
     output: W,
     /// The bytes since the last complete block.
-    block: Vec<u8>,
-    /// The previous block, to which the next one may refer.
-    previous_block: Arc<Vec<u8>>,
-    running_threads: VecDeque<JoinHandle<io::Result<CompressedBlock>>>,
+    block: Block,
+    running_threads: VecDeque<JoinHandle<io::Result<Block>>>,
     max_threads: usize,
     crc: Crc,
     length: u64,
 }
 
-struct CompressedBlock {
-    bytes: Vec<u8>,
+/// The buffers of one block. Later blocks use them again, because new memory costs a page fault for each page.
+#[derive(Default)]
+struct Block {
+    /// The end of the previous block, to which this one may refer.
+    window: Vec<u8>,
+    input: Vec<u8>,
+    output: Vec<u8>,
+    output_length: usize,
     crc: Crc,
 }
 
@@ -55,9 +58,8 @@ impl<W: Write> ParallelGzipEncoder<W> {
 
     fn with_threads(mut output: W, max_threads: usize) -> io::Result<Self> {
         output.write_all(&GZIP_HEADER)?;
-        let (block, previous_block, running_threads) =
-            (Vec::with_capacity(BLOCK_BYTES), Arc::default(), VecDeque::new());
-        Ok(Self { output, block, previous_block, running_threads, max_threads, crc: Crc::new(), length: 0 })
+        let (block, running_threads) = (Block::default(), VecDeque::new());
+        Ok(Self { output, block, running_threads, max_threads, crc: Crc::new(), length: 0 })
     }
 
     /// Compresses the remaining bytes, and ends the stream.
@@ -78,31 +80,37 @@ impl<W: Write> ParallelGzipEncoder<W> {
 
     /// Compresses the current block in a new thread, after waiting for a free one.
     fn start_block(&mut self, flush: DeflateFlush) -> io::Result<()> {
+        let mut next = Block::default();
         if self.running_threads.len() >= self.max_threads
             && let Some(first) = self.running_threads.pop_front()
         {
-            self.write_block(first)?;
+            next = self.write_block(first)?;
         }
-        let block = Arc::new(std::mem::replace(&mut self.block, Vec::with_capacity(BLOCK_BYTES)));
-        let previous_block = std::mem::replace(&mut self.previous_block, block.clone());
-        let compress = move || compress_block(&previous_block, &block, flush);
-        self.running_threads.push_back(thread::Builder::new().spawn(compress)?);
+        let input = &self.block.input;
+        input[input.len().saturating_sub(WINDOW_BYTES)..].clone_into(&mut next.window);
+        next.input.clear();
+        let block = std::mem::replace(&mut self.block, next);
+        self.running_threads.push_back(thread::Builder::new().spawn(move || block.compress(flush))?);
         Ok(())
     }
 
-    fn write_block(&mut self, block: JoinHandle<io::Result<CompressedBlock>>) -> io::Result<()> {
+    /// Waits for a block, writes it, and returns its buffers.
+    fn write_block(&mut self, block: JoinHandle<io::Result<Block>>) -> io::Result<Block> {
         let block = block.join().map_err(|_| io::Error::other("a compression thread failed"))??;
         self.crc.combine(&block.crc);
-        self.output.write_all(&block.bytes)
+        self.output.write_all(&block.output[..block.output_length])?;
+        Ok(block)
     }
 }
 
 impl<W: Write> Write for ParallelGzipEncoder<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let taken = bytes.len().min(BLOCK_BYTES - self.block.len());
-        self.block.extend_from_slice(&bytes[..taken]);
+        let room = BLOCK_BYTES - self.block.input.len();
+        let taken = bytes.len().min(room);
+        self.block.input.reserve_exact(room);
+        self.block.input.extend_from_slice(&bytes[..taken]);
         self.length += taken as u64;
-        if self.block.len() == BLOCK_BYTES {
+        if taken == room {
             self.start_block(DeflateFlush::SyncFlush)?;
         }
         Ok(taken)
@@ -113,24 +121,27 @@ impl<W: Write> Write for ParallelGzipEncoder<W> {
     }
 }
 
-fn compress_block(previous_block: &[u8], block: &[u8], flush: DeflateFlush) -> io::Result<CompressedBlock> {
-    let failed = |error: DeflateError| io::Error::other(error.as_str());
-    let mut deflate = Deflate::new(COMPRESSION_LEVEL, false, WINDOW_BITS);
-    if !previous_block.is_empty() {
-        deflate
-            .set_dictionary(&previous_block[previous_block.len().saturating_sub(WINDOW_BYTES)..])
-            .map_err(failed)?;
+impl Block {
+    fn compress(mut self, flush: DeflateFlush) -> io::Result<Self> {
+        let failed = |error: DeflateError| io::Error::other(error.as_str());
+        // A new state for each block: the output must not depend on what a thread has compressed before.
+        let mut deflate = Deflate::new(COMPRESSION_LEVEL, false, WINDOW_BITS);
+        if !self.window.is_empty() {
+            deflate.set_dictionary(&self.window).map_err(failed)?;
+        }
+        let max_length = compress_bound(self.input.len()) + END_MARKER_BYTES;
+        if self.output.len() < max_length {
+            self.output = vec![0; max_length];
+        }
+        deflate.compress(&self.input, &mut self.output[..max_length], flush).map_err(failed)?;
+        self.output_length = usize::try_from(deflate.total_out()).map_err(io::Error::other)?;
+        if deflate.total_in() != self.input.len() as u64 || self.output_length == max_length {
+            return Err(io::Error::other("the compression buffer is too small"));
+        }
+        self.crc.reset();
+        self.crc.update(&self.input);
+        Ok(self)
     }
-    let mut bytes = vec![0; compress_bound(block.len()) + END_MARKER_BYTES];
-    deflate.compress(block, &mut bytes, flush).map_err(failed)?;
-    let written = usize::try_from(deflate.total_out()).map_err(io::Error::other)?;
-    if deflate.total_in() != block.len() as u64 || written == bytes.len() {
-        return Err(io::Error::other("the compression buffer is too small"));
-    }
-    bytes.truncate(written);
-    let mut crc = Crc::new();
-    crc.update(block);
-    Ok(CompressedBlock { bytes, crc })
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ impl Registry {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::FutureExt as _;
+    use futures_util::FutureExt;
 
     use super::*;
     use crate::registry::RegistryClientOptions;
@@ -114,7 +114,7 @@ mod tests {
         assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
         registry.shared.transfers.throttle();
         drop(running);
-        let started: Vec<_> = waiting.iter_mut().filter_map(|turn| turn.now_or_never()).collect();
+        let started: Vec<_> = waiting.iter_mut().filter_map(FutureExt::now_or_never).collect();
         // The first one has asked for its shares before the rate limit.
         assert_eq!(started.len(), 2);
     }
