@@ -74,7 +74,8 @@ fn describe_position(path: &str) -> String {
 /// See [`JsonError`]. An integer that does not fit into 64 bits becomes a float, which deserialization
 /// refuses if it expects an integer.
 pub fn parse_strict(bytes: &[u8], shape: &JsonShape) -> Result<Value, JsonError> {
-    if bytes.iter().filter(|b| matches!(b, b',' | b'[' | b'{')).nth(MAX_VALUES).is_some() {
+    let mut value_starts = bytes.iter().filter(|b| matches!(b, b',' | b'[' | b'{'));
+    if bytes.len() > MAX_VALUES && value_starts.nth(MAX_VALUES).is_some() {
         return Err(JsonError::Syntax(format!("more than {MAX_VALUES} values")));
     }
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
