@@ -1,7 +1,7 @@
 //! What ten times as much costs: `cargo bench --bench growth`.
 //!
 //! Each command runs in a process of its own against a registry on loopback: the median of three runs, and the
-//! most memory. Needs GNU time.
+//! most memory. Needs GNU time. `-- NAME…` makes only the rows whose names begin so.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
@@ -10,13 +10,14 @@ mod idle_rebuild;
 #[path = "../voters/mod.rs"]
 mod voters;
 
+use std::cell::LazyCell;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::oci::NixSystem;
-use quorate_bed::client;
 use quorate_bed::image::{build_archive, layered_archive, numbers_layer};
+use quorate_bed::{RegistryOptions, client};
 use quorate_support::timed;
 use quorate_support::{COMMIT, NAR_HASH, TestEnv};
 use tokio::runtime::Runtime;
@@ -51,10 +52,10 @@ fn main() {
     print_row("promote: tags that the repository has", [2_000, 20_000], measure_promote);
     print_row("push: MB in one layer", [50, 500], measure_push);
     print_row("verify: images in the policy", [10, 100], measure_large_policy);
-    let [small, large] = [80, 800].map(measure_next_release);
+    let costs = LazyCell::new(|| [80, 800].map(measure_next_release));
     for (at, command) in ["push", "attest", "copy"].into_iter().enumerate() {
         let what = format!("{command}: MB in 20 layers, one of them changed");
-        print_row(&what, [80, 800], |size| if size == 80 { small[at] } else { large[at] });
+        print_row(&what, [80, 800], |size| costs[usize::from(size == 800)][at]);
     }
     print_row("compare: MB in each of two images", [50, 500], |size| measure_compare(size as u64));
     print_row("idle round of rebuild: images with 1000 tags each", [5, 50], idle_rebuild::measure_idle_round);
@@ -62,6 +63,10 @@ fn main() {
 
 /// What it costs by one size and by another.
 fn print_row(what: &str, [small, large]: [usize; 2], cost: impl Fn(usize) -> Cost) {
+    let names: Vec<_> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
+    if !names.is_empty() && !names.iter().any(|name| what.starts_with(name)) {
+        return;
+    }
     let (before, after) = (cost(small), cost(large));
     println!(
         "| {what} | {small} → {large} | {:.2} s → {:.2} s (×{:.1}) | {} MiB → {} MiB |",
@@ -147,8 +152,11 @@ fn measure_promote(tags: usize) -> Cost {
 fn measure_push(size: usize) -> Cost {
     let env = TestEnv::start();
     env.write("image.tar", layered_archive(&[numbers_layer(0, size as u64)]).0);
+    // Neither the layer cache nor the registry may have the layer.
+    let registries = [(); RUNS].map(|()| quorate_bed::Registry::start(RegistryOptions::default()));
     measure_runs(&env, &|run| {
-        ["push", "image.tar", &format!("{}/run-{run}:a-amd64", env.host())].map(str::to_owned).into()
+        let target = format!("{}/app:a-amd64", registries[run].host());
+        ["push", "image.tar", &target, "--no-reuse"].map(str::to_owned).into()
     })
 }
 

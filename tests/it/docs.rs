@@ -245,16 +245,20 @@ fn every_page_is_listed_or_has_moved() {
 #[test]
 fn the_figures_in_the_readme_are_measured() {
     let (readme, benchmarks) = (read(README), read(BENCHMARKS));
-    for (what, table) in [
-        ("assemble 2 platforms", "assemble, 2 platforms"),
-        ("assemble 8 platforms", "assemble, 8 platforms"),
-        ("verify 2 platforms with 2 votes each", "verify, 2 platforms × 2 votes, by digest"),
-        ("promote to 3 tags", "3 absent tags on a release, 2 platforms × 2 votes"),
+    let nix_image = "push releases of 120 MB in 100 layers";
+    // Each figure with its table, and a part of the names of its rows.
+    for (what, table, work) in [
+        ("push an image of Nix, 120 MB in 100 layers", nix_image, ", first push |"),
+        ("push its next release", nix_image, ", one layer changed |"),
+        ("assemble 2 platforms", "assemble, 2 platforms", ""),
+        ("assemble 8 platforms", "assemble, 8 platforms", ""),
+        ("verify 2 platforms with 2 votes each", "verify, 2 platforms × 2 votes, by digest", ""),
+        ("promote to 3 tags", "3 absent tags on a release, 2 platforms × 2 votes", ""),
     ] {
         let (_, table) =
             benchmarks.split_once(&format!("\n| {table} |")).unwrap_or_else(|| panic!("{table}"));
         let rows = table.lines().skip(2).take_while(|line| line.starts_with("| "));
-        let times = rows.map(|row| {
+        let times = rows.filter(|row| row.contains(work)).map(|row| {
             let cells: Vec<&str> = row.trim_start_matches("| ").split(" | ").collect();
             (cells[2].split(' ').next().unwrap().parse::<u32>().unwrap(), cells[0].split(',').next().unwrap())
         });
