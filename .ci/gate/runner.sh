@@ -2,6 +2,7 @@
 # Runs stages, and prints the summary.
 
 failures=0
+all_processor_seconds=0
 declare -A besides
 skipped=()
 table=()
@@ -32,7 +33,12 @@ when_idle() {
     "$@"
 }
 
-# Runs a stage, and notes how it ended and how long it took.
+# The seconds in a file with the output of `times`.
+sum_times() {
+    awk -F '[ms] ?' '{ sum += $1 * 60 + $2 + $3 * 60 + $4 } END { printf "%d", sum }' "$1"
+}
+
+# Runs a stage, and notes how it ended, how long it took, and the processor time of its programs. Call it in a subshell.
 run_stage() {
     local current_stage=$1 start=$SECONDS
     shift
@@ -41,7 +47,9 @@ run_stage() {
         set -e
         "$@"
     )
-    echo "$? $((SECONDS - start))" >"$scratch/$current_stage.end"
+    local status=$?
+    times >"$scratch/$current_stage.times"
+    echo "$status $((SECONDS - start)) $(sum_times "$scratch/$current_stage.times")" >"$scratch/$current_stage.end"
 }
 
 # Ends a stage that this machine cannot run. The summary has the reason: skip_stage REASON
@@ -52,8 +60,8 @@ skip_stage() {
 
 # Takes a stage that has ended into the table.
 note() {
-    local status seconds result=ok
-    read -r status seconds <"$scratch/$1.end"
+    local status seconds processor_seconds result=ok
+    read -r status seconds processor_seconds <"$scratch/$1.end"
     if ((status)); then
         result="FAILED ($status)"
         failures=$((failures + 1))
@@ -61,7 +69,8 @@ note() {
         result="SKIPPED: $(<"$scratch/$1.skipped")"
         skipped+=("$1")
     fi
-    table+=("$(printf '%-16s %5d s  %s' "$1" "$seconds" "$result")")
+    all_processor_seconds=$((all_processor_seconds + processor_seconds))
+    table+=("$(printf '%-16s %5d s %7d s  %s' "$1" "$seconds" "$processor_seconds" "$result")")
 }
 
 # stage NAME COMMAND…: runs it, and shows what it prints.
@@ -98,9 +107,9 @@ count() {
 
 summary() {
     local name counted passed=0 failed=0 ignored=0
-    printf '\n=== summary\n'
+    printf '\n=== summary\n%-16s %7s %9s\n' stage time processor
     printf '%s\n' "${table[@]}" | sort -k2,2 -n -r
-    printf '%-16s %5d s\n' 'in all' "$SECONDS"
+    printf '%-16s %5d s %7d s\n' 'in all' "$SECONDS" "$all_processor_seconds"
     printf '\nthe ten slowest tests\n'
     sed -nE 's/^(test|time) (.*[^ ])( \.\.\. ok)? <([0-9.]+)s>$/\4 s  \2/p' "$scratch"/*.log | sort -n -r | head || true
     printf '\n'

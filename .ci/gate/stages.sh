@@ -99,14 +99,35 @@ with_kubernetes() {
     run_peer_tests "$KUBERNETES_PEERS" kubernetes::
 }
 
-# The contract that counts votes, on a chain of its own, by a build that knows it.
+# Gives another target folder the dependencies that are compiled already, but not our own crates: share_dependencies FOLDER
+share_dependencies() {
+    local built=${CARGO_TARGET_DIR:-target}
+    cargo build --example quickstart
+    rm -rf "$1"
+    mkdir -p "$1/debug"
+    cp --archive "$built/debug/.fingerprint" "$1/debug"
+    cp --archive --link "$built"/debug/{build,deps} "$1/debug"
+    rm -r "$1/debug"/{.fingerprint/quorate-*,deps/*quorate*}
+}
+
+# `cargo test` for the build with the contract. It has a target folder of its own, so other stages can run meanwhile.
+test_with_contract_feature() {
+    cargo test "${UNOPTIMISED[@]}" --target-dir "${CARGO_TARGET_DIR:-target}/contract" --features anchor-evm "$@"
+}
+
+# Compiles and lints that build, for the stage `contract`.
+build_with_contract() {
+    share_dependencies "${CARGO_TARGET_DIR:-target}/contract"
+    test_with_contract_feature --no-run --test contract --test it
+    with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings
+}
+
+# The contract that counts votes, on a chain of its own.
 with_contract() {
     made contract "$CONTRACT/package-lock.json" -- make_node_modules "$CONTRACT"
-    (with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings)
-    QUORATE_CONTRACT_TOOLS="$made/node_modules" cargo test "${UNOPTIMISED[@]}" --features anchor-evm --test contract |
-        tee "$scratch/ran"
+    QUORATE_CONTRACT_TOOLS="$made/node_modules" test_with_contract_feature --test contract | tee "$scratch/ran"
     grep -q '^test result: ok\. [1-9][0-9]* passed; 0 failed; 0 ignored' "$scratch/ran"
-    cargo test "${UNOPTIMISED[@]}" --features anchor-evm --test it released::stored_files_open | tee "$scratch/ran"
+    test_with_contract_feature --test it released::stored_files_open | tee "$scratch/ran"
     some_passed
 }
 
@@ -169,11 +190,10 @@ print_version() {
 
 # Installs `quorate` from a crate and from a repository, for the stage `elsewhere`. Debug builds take a fifth of the time.
 install_with_cargo() {
-    local here="$PWD" away="$scratch/away" built="$PWD/target/elsewhere" version archive install name crate=()
+    local here="$PWD" away="$scratch/away" built="${CARGO_TARGET_DIR:-$PWD/target}/elsewhere" version archive install name crate=()
     version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
-    rm -rf "$built"
-    mkdir -p "$away" "$built/debug"
+    mkdir -p "$away"
     cargo package --package quorate --package quorate-core --package quorate-version --no-verify --locked --target-dir "$scratch"
     for archive in "$scratch/package"/quorate-{,core-,version-}"$version.crate"; do
         tar --extract --gzip --file "$archive" --directory "$away"
@@ -181,12 +201,9 @@ install_with_cargo() {
     # No registry has our other crates: they come from their own packages.
     sed -i '/^name = "quorate-/,/^$/ { /^source = /d; /^checksum = /d }' "$away/quorate-$version/Cargo.lock"
     for name in quorate-{core,version}; do crate+=(--config "patch.crates-io.$name.path='$away/$name-$version'"); done
-    # What it depends on is built. Not itself: cargo takes one source of quorate for the other.
-    cargo build --example quickstart
-    cp --archive target/debug/.fingerprint "$built/debug"
-    cp --archive --link target/debug/{build,deps} "$built/debug"
-    rm -r "$built/debug"/{.fingerprint/quorate-*,deps/*quorate*}
+    share_dependencies "$built"
     (cd "$away" && "${install[@]}" "${crate[@]}" --path "quorate-$version" --root crate)
+    # cargo takes one source of quorate for the other.
     rm -r "$built/debug/.fingerprint"/quorate-*
     (cd "$away" && "${install[@]}" --git "file://$here" --root git quorate)
     rm -r "$built"
