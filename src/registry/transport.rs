@@ -110,6 +110,11 @@ impl RegistryRequest {
         }
     }
 
+    /// Whether this is a HEAD request, or the download of a layer. A command may have one for each layer.
+    fn is_limited_read(&self) -> bool {
+        self.method == Method::HEAD || matches!(self.receiver, Some(BodyReceiver::Sink(_)))
+    }
+
     /// The request, as it is shown in errors and logs.
     pub(super) fn request_line(&self, host: &RegistryHost) -> RequestLine {
         to_request_line(host, &self.method, &self.url)
@@ -262,6 +267,12 @@ impl Registry {
                     first_request = None;
                 }
             }
+            // The token comes after the turn, because it may expire during the wait.
+            let _turn = if request.is_limited_read() {
+                Some(host.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
+            } else {
+                None
+            };
             let authorization = self.authorization_header(host, path, access).await?;
             let response =
                 self.send_following_redirects(host, request, authorization.header.as_ref()).await?;
@@ -300,12 +311,6 @@ impl Registry {
         } else {
             host.route
         };
-        let _turn =
-            if request.method == Method::HEAD || matches!(request.receiver, Some(BodyReceiver::Sink(_))) {
-                Some(host.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
-            } else {
-                None
-            };
         let mut is_on_other_host = false;
         for _ in 0..=MAX_REDIRECTS {
             let header = authorization.filter(|_| !is_on_other_host);

@@ -4,7 +4,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use quorate_bed::image::{build_archive, layered_archive};
-use quorate_bed::{Fault, Gate, RecordedRequest, Registry, RegistryOptions, client};
+use quorate_bed::{Auth, Fault, Gate, RecordedRequest, Registry, RegistryOptions, client};
 use quorate_support::waiting::{wait_until, with_rising_latency};
 use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::Value;
@@ -19,7 +19,10 @@ fn build_layer(name: &str) -> Vec<u8> {
 
 /// Writes `old.tar` and `new.tar`, which differ in their last layer.
 fn start_with_two_builds() -> TestEnv {
-    let env = TestEnv::start();
+    write_two_builds(TestEnv::start())
+}
+
+fn write_two_builds(env: TestEnv) -> TestEnv {
     for name in ["old", "new"] {
         let names = (1..LAYERS).map(|number| number.to_string()).chain([name.to_owned()]);
         let layers: Vec<_> = names.map(|name| build_layer(&name)).collect();
@@ -114,22 +117,27 @@ fn without_http2_sixteen_blobs_are_checked_at_a_time() {
 }
 
 #[test]
-fn without_http2_sixteen_layers_are_downloaded_at_a_time() {
-    let env = start_with_two_builds();
-    let target = env.reference("old");
-    env.quorate(&["push", "old.tar", &target]).exits(0);
+fn sixteen_layers_are_downloaded_at_a_time_and_the_others_get_a_current_token() {
+    let (user, password, lifetime) = ("ci".to_owned(), "secret".to_owned(), Duration::from_secs(3600));
+    let auth = Auth::Bearer { user, password, lifetime, anonymous_pull: false };
+    let env = write_two_builds(TestEnv::new(RegistryOptions { auth, ..RegistryOptions::default() }));
+    // "ci:secret" in base64.
+    env.write("config.json", format!(r#"{{"auths":{{"{}":{{"auth":"Y2k6c2VjcmV0"}}}}}}"#, env.host()));
+    let (image, index) = (env.reference("old"), env.reference("index"));
+    env.quorate(&["push", "old.tar", &image]).exits(0);
     let (registry, gate) = (&env.bed.registry, Gate::default());
     registry.clear_requests();
     // The configuration is read before the layers.
     registry.add_fault(gate.fault().method("GET").path("/blobs/").skip(1));
-    let child = start_command(
-        &env,
-        &["assemble", &env.reference("index"), &target, "--platforms", "linux/amd64", "--check-content"],
-    );
+    let child =
+        start_command(&env, &["assemble", &index, &image, "--platforms", "linux/amd64", "--check-content"]);
     wait_until("the downloads overlap", || list_requests(registry, "GET", "/blobs/").len() > 16);
+    registry.expire_tokens();
     gate.open();
     ProgramOutput::wait_for(child).exits(0);
-    assert_eq!(count_concurrent(&list_requests(registry, "GET", "/blobs/")), 16);
+    let downloads = list_requests(registry, "GET", "/blobs/");
+    assert_eq!(count_concurrent(&downloads), 16);
+    assert_eq!(downloads.iter().filter(|download| download.status == Some(401)).count(), 16);
 }
 
 #[test]
