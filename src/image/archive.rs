@@ -12,7 +12,7 @@ use crate::oci::decompress::{CompressionFormat, Decompressor};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
-/// Bytes read at a time if layers are skipped. So much of each layer is read in vain.
+/// Bytes read at a time if layers are skipped. It is small, because the first read of each layer is hashed too.
 const SCAN_READ_SIZE: usize = 1 << 15;
 /// The largest archive, without compression: 64 GiB.
 const MAX_ARCHIVE_BYTES: u64 = 64 << 30;

@@ -33,7 +33,7 @@ impl<'a> CompressionPlan<'a> {
         Self { image, compressor, cache, cached_blobs }
     }
 
-    /// Whether only layers need compression that are too small for the cache.
+    /// Whether the cache has every layer that is large enough for an entry.
     pub(crate) fn is_cached(&self) -> bool {
         list_uncompressed_layers(self.image).all(|layer| {
             self.cached_blobs.contains_key(&layer.digest) || !LayerCache::is_worth_an_entry(layer)

@@ -28,7 +28,7 @@ pub(super) struct StoredBlobs {
 pub(crate) struct EarlyUpload<'a> {
     pub(crate) registry: &'a Registry,
     pub(crate) repository: &'a Repository,
-    /// Until this is known, the repository is only asked which blobs it has.
+    /// Whether blobs may be uploaded. Until it is set, only HEAD requests are sent.
     pub(crate) is_allowed: &'a SetOnce<bool>,
 }
 

@@ -1,7 +1,7 @@
 //! How many requests run at a time.
 //!
-//! Nix makes images of a hundred small layers. Their time is that of the round trips, so many of them overlap. Large
-//! blobs only share the bandwidth. After a registry has reported a rate limit, the rest of the run is slower.
+//! Nix makes images of a hundred small layers. Their transfers mostly wait for round trips, so many run at a time. More
+//! large transfers would only share the bandwidth. After a rate limit, the rest of the run sends fewer requests at a time.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,9 +15,10 @@ pub(crate) const MAX_BLOBS_IN_PROGRESS: usize = 128;
 /// A request of which `n` may run at a time takes one `n`-th of these shares.
 const ALL_SHARES: u32 = 128;
 
-/// HEAD requests and downloads of layers at a time over HTTP/2, where they share one connection. Runtimes mount at most 128 layers.
+/// The most HEAD requests and downloads of layers at a time over HTTP/2, where they share one connection. Runtimes mount
+/// at most 128 layers.
 const MAX_HTTP2_READS: u32 = 128;
-/// The same over HTTP/1.1, where each needs a connection.
+/// The most HEAD requests and downloads of layers at a time over HTTP/1.1, where each needs a connection.
 const MAX_HTTP1_READS: u32 = 16;
 const MAX_THROTTLED_READS: u32 = 8;
 
