@@ -72,9 +72,12 @@ impl<'a> CompressionPlan<'a> {
         let sort_key = |blob: &OutgoingBlob| {
             (blob.descriptor.size, blob.descriptor.digest, blob.is_uncompressed_layer())
         };
-        let distinct: BTreeMap<_, _> = self.image.blobs.iter().map(|blob| (sort_key(blob), blob)).collect();
-        let compressions = distinct.into_iter().map(async |(key, blob)| {
-            let blob = self.compress_blob(blob.clone()).await?;
+        let distinct: BTreeMap<_, _> =
+            self.image.blobs.iter().map(|blob| (sort_key(blob), blob.clone())).collect();
+        let finished = &finished;
+        // A closure with a borrowed argument would keep this future from being `Send`.
+        let compressions = distinct.into_iter().map(|(key, blob)| async move {
+            let blob = self.compress_blob(blob).await?;
             // The queue lives as long as this function runs.
             let _ = finished.send(blob.clone());
             Ok::<_, Error>((key, blob))

@@ -69,7 +69,7 @@ impl OutgoingImage {
     ) -> Result<(), Error> {
         // Equal layers are one blob.
         let mut blobs: BTreeMap<_, _> =
-            self.blobs.iter().map(|blob| (blob.descriptor.digest, blob)).collect();
+            self.blobs.iter().map(|blob| (blob.descriptor.digest, blob.clone())).collect();
         if let Some(stored) = self.stored_blobs.as_ref().filter(|stored| stored.repository == *to) {
             blobs.retain(|digest, _| !stored.digests.contains(digest));
         }
@@ -83,7 +83,7 @@ impl OutgoingImage {
 async fn send_blob(
     registry: &Registry,
     to: &Repository,
-    blob: &OutgoingBlob,
+    blob: OutgoingBlob,
     mount_sources: &[Repository],
 ) -> Result<(), Error> {
     for from in mount_sources {
@@ -94,7 +94,7 @@ async fn send_blob(
     if registry.has_blob(to, blob.descriptor.digest).await? {
         return Ok(());
     }
-    upload_blob(registry, to, blob.clone()).await
+    upload_blob(registry, to, blob).await
 }
 
 async fn upload_blob(registry: &Registry, to: &Repository, mut blob: OutgoingBlob) -> Result<(), Error> {
