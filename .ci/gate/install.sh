@@ -49,7 +49,8 @@ readonly CARGO_DENY=0.20.2
 readonly SIGSTORE=tests/peers/sigstore
 readonly TOOLS=tests/peers/tools
 readonly KUBERNETES=tests/peers/kubernetes
-readonly BUILDKIT=tests/peers/buildkit
+# Parts of the Go programs that no test uses: gRPC for Google's cloud, its traces, and plugins of containerd.
+readonly GO_TAGS=disable_grpc_modules,grpcnotrace,nri_no_wasm,no_btrfs,no_devmapper,no_zfs
 
 missing() {
     local package check
@@ -153,19 +154,19 @@ make_conda_programs() {
     "$installer" create --yes --quiet --prefix "$made/env" --override-channels --channel conda-forge --file .ci/conda.txt
 }
 
-# Compiles packages of a Go module. The same options everywhere let modules share their compiled dependencies. The
-# compiler needs a third less time without inlining (`-l`), and with garbage collection only at its memory limit:
-# make_go_programs FOLDER PACKAGE…
+# Compiles packages of a Go module. Builds take turns and have the same options, so each finds the dependencies that
+# another has compiled. The compiler needs a third less time without inlining (`-l`), and with garbage collection only at
+# its memory limit: make_go_programs FOLDER PACKAGE…
 make_go_programs() (
     cd "$1"
-    GOGC=off GOMEMLIMIT=1500MiB CGO_ENABLED=0 GOBIN="$made" \
-        go install -mod=readonly -trimpath -gcflags 'all=-dwarf=false -l' -ldflags -w "${@:2}"
+    GOGC=off GOMEMLIMIT=1500MiB CGO_ENABLED=0 GOBIN="$made" flock "$scratch/go.lock" \
+        go install -mod=readonly -trimpath -tags "$GO_TAGS" -gcflags 'all=-dwarf=false -l' -ldflags -w "${@:2}"
 )
 
 # Compiles packages of a Go module, unless the cache has them: compile_go NAME FOLDER PACKAGE…
 compile_go() {
     made "$1" "$2"/go.{mod,sum} <(find "$2" -maxdepth 2 -name main.go | sort | xargs --no-run-if-empty cat) \
-        <(declare -f make_go_programs; echo "${@:3}"; go version) -- make_go_programs "${@:2}"
+        <(declare -f make_go_programs; echo "$GO_TAGS" "${@:3}"; go version) -- make_go_programs "${@:2}"
 }
 
 # The folder also has git, perl and openssl. It stays off PATH, so that the tests use those of the machine.
@@ -177,8 +178,11 @@ install_conda_programs() {
     provide_peer other-go "$made/env/bin/go"
 }
 
+# BuildKit and containerd have stages of their own, because some tests need nothing else.
 install_go_tools() {
-    compile_go go-tools "$TOOLS" tool ./ct-log ./image-spec ./log-entries
+    local tools
+    mapfile -t tools < <(sed -n '/^tool (/,/^)/ { /buildkit\|containerd/d; s/^\t//p }' "$TOOLS/go.mod")
+    compile_go go-tools "$TOOLS" "${tools[@]}" ./ct-log ./image-spec ./log-entries
     provide_programs "$made" olareg regctl oras manifest-tool nix2container cosign fulcio timestamp-server \
         ct-log image-spec log-entries
     provide_peer rekor-server "$made/posix"
@@ -187,15 +191,16 @@ install_go_tools() {
 }
 
 install_containerd() {
-    compile_go containerd "$KUBERNETES" github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}
+    compile_go containerd "$TOOLS" github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}
     provide_programs "$made" containerd containerd-shim-runc-v2
 }
 
 # The build script of `init` checks the version, which BuildKit gets from the linker.
 install_buildkit() {
     local version
-    version="$(awk '$1 == "github.com/moby/buildkit" { print $2 }' "$BUILDKIT/go.mod")"
-    compile_go buildkit "$BUILDKIT" -ldflags "-w -X github.com/moby/buildkit/version.Version=$version" tool
+    version="$(awk '$1 == "github.com/moby/buildkit" { print $2 }' "$TOOLS/go.mod")"
+    compile_go buildkit "$TOOLS" -ldflags "-w -X github.com/moby/buildkit/version.Version=$version" \
+        github.com/moby/buildkit/cmd/build{ctl,kitd}
     provide_peer buildkit "$made"
 }
 
