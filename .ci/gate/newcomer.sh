@@ -10,38 +10,42 @@ readonly SHELL_AND_UTILITIES='sh awk basename cat chmod cmp cp cut date dd diff 
 
 # Continues in a clone, with a cargo home that only has the settings for package registries.
 start_afresh() {
-    local home="${CARGO_HOME:-$HOME/.cargo}" clone="$cache/quorate" file folder
+    local home="${CARGO_HOME:-$HOME/.cargo}" clone="$cache/quorate" file
     exec 9>"$cache/lock"
     if ! flock --nonblock 9; then
         echo "another run uses $clone"
         exit 1
     fi
-    # Always the same path: compiled crates that are kept depend on it.
-    rm -rf "$clone"
-    trap 'rm -rf "$scratch" "$cache/quorate"' EXIT
+    # Always the same paths: compiled crates that are kept depend on them.
+    rm -rf "$clone" "$cache/cargo"
+    trap 'rm -rf "$scratch" "$cache/quorate" "$cache/cargo"' EXIT
     git clone --quiet . "$clone"
     git -C "$clone" checkout --quiet --detach "$(git rev-parse HEAD)"
-    for folder in "$scratch/cargo" "$cache/cargo"; do
-        mkdir -p "$folder"
-        for file in "$home"/config{,.toml}; do
-            if [[ -e $file ]]; then cp "$file" "$folder"; fi
-        done
+    mkdir "$cache/cargo"
+    for file in "$home"/config{,.toml}; do
+        if [[ -e $file ]]; then cp "$file" "$cache/cargo"; fi
     done
-    # Nothing is built twice or debugged here. A failed test still names its line.
-    export CARGO_HOME="$scratch/cargo" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0
+    # Nothing is built twice or debugged here. A failed test still names its line. Many tests copy and hash the program, and
+    # a third of it is symbols.
+    export CARGO_HOME="$cache/cargo" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_DEV_STRIP=symbols
     cd "$clone"
 }
 
-# Runs a command with the crates that earlier runs compiled from the same lock file.
+# Runs a command with the crates that earlier runs compiled from the same lock file. The first run starts with the macros and
+# build scripts that the tests have compiled.
 with_kept_crates() {
     if ((${#chosen[@]} == 0)); then
-        made crates Cargo.lock <(rustc --version) -- true
-        export CARGO_HOME="$cache/cargo" CARGO_TARGET_DIR="$made"
+        made crates Cargo.lock <(rustc --version; declare -f start_afresh) -- make_kept_crates
+        export CARGO_TARGET_DIR="$made"
     else
         # `fuzz` is a workspace of its own, and would get another folder.
         export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/target}"
     fi
     "$@"
+}
+
+make_kept_crates() {
+    share_dependencies "$made"
 }
 
 # The commands below "Install, try, test" in the README, one a line, without their comments.

@@ -2,8 +2,8 @@
 # The checks of the gate. `.ci/run` has their names and their order.
 
 readonly CONTRACT=examples/contract
-# For builds that run few tests. There, optimising the core takes longer than it saves.
-readonly UNOPTIMISED=(--config profile.dev.package.quorate-core.opt-level=0)
+# For builds that run few tests. There, optimising our own crates takes longer than it saves.
+readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{core,bed}.opt-level=0)
 
 # The peers of each stage. A test that lacks one fails.
 readonly PEERS='docker-registry skopeo nix bash mandoc openssl node node-sigstore python-sigstore python3 merkle-vectors
@@ -42,6 +42,11 @@ check_picture() {
     diff docs/pictures/refusal.svg "$scratch/refusal.svg"
 }
 
+# This also checks the library without its default features. Nothing is linked, so libFuzzer need not be compiled.
+check_fuzz_targets() {
+    CUSTOM_LIBFUZZER_PATH=/dev/null cargo check --locked --manifest-path fuzz/Cargo.toml
+}
+
 check_licenses() {
     made cargo-deny .ci/requirements.txt -- make_cargo_deny
     PATH="$made/bin:$PATH" cargo deny --log-level error check bans licenses sources
@@ -65,7 +70,8 @@ run_peer_tests() {
     # docker is compared if it is there.
     write_bed "$scratch/bed.json" "$required,docker"
     cat "$scratch/bed.json"
-    QUORATE_BED="$scratch/bed.json" QUORATE_BED_REQUIRE="$required" QUORATE_VECTORS="$vectors" \
+    # Most peers are Go programs with little memory, which by default spend much of their time on garbage collection.
+    GOGC=800 GOMEMLIMIT=1GiB QUORATE_BED="$scratch/bed.json" QUORATE_BED_REQUIRE="$required" QUORATE_VECTORS="$vectors" \
         cargo test --test peers -- "${@:2}" | tee "$scratch/ran"
     some_passed
 }
@@ -193,6 +199,10 @@ install_with_cargo() {
     local here="$PWD" away="$scratch/away" built="${CARGO_TARGET_DIR:-$PWD/target}/elsewhere" version archive install name crate=()
     version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
+    # Without the test servers, these crates have other features or dependencies, and are compiled again.
+    for name in reqwest serde_json sigstore-{crypto,types,verify} toml_parser url x509-cert hyper-util der; do
+        install+=(--config "profile.dev.package.$name.opt-level=0")
+    done
     mkdir -p "$away"
     cargo package --package quorate --package quorate-core --package quorate-version --no-verify --locked --target-dir "$scratch"
     for archive in "$scratch/package"/quorate-{,core-,version-}"$version.crate"; do

@@ -125,13 +125,14 @@ impl RealRegistry {
     pub fn start_gitea(program: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let address = free_address();
+        // Gitea hashes the password for each login. With the default of 50,000 rounds, that is most of its work.
         let settings = format!(
             "RUN_MODE = prod\n\
              I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true\n\
              [server]\nHTTP_ADDR = 127.0.0.1\nHTTP_PORT = {}\nROOT_URL = http://{address}/\n\
              OFFLINE_MODE = true\nDISABLE_SSH = true\nLFS_START_SERVER = true\n\
              [database]\nDB_TYPE = sqlite3\nSQLITE_JOURNAL_MODE = WAL\nSQLITE_TIMEOUT = 60000\n\
-             [security]\nINSTALL_LOCK = true\nMIN_PASSWORD_LENGTH = 6\n\
+             [security]\nINSTALL_LOCK = true\nMIN_PASSWORD_LENGTH = 6\nPASSWORD_HASH_ALGO = pbkdf2$1000$32\n\
              [indexer]\nISSUE_INDEXER_TYPE = db\n\
              [actions]\nDEFAULT_ACTIONS_URL = self\n\
              [cron.update_checker]\nENABLED = false\n",
