@@ -16,6 +16,7 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use quorate::anchor::contract::{self, ProvenContractState};
 use quorate::oci::Digest;
 use quorate_bed::client;
+use quorate_support::peers::process::free_address;
 use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::{Value, json};
@@ -51,7 +52,7 @@ struct Chain {
 
 impl Chain {
     fn start(tools: &Path, more: &[&str]) -> Self {
-        let port = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap().port();
+        let port = free_address().port();
         let program = format!("@foundry-rs/anvil-linux-{}/bin/anvil", architecture());
         let mut command = Command::new(tools.join(program));
         command.args(["--host", "127.0.0.1", "--port", &port.to_string(), "--silent"]).args(more);
