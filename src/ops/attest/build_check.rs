@@ -1,0 +1,116 @@
+//! Checks that a pushed image is the result of a build.
+
+use crate::attestation::{BuildContent, BuildPredicate};
+use crate::error::Error;
+use crate::image::layer_cache::LayerCache;
+use crate::image::layers;
+use crate::oci::{
+    Descriptor, ImageConfig, ImageIndex, ImageStore, Manifest, NixSystem, Platform, Reference, Repository,
+    media_type,
+};
+use crate::ops::image_parts::fetch_required_manifest;
+use crate::reason::BuildMismatchCode;
+use crate::registry::{RawManifest, Registry};
+use crate::report::attest::BuildMismatch;
+
+/// The manifest for a system: a child of the index, or the image itself.
+pub(in crate::ops) async fn fetch_platform_manifest(
+    registry: &Registry,
+    image: &Reference,
+    raw: &RawManifest,
+    system: NixSystem,
+) -> Result<(Descriptor, Manifest), Error> {
+    let malformed = |error: &dyn std::fmt::Display| {
+        Error::invalid_request(format!("`{image}` cannot be attested: {error}"))
+    };
+    let raw = if media_type::is_index(&raw.media_type) {
+        let index = ImageIndex::parse(raw.bytes.clone()).map_err(|error| malformed(&error))?;
+        let child = index.child_for_platform(&system.platform()).map_err(|error| malformed(&error))?.digest;
+        fetch_required_manifest(registry, &image.repository.at_digest(child)).await?
+    } else {
+        raw.clone()
+    };
+    if !media_type::is_manifest(&raw.media_type) {
+        return Err(malformed(&format!("it is of type `{}`", raw.media_type)));
+    }
+    let manifest = Manifest::parse(raw.bytes).map_err(|error| malformed(&error))?;
+    Ok((manifest.descriptor(), manifest))
+}
+
+/// How the pushed image differs from the build; `None` if they match.
+pub(super) async fn compare_build_with_image(
+    registry: &Registry,
+    repository: &Repository,
+    build: &BuildPredicate,
+    manifest: &Manifest,
+    cache: &LayerCache,
+) -> Result<Option<BuildMismatch>, Error> {
+    let BuildContent { config_digest, .. } = build.content;
+    let differs = |mismatch: BuildMismatchCode, detail| {
+        Ok(Some(BuildMismatch {
+            reason: mismatch.code(),
+            manifest: manifest.digest(),
+            detail,
+            hint: mismatch.hint(),
+        }))
+    };
+    if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
+        return differs(
+            BuildMismatchCode::NotAnImage,
+            "the manifest is not of an image, but of another artifact".to_owned(),
+        );
+    }
+    if manifest.config.digest != config_digest {
+        let pushed_config = manifest.config.digest;
+        return differs(
+            BuildMismatchCode::ConfigDiffers,
+            format!(
+                "this build has the configuration digest {config_digest}, the pushed image {pushed_config}"
+            ),
+        );
+    }
+    let size = manifest.config.size;
+    let Some(bytes) =
+        registry.fetch_blob(repository, config_digest, Some(size), ImageConfig::MAX_BYTES).await?
+    else {
+        return differs(
+            BuildMismatchCode::ConfigAbsent,
+            format!("the registry does not have the configuration {config_digest}"),
+        );
+    };
+    let config = match ImageConfig::parse(&bytes) {
+        Ok(config) => config,
+        Err(error) => {
+            return differs(
+                BuildMismatchCode::ConfigMalformed,
+                format!("the configuration {config_digest}: {error}"),
+            );
+        }
+    };
+    let platform: Platform = build.system.platform();
+    if !config.matches_platform(&platform) {
+        let (system, pushed_platform) = (build.system, &config.platform);
+        return differs(
+            BuildMismatchCode::PlatformDiffers,
+            format!(
+                "this build is for the platform {platform} ({system}), the pushed image for {pushed_platform}"
+            ),
+        );
+    }
+    let store = ImageStore::Repository(repository.clone());
+    let layer_check = layers::check_layers_with_cache(
+        registry,
+        &store,
+        manifest,
+        &config,
+        layers::LayerCheckDepth::Bind,
+        cache,
+    )
+    .await?;
+    Ok(layer_check.into_result().err().map(|unbound| BuildMismatch {
+        reason: unbound.reason,
+        manifest: manifest.digest(),
+        detail: unbound.detail,
+        hint: unbound.hint,
+    }))
+}

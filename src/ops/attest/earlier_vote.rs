@@ -1,0 +1,98 @@
+//! Finds what a signer has stated before, so that it neither repeats nor contradicts a vote.
+
+use super::to_signed_vote_report;
+use crate::attestation::bundle::Bundle;
+use crate::attestation::verify::verify_attestation;
+use crate::attestation::{AcceptedSigner, BuildContent, BuildRemarks, SigstoreTrust, Statement};
+use crate::oci::{Descriptor, Digest, media_type};
+use crate::policy::AgreementLevel;
+use crate::reason::BuildMismatchCode;
+use crate::registry::CollectedBundles;
+use crate::report::attest::{BuildMismatch, SignedVoteReport};
+
+/// The earlier statement of this signer about a manifest.
+pub(super) enum EarlierVote {
+    /// There is none. `is_first_bundle`: no other bundle is attached either.
+    Absent { is_first_bundle: bool },
+    /// An equal statement, in this bundle.
+    Same(Box<SignedVoteReport>, Vec<u8>),
+    /// Another result of the same build.
+    Contradicts(Digest, BuildContent),
+}
+
+pub(super) fn find_earlier_vote(
+    attached_votes: &CollectedBundles,
+    (own_signers, agreement): (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
+    statement: &Statement,
+) -> EarlierVote {
+    // Parts of the result that builders need not agree on are ignored.
+    let new_content = statement.build.content;
+    let comparable = |statement: &Statement| {
+        let mut statement = statement.clone();
+        if agreement.compared_part(statement.build.content) == agreement.compared_part(new_content) {
+            statement.build.content = new_content;
+        }
+        strip_run_details(&statement)
+    };
+    let is_bundle = |found: &Descriptor| found.artifact_type.as_deref() == Some(media_type::BUNDLE);
+    let mut earlier_vote = EarlierVote::Absent {
+        is_first_bundle: attached_votes.bundles.is_empty() && !attached_votes.others.iter().any(is_bundle),
+    };
+    for bytes in &attached_votes.bundles {
+        let Ok(bundle) = Bundle::parse(bytes) else { continue };
+        let Ok(attestation) = verify_attestation(&bundle, own_signers.iter().copied()) else { continue };
+        let earlier_statement = attestation.statement();
+        if comparable(earlier_statement) == comparable(statement) {
+            let same = to_signed_vote_report(&attestation, bundle.log_index(), None);
+            return EarlierVote::Same(Box::new(same), bytes.clone());
+        }
+        let build_identity = |signed: &Statement| {
+            let mut build = signed.build.clone();
+            build.remarks = BuildRemarks::default();
+            build.content = new_content;
+            (signed.name.clone(), build)
+        };
+        if agreement.compared_part(earlier_statement.build.content) != agreement.compared_part(new_content)
+            && build_identity(earlier_statement) == build_identity(statement)
+        {
+            earlier_vote =
+                EarlierVote::Contradicts(attestation.bundle_digest(), earlier_statement.build.content);
+        }
+    }
+    earlier_vote
+}
+
+pub(super) fn conflicting_vote_mismatch(
+    statement: &Statement,
+    manifest: Digest,
+    bundle: Digest,
+    earlier_content: BuildContent,
+) -> BuildMismatch {
+    let new_content = statement.build.content;
+    BuildMismatch {
+        reason: BuildMismatchCode::Equivocation.code(),
+        manifest,
+        detail: format!(
+            "this signer has signed another result of this build (bundle {bundle})\n  \
+             then: narHash {}, configuration {}\n  now:  narHash {}, configuration {}",
+            earlier_content.nar_hash,
+            earlier_content.config_digest,
+            new_content.nar_hash,
+            new_content.config_digest
+        ),
+        hint: BuildMismatchCode::Equivocation.hint(),
+    }
+}
+
+/// A statement without its build time, run ID and contract vote, which differ in each run. The flags tell whether the
+/// statement has them: a policy may require them.
+pub(super) fn strip_run_details(statement: &Statement) -> (Statement, [bool; 3]) {
+    let mut statement = statement.clone();
+    let remarks = &mut statement.build.remarks;
+    let present = [
+        remarks.built_at.take().is_some(),
+        remarks.invocation.take().is_some(),
+        remarks.vote.take().is_some(),
+    ];
+    (statement, present)
+}

@@ -1,0 +1,298 @@
+//! `attest`: signs and attaches the votes of a builder, after comparing its builds with the pushed image.
+
+mod build_check;
+mod earlier_vote;
+mod new_bundle;
+mod signed_bundle;
+
+use std::path::PathBuf;
+
+use futures_util::future::{join, join_all, try_join, try_join_all};
+use sigstore_crypto::KeyAlgorithm;
+
+use self::build_check::compare_build_with_image;
+pub(super) use self::build_check::fetch_platform_manifest;
+use self::earlier_vote::{EarlierVote, conflicting_vote_mismatch, find_earlier_vote};
+use self::new_bundle::{sign_and_store_vote, write_bundle_file};
+pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
+use super::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
+use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
+use crate::anchor::release::hash_image_leaf;
+use crate::attestation::{
+    AcceptedSigner, Attestation, BuildPredicate, PublicKey, SigstoreTrust, Statement, StatementClaim,
+};
+pub use crate::compat::renamed::ops::attest::*;
+use crate::error::Error;
+use crate::image::layer_cache::LayerCache;
+use crate::limits::MAX_ATTESTATIONS;
+use crate::oci::{Descriptor, Reference, Repository, Slot, Tag};
+use crate::policy::{AgreementLevel, Policy};
+use crate::registry::{CollectedBundles, RawManifest, Registry};
+use crate::report::attest::{AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport};
+
+/// The builds to attest, and where their votes go.
+#[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
+pub struct AttestRequest {
+    /// An index with an image for each build, or the manifest of one platform.
+    pub image: Reference,
+    /// The builds, one for each system.
+    pub builds: Vec<BuildPredicate>,
+    /// The repository in which votes are stored. It may differ from the repository of the image.
+    pub store: Repository,
+    /// The slot of the votes in registries without the referrers API.
+    pub slot: Slot,
+    /// The part of the build result that builders must agree on.
+    pub agree: AgreementLevel,
+    /// Whether to sign a dissent if the pushed image differs from the build.
+    pub record_dissent: bool,
+    /// Whether to also sign votes for contracts.
+    pub votes: bool,
+    /// Whether to sign a statement again that this signer has signed before.
+    pub again: bool,
+    /// Whether to attach the votes to the image.
+    pub attach: bool,
+    /// A file to write the bundle to.
+    pub bundle_out: Option<PathBuf>,
+    /// With `Some`, a layer is not downloaded if this machine's cache has its content. With `None`, every compressed
+    /// layer is downloaded. The tags have no effect.
+    pub reuse_from: Option<Vec<Tag>>,
+}
+
+/// A statement to sign, and the votes that are already attached to its manifest.
+struct PreparedVote {
+    statement: Statement,
+    subject: Descriptor,
+    attached_votes: CollectedBundles,
+}
+
+/// The result of comparing a build with the pushed image.
+enum VotePreparation {
+    Ready(PreparedVote),
+    /// The build differs, and no dissent is to be signed.
+    Differs(BuildMismatch),
+}
+
+/// Attests the builds, if all of them match the pushed image. `warn` gets warnings before votes are attached.
+///
+/// # Errors
+/// If the request is wrong, or if the image, a signing service or the registry fails.
+pub async fn attest_builds(
+    registry: &Registry,
+    signing: &SigningSetup<'_>,
+    request: &AttestRequest,
+    warn: impl Fn(&str),
+) -> Result<Vec<AttestOutcome>, Error> {
+    let image = fetch_required_manifest(registry, &request.image).await?;
+    let cache = request.reuse_from.as_ref().map(|_| LayerCache::open()).unwrap_or_default();
+    let compared = request.builds.iter().map(|build| prepare_vote(registry, &image, request, build, &cache));
+    // The search for earlier votes needs the signer.
+    let (compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
+    let (mut prepared_votes, mut differences) = (Vec::new(), Vec::new());
+    for compared in compared {
+        match compared? {
+            VotePreparation::Ready(ready) => prepared_votes.push(ready),
+            VotePreparation::Differs(difference) => differences.push(AttestOutcome::Differs(difference)),
+        }
+    }
+    if !differences.is_empty() {
+        return Ok(differences);
+    }
+    let may_sign = signing_key?.to_signer_matcher();
+    let own_signers = [(&may_sign, signing.trust)];
+    let warn = request.attach.then_some(&warn);
+    try_join_all(prepared_votes.iter_mut().map(|prepared| {
+        prepared.add_unlisted_votes(
+            registry,
+            &request.store,
+            &request.slot,
+            (&own_signers, request.agree),
+            warn,
+        )
+    }))
+    .await?;
+    let mut to_sign = Vec::new();
+    let mut reports = Vec::new();
+    for prepared in prepared_votes {
+        match find_earlier_vote(&prepared.attached_votes, (&own_signers, request.agree), &prepared.statement)
+        {
+            EarlierVote::Absent { .. } => to_sign.push(prepared),
+            EarlierVote::Same(..) if request.again => to_sign.push(prepared),
+            EarlierVote::Same(attested, bundle) => {
+                write_bundle_file(request, &bundle)?;
+                reports.push(AttestOutcome::Already(*attested));
+            }
+            EarlierVote::Contradicts(bundle, content) => differences.push(AttestOutcome::Differs(
+                conflicting_vote_mismatch(&prepared.statement, prepared.subject.digest, bundle, content),
+            )),
+        }
+    }
+    if !differences.is_empty() {
+        return Ok(differences);
+    }
+    if request.attach {
+        to_sign.iter().try_for_each(PreparedVote::check_attestation_limit)?;
+    }
+    let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, signing, request, &may_sign, vote));
+    // All signatures are completed, so that one error does not leave others half done.
+    for report in join_all(signed).await {
+        reports.push(report?);
+    }
+    Ok(reports)
+}
+
+/// Compares a build with the pushed image, and prepares the statement to sign.
+async fn prepare_vote(
+    registry: &Registry,
+    image: &RawManifest,
+    request: &AttestRequest,
+    build: &BuildPredicate,
+    cache: &LayerCache,
+) -> Result<VotePreparation, Error> {
+    let repository = &request.image.repository;
+    let (subject, manifest) = fetch_platform_manifest(registry, &request.image, image, build.system).await?;
+    let (compared, attached_votes) = join(
+        compare_build_with_image(registry, repository, build, &manifest, cache),
+        registry.collect_bundles(
+            &request.store,
+            subject.digest,
+            std::slice::from_ref(&request.slot),
+            &VOTE_PREDICATE_TYPES,
+        ),
+    )
+    .await;
+    let claim = match (compared?, request.record_dissent) {
+        (None, false) => StatementClaim::Build,
+        (Some(difference), false) => return Ok(VotePreparation::Differs(difference)),
+        (Some(_), true) => StatementClaim::Dissent { disputes: subject.digest },
+        (None, true) => {
+            return Err(Error::invalid_request(
+                "there is nothing to dissent from: the image matches the build",
+            )
+            .hint("leave out `--record-dissent` to attest it"));
+        }
+    };
+    let mut statement = Statement {
+        name: repository.clone(),
+        subject: match claim {
+            StatementClaim::Build => subject.digest,
+            StatementClaim::Dissent { .. } => build.content.config_digest,
+        },
+        claim,
+        build: build.clone(),
+    };
+    // A placeholder: the signature is added when the statement is signed.
+    statement.build.remarks.vote =
+        hash_image_leaf(&statement).filter(|_| request.votes).map(|_| String::new());
+    Ok(VotePreparation::Ready(PreparedVote { statement, subject, attached_votes: attached_votes? }))
+}
+
+/// Whether a vote also needs a signature for the contracts of the policy. Contracts only verify P-256 keys.
+pub(crate) fn needs_contract_signature(
+    policy: Option<&Policy>,
+    repository: &Repository,
+    key: Option<&PublicKey>,
+) -> bool {
+    key.is_some_and(|key| key.algorithm() == KeyAlgorithm::EcdsaP256)
+        && policy.is_some_and(|policy| !policy.contracts_for(repository).is_empty())
+}
+
+/// The slot that is named after a builder.
+///
+/// # Errors
+/// If the name is not a valid slot.
+pub fn slot_for_builder(builder: &str) -> Result<Slot, Error> {
+    Slot::from_builder_name(builder).map_err(|error| {
+        Error::invalid_request(format!("the builder's name `{builder}` cannot be a slot"))
+            .caused_by(error)
+            .hint("name the slot that the policy has for the builder: `--slot SLOT`")
+    })
+}
+
+impl PreparedVote {
+    /// Refuses a vote after which `verify` could not read the votes of the image any more. A dissent is always
+    /// attached: the image must not be approved without it.
+    fn check_attestation_limit(&self) -> Result<(), Error> {
+        let attached = self.attached_votes.bundles.len() + self.attached_votes.skipped.len();
+        if self.statement.claim != StatementClaim::Build || attached < MAX_ATTESTATIONS {
+            return Ok(());
+        }
+        let image = self.subject.digest;
+        Err(Error::undecided(format!("the vote is not attached: {image} has {attached} attestations"))
+            .caused_by(format!("`verify` reads at most {MAX_ATTESTATIONS}"))
+            .hint("delete old votes of this image in the registry, or release a new image"))
+    }
+
+    /// Before this signer makes a new statement, searches for votes that the registry does not list,
+    /// and warns of older signatures.
+    async fn add_unlisted_votes(
+        &mut self,
+        registry: &Registry,
+        vote_repository: &Repository,
+        slot: &Slot,
+        signer: (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
+        warn: Option<&impl Fn(&str)>,
+    ) -> Result<(), Error> {
+        let EarlierVote::Absent { is_first_bundle } =
+            find_earlier_vote(&self.attached_votes, signer, &self.statement)
+        else {
+            return Ok(());
+        };
+        let subject = self.subject.digest;
+        let unlisted = async {
+            Ok(registry
+                .collect_unlisted_bundles(
+                    vote_repository,
+                    subject,
+                    std::slice::from_ref(slot),
+                    &VOTE_PREDICATE_TYPES,
+                )
+                .await?)
+        };
+        let warned = async {
+            match warn.filter(|_| is_first_bundle) {
+                Some(warn) => warn_of_legacy_signatures(registry, vote_repository, subject, warn).await,
+                None => Ok(()),
+            }
+        };
+        self.attached_votes.bundles.extend(try_join(unlisted, warned).await?.0.bundles);
+        Ok(())
+    }
+
+    async fn attach_vote(
+        &self,
+        registry: &Registry,
+        attestation: &Attestation,
+        vote_repository: &Repository,
+        slot: &Slot,
+        bundle: &[u8],
+    ) -> Result<AttachedBundleReport, Error> {
+        let has_referrers_api = self.attached_votes.by_api;
+        let target =
+            BundleTarget { repository: vote_repository, subject: &self.subject, slot, has_referrers_api };
+        attach_bundle(
+            registry,
+            target,
+            bundle,
+            attestation.statement().predicate_type(),
+            attestation.earliest_time(),
+        )
+        .await
+    }
+}
+
+fn to_signed_vote_report(
+    attestation: &Attestation,
+    log_index: Option<u64>,
+    attached: Option<AttachedBundleReport>,
+) -> SignedVoteReport {
+    SignedVoteReport {
+        statement: attestation.statement().clone(),
+        signer: attestation.signer().clone(),
+        payload: attestation.payload_digest(),
+        message: attestation.message_digest(),
+        bundle: attestation.bundle_digest(),
+        log_index,
+        time: attestation.earliest_time(),
+        attached,
+    }
+}

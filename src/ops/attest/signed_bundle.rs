@@ -1,0 +1,127 @@
+//! Attaches a bundle that was signed elsewhere.
+
+use super::build_check::{compare_build_with_image, fetch_platform_manifest};
+use super::earlier_vote::{EarlierVote, conflicting_vote_mismatch, find_earlier_vote};
+use super::{PreparedVote, slot_for_builder, to_signed_vote_report};
+use crate::attestation::bundle::Bundle;
+use crate::attestation::verify::verify_attestation;
+use crate::attestation::{AcceptedSigner, SigstoreTrust, StatementClaim};
+use crate::error::Error;
+use crate::image::layer_cache::LayerCache;
+use crate::oci::{Reference, Repository, Slot};
+use crate::ops::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
+use crate::policy::collected_votes::RECOMPRESSED_HINT;
+use crate::policy::{AgreementLevel, Policy};
+use crate::reason::Reason;
+use crate::registry::Registry;
+use crate::report::attest::AttestOutcome;
+
+/// A bundle that was signed elsewhere and is to be attached.
+pub struct AttachBundleRequest<'a> {
+    /// The image to attach the bundle to.
+    pub image: Reference,
+    /// The signed bundle.
+    pub bundle: Vec<u8>,
+    /// Whether to attach the bundle even if another one of this signer has the same statement.
+    pub again: bool,
+    /// The repository in which votes are stored. It may differ from the repository of the image.
+    pub store: Repository,
+    /// The accepted signers, each with its trust settings.
+    pub may_sign: Vec<(&'a AcceptedSigner, &'a SigstoreTrust)>,
+    /// The policy, which names the slot of the builder.
+    pub policy: Option<&'a Policy>,
+    /// Replaces the slot from the policy. Without both, the slot is named after the builder.
+    pub slot: Option<Slot>,
+}
+
+/// Attaches a bundle that was signed elsewhere, after verifying it and comparing it with the pushed image.
+/// `warn` gets warnings before that.
+///
+/// # Errors
+/// If the bundle is invalid or is for another image, or if the registry fails.
+pub async fn attach_signed_bundle(
+    registry: &Registry,
+    request: &AttachBundleRequest<'_>,
+    warn: impl Fn(&str),
+) -> Result<AttestOutcome, Error> {
+    let refused = |reason: Reason, detail: String| {
+        Error::refusal(format!("the bundle is not attached ({reason}): {detail}"))
+            .hint("fix the cause, or sign a new statement with `quorate attest`")
+    };
+    let bundle = Bundle::parse(&request.bundle).map_err(|(reason, detail)| refused(reason, detail))?;
+    let attestation = verify_attestation(&bundle, request.may_sign.iter().copied())
+        .map_err(|rejection| refused(rejection.reason, rejection.detail))?;
+    let (statement, signer) = (attestation.statement(), attestation.signer());
+    let (repository, vote_repository) = (&request.image.repository, &request.store);
+    if statement.name != *repository {
+        let detail = format!("it is for `{}`, not for `{repository}`", statement.name);
+        return Err(refused(Reason::NameMismatch, detail).hint(
+            "name the image as the statement does; `--attach-to` stores the bundle in another repository",
+        ));
+    }
+    let builder = request.policy.and_then(|policy| policy.find_builder(signer));
+    let slot = match request.slot.as_ref().or(builder.and_then(|builder| builder.slots.first())) {
+        Some(slot) => slot.clone(),
+        None => slot_for_builder(&statement.build.builder)?,
+    };
+    let image = fetch_required_manifest(registry, &request.image).await?;
+    let (subject, manifest) =
+        fetch_platform_manifest(registry, &request.image, &image, statement.build.system).await?;
+    if statement.manifest_digest() != subject.digest {
+        let (voted_manifest, system) = (statement.manifest_digest(), statement.build.system);
+        let detail = format!(
+            "it is for {voted_manifest}, and `{}` has {} for {system}",
+            request.image, subject.digest
+        );
+        let refused = refused(Reason::OtherManifest, detail);
+        return Err(if manifest.config.digest == statement.build.content.config_digest {
+            refused.hint(RECOMPRESSED_HINT)
+        } else {
+            refused.hint(format!(
+                "attach it to `{repository}@{voted_manifest}`, or attest the image that is there"
+            ))
+        });
+    }
+    let difference =
+        compare_build_with_image(registry, repository, &statement.build, &manifest, &LayerCache::default())
+            .await?;
+    match (difference, &statement.claim) {
+        (None, StatementClaim::Build) | (Some(_), StatementClaim::Dissent { .. }) => {}
+        (Some(difference), StatementClaim::Build) => return Ok(AttestOutcome::Differs(difference)),
+        (None, StatementClaim::Dissent { .. }) => {
+            let detail = "it disputes an image that matches the build".to_owned();
+            return Err(refused(Reason::NothingDisputed, detail)
+                .hint("sign a statement that approves the image: `quorate attest`"));
+        }
+    }
+    let attached_votes = registry
+        .collect_bundles(vote_repository, subject.digest, std::slice::from_ref(&slot), &VOTE_PREDICATE_TYPES)
+        .await?;
+    let same_signer = AcceptedSigner::from(signer);
+    let own_signers = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
+    let own_signers: Vec<_> = own_signers.map(|(_, trust)| (&same_signer, *trust)).collect();
+    let mut prepared = PreparedVote { statement: statement.clone(), subject, attached_votes };
+    let agreement =
+        request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
+    prepared
+        .add_unlisted_votes(registry, vote_repository, &slot, (&own_signers, agreement), Some(&warn))
+        .await?;
+    match find_earlier_vote(&prepared.attached_votes, (&own_signers, agreement), statement) {
+        EarlierVote::Absent { .. } => {}
+        EarlierVote::Same(..)
+            if request.again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
+        EarlierVote::Same(attested, _) => return Ok(AttestOutcome::Already(*attested)),
+        EarlierVote::Contradicts(earlier_bundle, content) => {
+            return Ok(AttestOutcome::Differs(conflicting_vote_mismatch(
+                statement,
+                prepared.subject.digest,
+                earlier_bundle,
+                content,
+            )));
+        }
+    }
+    prepared.check_attestation_limit()?;
+    let attached =
+        prepared.attach_vote(registry, &attestation, vote_repository, &slot, &request.bundle).await?;
+    Ok(AttestOutcome::Attested(to_signed_vote_report(&attestation, bundle.log_index(), Some(attached))))
+}
