@@ -1,9 +1,10 @@
 //! How many requests run at a time.
 //!
 //! Nix makes images of a hundred small layers. Their transfers mostly wait for round trips, so many run at a time. More
-//! large transfers would only share the bandwidth. After a rate limit, the rest of the run sends fewer requests at a time.
+//! large transfers would only share the bandwidth. After a rate limit, fewer requests run at a time for a while.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::PoisonError;
+use std::time::{Duration, Instant};
 
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
@@ -28,6 +29,9 @@ const MAX_SMALL_TRANSFERS: u32 = 16;
 const MAX_LARGE_TRANSFERS: u32 = 4;
 const MAX_THROTTLED_TRANSFERS: u32 = 2;
 
+/// How long a rate limit slows requests. Most commands end sooner, and a service keeps its client for weeks.
+const THROTTLE_DURATION: Duration = Duration::from_secs(10 * 60);
+
 /// Permission to run a request. Dropping it lets the next request begin.
 #[must_use]
 pub(crate) struct RequestTurn<'a> {
@@ -39,7 +43,7 @@ pub(super) struct RequestQueue {
     /// Locked by the next request. The others learn of a rate limit before they ask for their shares.
     next_request: Mutex<()>,
     shares: Semaphore,
-    is_throttled: AtomicBool,
+    last_rate_limit: std::sync::Mutex<Option<Instant>>,
     max_throttled: u32,
 }
 
@@ -54,12 +58,22 @@ impl RequestQueue {
 
     fn new(max_throttled: u32) -> Self {
         let shares = Semaphore::new(ALL_SHARES as usize);
-        Self { next_request: Mutex::default(), shares, is_throttled: AtomicBool::default(), max_throttled }
+        Self {
+            next_request: Mutex::default(),
+            shares,
+            last_rate_limit: std::sync::Mutex::default(),
+            max_throttled,
+        }
     }
 
-    /// Lets fewer requests run at a time from now on.
+    /// Lets fewer requests run at a time, because the registry has reported a rate limit.
     pub(super) fn throttle(&self) {
-        self.is_throttled.store(true, Ordering::Relaxed);
+        *self.last_rate_limit.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    fn is_throttled_at(&self, now: Instant) -> bool {
+        let last_rate_limit = *self.last_rate_limit.lock().unwrap_or_else(PoisonError::into_inner);
+        last_rate_limit.is_some_and(|time| now.duration_since(time) < THROTTLE_DURATION)
     }
 
     /// Waits until a HEAD request or the download of a layer may begin.
@@ -70,7 +84,7 @@ impl RequestQueue {
     /// Waits for the turn of a request of which `max_concurrent` may run at a time.
     async fn wait_for_turn(&self, max_concurrent: u32) -> RequestTurn<'_> {
         let _next_request = self.next_request.lock().await;
-        let is_throttled = self.is_throttled.load(Ordering::Relaxed);
+        let is_throttled = self.is_throttled_at(Instant::now());
         let max_concurrent = if is_throttled { self.max_throttled } else { max_concurrent };
         // The semaphore is never closed.
         RequestTurn { _shares: self.shares.acquire_many(ALL_SHARES / max_concurrent).await.ok() }
@@ -118,5 +132,15 @@ mod tests {
         let started: Vec<_> = waiting.iter_mut().filter_map(FutureExt::now_or_never).collect();
         // The first one has asked for its shares before the rate limit.
         assert_eq!(started.len(), 2);
+    }
+
+    #[test]
+    fn a_rate_limit_stops_slowing_requests_after_a_while() {
+        let queue = RequestQueue::for_reads();
+        let before = Instant::now();
+        assert!(!queue.is_throttled_at(before));
+        queue.throttle();
+        assert!(queue.is_throttled_at(before + THROTTLE_DURATION / 2));
+        assert!(!queue.is_throttled_at(Instant::now() + THROTTLE_DURATION));
     }
 }
