@@ -166,39 +166,7 @@ impl CliCommand for AnchorArgs {
                 ensure_log_key(log, file, key_passphrase_env)
             }
             AnchorSubcommand::Submit { images, signer, rules } => {
-                let policy = rules.read_given_or_local_policy(session)?;
-                let registry = open_log_registry(session, &policy, Access::Push)?;
-                for image in images {
-                    registry.announce_access(&image.repository, Access::Push)?;
-                }
-                let evidence_from = rules.announce_vote_repositories(&registry)?;
-                let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
-                let mut combined = report::AnchorReport::default();
-                for image in images {
-                    let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
-                    let anchoring =
-                        check_log_keys(keys, &policy.release_logs_for(&image.repository), session)?;
-                    // Each image has its own time limit.
-                    let registry = registry.with_deadline(session.timeout_or(timeouts::RELEASE_LOG_SECONDS));
-                    let image_and_vote_sources = (image, &evidence_from[..]);
-                    let (verdict, submitted) = submit_to_release_logs(
-                        &registry,
-                        &policy,
-                        &trusts,
-                        image_and_vote_sources,
-                        &anchoring,
-                    )
-                    .await?;
-                    if let Some(error) = to_refusal_error(&verdict) {
-                        return Err(error);
-                    }
-                    combined
-                        .notes
-                        .extend(submitted.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
-                    combined.anchored.extend(submitted.anchored);
-                }
-                let notes = combined.notes.clone();
-                Ok(CommandOutput::success(combined).with_notes(notes))
+                submit_images(images, signer, rules, session).await
             }
             AnchorSubcommand::Renew { signer, rules } => {
                 let policy = rules.read_given_or_local_policy(session)?;
@@ -232,6 +200,48 @@ impl CliCommand for AnchorArgs {
             }
         }
     }
+}
+
+/// Adds the images to their release logs, in this order. It stops at the first image that fails.
+async fn submit_images(
+    images: &[Reference],
+    signer: &LogKeyArgs,
+    rules: &PolicySourceArgs,
+    session: &CommandSession,
+) -> Result<CommandOutput, Error> {
+    let policy = rules.read_given_or_local_policy(session)?;
+    let registry = open_log_registry(session, &policy, Access::Push)?;
+    for image in images {
+        registry.announce_access(&image.repository, Access::Push)?;
+    }
+    let evidence_from = rules.announce_vote_repositories(&registry)?;
+    let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+    let submit_image = async |image: &Reference| {
+        let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
+        let keys = check_log_keys(keys, &policy.release_logs_for(&image.repository), session)?;
+        // Each image has its own time limit.
+        let registry = registry.with_deadline(session.timeout_or(timeouts::RELEASE_LOG_SECONDS));
+        let (verdict, submitted) =
+            submit_to_release_logs(&registry, &policy, &trusts, (image, &evidence_from), &keys).await?;
+        to_refusal_error(&verdict).map_or(Ok(submitted.anchored), Err)
+    };
+    let mut combined = report::AnchorReport::default();
+    for (position, image) in images.iter().enumerate() {
+        let logged = submit_image(image).await.inspect_err(|_| {
+            // The error replaces the report, but the earlier images stay in their logs.
+            combined.notes.iter().for_each(|note| session.print_note(note));
+            for earlier in &images[..position] {
+                session.print_note(&format!("`{earlier}` was submitted"));
+            }
+            for unsubmitted in images[position..].iter().filter(|_| images.len() > 1) {
+                session.print_note(&format!("`{unsubmitted}` is left to submit"));
+            }
+        })?;
+        combined.notes.extend(logged.iter().flat_map(|release| release.notes.clone()));
+        combined.anchored.extend(logged);
+    }
+    let notes = combined.notes.clone();
+    Ok(CommandOutput::success(combined).with_notes(notes))
 }
 
 #[cfg(feature = "anchor-evm")]

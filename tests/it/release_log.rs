@@ -165,6 +165,25 @@ fn a_tag_that_names_an_older_release_is_refused() {
 }
 
 #[test]
+fn a_submission_that_stops_names_the_images_that_are_left() {
+    let log_env = ReleaseLogEnv::start();
+    let first = log_env.approved_release("1.0.0", "10").reference;
+    let without_votes = log_env.env.assemble_candidate("git-20", "1.1.0").reference;
+    let last = log_env.approved_release("1.2.0", "30").reference;
+    let submit = ["anchor", "submit", &first, &without_votes, &last, "--key", "releases.key"];
+    let stderr = log_env.env.quorate(&submit).exits(1).stderr;
+    for note in [
+        format!("`{first}` was submitted"),
+        format!("`{without_votes}` is left to submit"),
+        format!("`{last}` is left to submit"),
+    ] {
+        assert!(stderr.contains(&note), "{stderr}");
+    }
+    assert_eq!(log_env.verify("git-10")["verdict"], "met");
+    assert_eq!(log_env.refusal_reason("git-30"), "anchor-missing");
+}
+
+#[test]
 fn tags_may_follow_the_log_after_a_while() {
     let log_env = ReleaseLogEnv::start();
     log_env.promote(&log_env.approved_release("1.0.0", "10"), &[]).exits(0);
