@@ -136,6 +136,32 @@ mod tests {
         ServerIdentity::new(&read("tls.crt"), &read("tls.key")).unwrap().current_key()
     }
 
+    /// Entries outlive an upgrade, so their fields and the signed message must stay as they are.
+    #[test]
+    fn a_stored_entry_of_version_1_opens() {
+        let stored = serde_json::json!({
+            "apiVersion": "quorate.dev/v1",
+            "kind": "CacheEntry",
+            "metadata": { "name": "trusted-roots" },
+            "spec": {
+                "subject": "TUF",
+                "dissent": true,
+                "data": "H4sIAAAAAAACAyvLL0ktBgDPeotRBQAAAA==",
+                "certificate": "Y2VydGlmaWNhdGU=",
+                "signature": "c2lnbmF0dXJl",
+            },
+        });
+        let entry: VoteStoreObject = serde_json::from_value(stored.clone()).unwrap();
+        assert_eq!(entry.metadata.name, TRUSTED_ROOTS_ENTRY);
+        assert_eq!(entry.decode_content().unwrap(), b"votes");
+        assert_eq!(
+            entry.signed_message(),
+            "quorate.dev/v1 CacheEntry\ntrusted-roots\ntrue\n\
+             sha256:155030b1a5a84db71a9a46eadb6e4dac4d4728a9988064f674e669d313582991\n"
+        );
+        assert_eq!(serde_json::to_value(&entry).unwrap()["spec"], stored["spec"]);
+    }
+
     #[test]
     fn only_an_unchanged_entry_of_a_replica_is_authentic() {
         crate::init().unwrap();
