@@ -125,7 +125,7 @@ impl RealRegistry {
     pub fn start_gitea(program: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let address = free_address();
-        // Gitea hashes the password for each login. With the default of 50,000 rounds, that is most of its work.
+        // Gitea hashes the password for each login, by default with 50,000 rounds.
         let settings = format!(
             "RUN_MODE = prod\n\
              I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true\n\
