@@ -133,7 +133,7 @@ with_contract() {
     made contract "$CONTRACT/package-lock.json" -- make_node_modules "$CONTRACT"
     QUORATE_CONTRACT_TOOLS="$made/node_modules" test_with_contract_feature --test contract | tee "$scratch/ran"
     grep -q '^test result: ok\. [1-9][0-9]* passed; 0 failed; 0 ignored' "$scratch/ran"
-    test_with_contract_feature --test it released::stored_files_open | tee "$scratch/ran"
+    test_with_contract_feature --test it -- released::stored_files_open released::the_command_line | tee "$scratch/ran"
     some_passed
 }
 
@@ -200,7 +200,7 @@ install_with_cargo() {
     version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
     # Without the test servers, these crates have other features or dependencies, and are compiled again.
-    for name in reqwest serde_json sigstore-{crypto,types,verify} toml_parser url x509-cert hyper-util der; do
+    for name in reqwest serde_json sigstore-{crypto,types,verify} toml_parser url x509-cert hyper{,-util} der sha2 tokio; do
         install+=(--config "profile.dev.package.$name.opt-level=0")
     done
     mkdir -p "$away"
