@@ -902,7 +902,8 @@ fn slow_an_outage_of_any_server_is_reported() {
                 with_rising_timeout(|seconds| {
                     keyless.env.bed.registry.clear_requests();
                     let before = server.request_count(&keyless, log);
-                    let seconds = if hangs { seconds } else { 60 }.to_string();
+                    // A busy service is asked again for 65 seconds. A shorter limit could end the last attempt.
+                    let seconds = if hangs { seconds } else { 300 }.to_string();
                     let run = keyless.attest_single_platform(log, &arguments, &["--timeout", &seconds]);
                     let written = keyless.env.bed.registry.writes();
                     assert!(run.code == 3, "{what}: exit code {}\n{}", run.code, run.stderr);

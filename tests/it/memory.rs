@@ -460,7 +460,7 @@ fn many_layers_that_look_back_far() {
             out.write_all(end)
         });
         let reference = format!("{host}/acme/app:v1");
-        let arguments = attest_arguments(&reference, &config_digest, &["--timeout", "30"]);
+        let arguments = attest_arguments(&reference, &config_digest, &["--timeout", "300"]);
         assert_bounded(&env, reason, &arguments, code, reason);
         diff_ids[23] = image::digest(b"another");
     }
