@@ -233,8 +233,10 @@ async fn submit_images(
             for earlier in &images[..position] {
                 session.print_note(&format!("`{earlier}` was submitted"));
             }
-            for unsubmitted in images[position..].iter().filter(|_| images.len() > 1) {
-                session.print_note(&format!("`{unsubmitted}` is left to submit"));
+            if images.len() > 1 {
+                for unsubmitted in &images[position..] {
+                    session.print_note(&format!("`{unsubmitted}` is left to submit"));
+                }
             }
         })?;
         combined.notes.extend(logged.iter().flat_map(|release| release.notes.clone()));

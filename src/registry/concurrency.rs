@@ -3,12 +3,12 @@
 //! Nix makes images of a hundred small layers. Their transfers mostly wait for round trips, so many run at a time. More
 //! large transfers would only share the bandwidth. After a rate limit, fewer requests run at a time for a while.
 
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
 use super::Registry;
+use crate::sync::lock;
 
 /// The most blobs that a caller should have in progress. Most of them wait for a turn.
 pub(crate) const MAX_BLOBS_IN_PROGRESS: usize = 128;
@@ -29,7 +29,7 @@ const MAX_SMALL_TRANSFERS: u32 = 16;
 const MAX_LARGE_TRANSFERS: u32 = 4;
 const MAX_THROTTLED_TRANSFERS: u32 = 2;
 
-/// How long a rate limit slows requests. Most commands end sooner, and a service keeps its client for weeks.
+/// How long a rate limit slows requests. Without an end, it would slow a service until its next start.
 const THROTTLE_DURATION: Duration = Duration::from_secs(10 * 60);
 
 /// Permission to run a request. Dropping it lets the next request begin.
@@ -68,12 +68,11 @@ impl RequestQueue {
 
     /// Lets fewer requests run at a time, because the registry has reported a rate limit.
     pub(super) fn throttle(&self) {
-        *self.last_rate_limit.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *lock(&self.last_rate_limit) = Some(Instant::now());
     }
 
     fn is_throttled_at(&self, now: Instant) -> bool {
-        let last_rate_limit = *self.last_rate_limit.lock().unwrap_or_else(PoisonError::into_inner);
-        last_rate_limit.is_some_and(|time| now.duration_since(time) < THROTTLE_DURATION)
+        lock(&self.last_rate_limit).is_some_and(|time| now.duration_since(time) < THROTTLE_DURATION)
     }
 
     /// Waits until a HEAD request or the download of a layer may begin.

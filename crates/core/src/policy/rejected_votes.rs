@@ -23,7 +23,7 @@ pub struct RejectedVote {
 
 impl RejectedVote {
     /// Whether a builder of the policy may have voted, so that waiting does not help. A stranger's verified vote and a
-    /// waived vote are no fault. A vote that cannot be verified is one: a missing trusted root hides its signer.
+    /// waived vote need no fix. A vote that cannot be verified needs one, because the trusted root may be missing.
     pub fn needs_fix(&self) -> bool {
         !matches!(self.reason, Reason::SignerUnknown | Reason::SignerKind | Reason::Waived)
     }
