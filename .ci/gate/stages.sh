@@ -2,6 +2,7 @@
 # The checks of the gate. `.ci/run` has their names and their order.
 
 readonly CONTRACT=examples/contract
+readonly SOME_PASSED='[1-9][0-9]* passed'
 # For builds that run few tests. There, optimising our own crates takes longer than it saves.
 readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{core,bed}.opt-level=0)
 
@@ -54,13 +55,17 @@ check_licenses() {
 
 # The slow tests of the integration program, which `cargo test` leaves out. The stage `page` runs the signed vectors.
 slow_tests() {
-    cargo test --test it -- --ignored slow_ --skip signed_vectors:: | tee "$scratch/ran"
-    some_passed
+    expect_result "$SOME_PASSED" cargo test --test it -- --ignored slow_ --skip signed_vectors::
 }
 
-# A filter that matches no test passes, too.
-some_passed() {
-    grep -q '^test result: ok\. [1-9]' "$scratch/ran"
+# Runs tests and checks their counts, because a filter that matches no test passes too: expect_result PATTERN COMMAND…
+expect_result() {
+    local output=$scratch/$current_stage.output
+    "${@:2}" | tee "$output"
+    if ! grep -q "^test result: ok\. $1" "$output"; then
+        echo "error: the counts of the tests do not match \`$1\`"
+        return 1
+    fi
 }
 
 # Runs tests of `tests/peers`: run_peer_tests 'PEER PEER…' ARGUMENT…
@@ -72,8 +77,7 @@ run_peer_tests() {
     cat "$scratch/bed.json"
     # Most peers are Go programs with little memory, which by default spend much of their time on garbage collection.
     GOGC=800 GOMEMLIMIT=1GiB QUORATE_BED="$scratch/bed.json" QUORATE_BED_REQUIRE="$required" QUORATE_VECTORS="$vectors" \
-        cargo test --test peers -- "${@:2}" | tee "$scratch/ran"
-    some_passed
+        expect_result "$SOME_PASSED" cargo test --test peers -- "${@:2}"
 }
 
 # The tests with registries, clients, verifiers and a forge.
@@ -131,10 +135,9 @@ build_with_contract() {
 # The contract that counts votes, on a chain of its own.
 with_contract() {
     made contract "$CONTRACT/package-lock.json" -- make_node_modules "$CONTRACT"
-    QUORATE_CONTRACT_TOOLS="$made/node_modules" test_with_contract_feature --test contract | tee "$scratch/ran"
-    grep -q '^test result: ok\. [1-9][0-9]* passed; 0 failed; 0 ignored' "$scratch/ran"
-    test_with_contract_feature --test it -- released::stored_files_open released::the_command_line | tee "$scratch/ran"
-    some_passed
+    QUORATE_CONTRACT_TOOLS="$made/node_modules" \
+        expect_result "$SOME_PASSED; 0 failed; 0 ignored" test_with_contract_feature --test contract
+    expect_result '2 passed' test_with_contract_feature --test it -- released::stored_files_open released::the_command_line
 }
 
 # The empty release page, for the stage `page`.
