@@ -27,7 +27,13 @@ wanted() {
     ((${#chosen[@]} == 0)) || [[ " ${chosen[*]} " == *" $1 "* ]]
 }
 
-# Runs a function with the processor time that nothing else wants.
+# Runs a function with the processor time that the stages in the foreground leave.
+with_low_priority() {
+    renice -n 19 "$BASHPID" >/dev/null
+    "$@"
+}
+
+# The same with a fifth of that priority.
 when_idle() {
     chrt --idle --pid 0 "$BASHPID" 2>/dev/null || renice -n 19 "$BASHPID" >/dev/null
     "$@"
