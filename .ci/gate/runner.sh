@@ -33,7 +33,7 @@ with_low_priority() {
     "$@"
 }
 
-# The same with a fifth of that priority.
+# Runs a function with an even lower priority, for work that only the last stages need.
 when_idle() {
     chrt --idle --pid 0 "$BASHPID" 2>/dev/null || renice -n 19 "$BASHPID" >/dev/null
     "$@"
