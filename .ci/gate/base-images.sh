@@ -4,8 +4,10 @@
 # Unpacks Debian packages into a folder, without documentation: bootstrap_debian FOLDER OPTION…
 bootstrap_debian() {
     local unused=(--exclude='./usr/share/'{doc,info,locale,man}'/*' --exclude='./dev/*' --exclude='*/gconv/*')
+    # On Ubuntu, apt does not trust the keys of Debian by default.
+    local source='deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian bookworm main'
     mkdir "$1"
-    mmdebstrap --quiet --dpkgopt=force-unsafe-io "${@:2}" bookworm "$1.tar" 'deb http://deb.debian.org/debian bookworm main'
+    mmdebstrap --quiet --dpkgopt=force-unsafe-io "${@:2}" bookworm "$1.tar" "$source"
     tar --extract --file="$1.tar" --directory="$1" --preserve-permissions "${unused[@]}"
 }
 

@@ -1,50 +1,6 @@
 # shellcheck shell=bash
-# Installs what the stages need, from Debian, conda-forge and the registries of Go, Python and npm.
+# Installs the tools of a group, from Debian, conda-forge and the registries of Go, Python and npm.
 
-# Each Debian package that is needed, and how to tell that what it brings is there.
-PACKAGES='
-docker-registry  command -v docker-registry
-skopeo           command -v skopeo
-buildah          command -v buildah
-bubblewrap       command -v bwrap
-time             test -x /usr/bin/time
-nix-bin          command -v nix
-jq               command -v jq
-zip              command -v zip
-rpm              command -v rpmbuild
-dbus-bin         command -v dbus-uuidgen
-openssh-client   command -v ssh-keygen
-default-jdk-headless  command -v jar
-shellcheck       command -v shellcheck
-mandoc           command -v mandoc
-etcd-server      command -v etcd
-openssl          command -v openssl
-curl             command -v curl
-musl-tools       command -v musl-gcc
-golang-go        command -v go
-clang            command -v clang
-llvm             command -v llvm-ar
-chromium         command -v chromium
-nodejs           command -v node
-npm              command -v npm
-python3-venv     python3 -c "import ensurepip, venv, tomllib"
-rsync            command -v rsync
-runc             command -v runc
-iptables         command -v iptables
-iproute2         command -v ip
-procps           command -v pgrep
-uidmap           command -v newuidmap
-mount            command -v mount
-git-lfs          command -v git-lfs
-mmdebstrap       command -v mmdebstrap
-containernetworking-plugins  test -x /usr/lib/cni/bridge
-'
-# In addition, for the stage `arm64`.
-readonly PACKAGES_FOR_ARM64='
-gcc-aarch64-linux-gnu  command -v aarch64-linux-gnu-gcc
-libc6-dev-arm64-cross  test -e /usr/aarch64-linux-gnu/include/stdio.h
-qemu-user-static       command -v qemu-aarch64-static
-'
 readonly CARGO_DENY=0.20.2
 readonly SIGSTORE=tests/peers/sigstore
 readonly TOOLS=tests/peers/tools
@@ -52,16 +8,18 @@ readonly KUBERNETES=tests/peers/kubernetes
 # Parts of the Go programs that no test uses: gRPC for Google's cloud, its traces, and plugins of containerd.
 readonly GO_TAGS=disable_grpc_modules,grpcnotrace,nri_no_wasm,no_btrfs,no_devmapper,no_zfs
 
-missing() {
-    local package check
-    while read -r package check; do
-        if [[ -n $package ]] && ! eval "$check" >/dev/null 2>&1; then echo "$package"; fi
-    done <<<"$PACKAGES"
+# Prints the Debian packages of those tools that this machine lacks: list_missing_packages TOOL…
+list_missing_packages() {
+    local tool package check
+    while read -r tool package check; do
+        if [[ " $* " == *" $tool "* ]] && ! eval "${check:-command -v $tool}" >/dev/null 2>&1; then echo "$package"; fi
+    done <.ci/debian.txt
 }
 
-install_packages() {
+# install_debian_packages TOOL…
+install_debian_packages() {
     local sudo=() absent package
-    mapfile -t absent < <(missing)
+    mapfile -t absent < <(list_missing_packages "$@")
     if ((${#absent[@]})); then
         if ((EUID)); then sudo=(sudo); fi
         "${sudo[@]}" apt-get update -qq
@@ -75,12 +33,11 @@ install_packages() {
         done
         hash -r
     fi
-    mapfile -t absent < <(missing)
+    mapfile -t absent < <(list_missing_packages "$@")
     if ((${#absent[@]})); then
         echo "still missing: ${absent[*]}"
         return 1
     fi
-    echo "all there: $(awk -v ORS=' ' 'NF { print $1 }' <<<"$PACKAGES")"
 }
 
 # A folder in the cache that is named for what is in it, and made again if that was interrupted:
@@ -93,10 +50,10 @@ made() {
         shift
     done
     shift
-    made="$cache/$name-$(cat "${files[@]}" | sha256sum | cut -c1-16)"
+    made="$cache/made/$name/$(cat "${files[@]}" | sha256sum | cut -c1-16)"
     if [[ ! -e $made/.complete ]]; then
         # Those of earlier versions are not needed any more.
-        rm -rf "$cache/$name"-*
+        rm -rf "$cache/made/$name"
         mkdir -p "$made"
         "$@"
         touch "$made/.complete"
@@ -110,16 +67,10 @@ provide_peer() {
     echo "$2" >"$scratch/peers/$1"
 }
 
-# Notes programs that have the names of their peers: provide_programs FOLDER NAME…
-provide_programs() {
-    local name
-    for name in "${@:2}"; do provide_peer "$name" "$1/$name"; done
-}
-
-# Writes the file for QUORATE_BED. A peer that no stage has provided is looked for on PATH: write_bed FILE NAME,NAME…
+# Writes the file for QUORATE_BED. A peer that no stage has provided is looked for on PATH: write_bed FILE NAME…
 write_bed() {
     local name place
-    for name in ${2//,/ }; do
+    for name in "${@:2}"; do
         if place="$(cat "$scratch/peers/$name" 2>/dev/null || type -P "$name")"; then
             jq --null-input --arg name "${name//-/_}" --arg place "$place" '{($name): $place}'
         fi
@@ -144,22 +95,23 @@ make_cargo_deny() {
     [[ $("$made/bin/cargo-deny" --version) == "cargo-deny $CARGO_DENY" ]]
 }
 
-make_conda_programs() {
+# make_conda_package PACKAGE
+make_conda_package() {
     local installer
     if ! installer="$(type -P micromamba || type -P conda)"; then
         echo "error: the programs in .ci/conda.txt come from conda-forge, and neither micromamba nor conda is on PATH"
         echo "hint: install micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html"
         return 1
     fi
-    "$installer" create --yes --quiet --prefix "$made/env" --override-channels --channel conda-forge --file .ci/conda.txt
+    "$installer" create --yes --quiet --prefix "$made/env" --override-channels --channel conda-forge "$1"
 }
 
-# Compiles packages of a Go module. Builds take turns and have the same options, so each finds the dependencies that
-# another has compiled. The compiler needs a third less time without inlining (`-l`), and with garbage collection only at
-# its memory limit: make_go_programs FOLDER PACKAGE…
+# Compiles packages of a Go module. All builds have the same options, so each finds the dependencies that another has
+# compiled. The compiler needs a third less time without inlining (`-l`), and with garbage collection only at its memory
+# limit: make_go_programs FOLDER PACKAGE…
 make_go_programs() (
     cd "$1"
-    GOGC=off GOMEMLIMIT=1500MiB CGO_ENABLED=0 GOBIN="$made" flock "$scratch/go.lock" \
+    GOGC=off GOMEMLIMIT=1500MiB CGO_ENABLED=0 GOBIN="$made" \
         go install -mod=readonly -trimpath -tags "$GO_TAGS" -gcflags 'all=-dwarf=false -l' -ldflags -w "${@:2}"
 )
 
@@ -169,30 +121,24 @@ compile_go() {
         <(declare -f make_go_programs; echo "$GO_TAGS" "${@:3}"; go version) -- make_go_programs "${@:2}"
 }
 
-# The folder also has git, perl and openssl. It stays off PATH, so that the tests use those of the machine.
-install_conda_programs() {
-    made conda .ci/conda.txt -- make_conda_programs
-    provide_programs "$made/env/bin" gitea crane kyverno node coredns \
-        kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl helm prometheus
-    provide_peer buildx "$made/env/bin/docker-buildx"
-    provide_peer other-go "$made/env/bin/go"
+# Compiles a program of the module `tests/peers/tools`: install_go_peer PEER PROGRAM
+install_go_peer() {
+    local package=./$2
+    if [[ ! -d $TOOLS/$2 ]]; then
+        package="$(sed -nE "/^tool \(/,/^\)/ s|^\t(.*/$2)\$|\1|p" "$TOOLS/go.mod")"
+    fi
+    compile_go "$1" "$TOOLS" "$package"
+    provide_peer "$1" "$made/$2"
 }
 
-# BuildKit and containerd have stages of their own, because some tests need nothing else.
-install_go_tools() {
-    local tools
-    mapfile -t tools < <(sed -n '/^tool (/,/^)/ { /buildkit\|containerd/d; s/^\t//p }' "$TOOLS/go.mod")
-    compile_go go-tools "$TOOLS" "${tools[@]}" ./ct-log ./image-spec ./log-entries
-    provide_programs "$made" olareg regctl oras manifest-tool nix2container cosign fulcio timestamp-server \
-        ct-log image-spec log-entries
-    provide_peer rekor-server "$made/posix"
-    provide_peer distribution "$made/registry"
-    provide_peer gitea-runner "$made/runner"
-}
-
-install_containerd() {
-    compile_go containerd "$TOOLS" github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}
-    provide_programs "$made" containerd containerd-shim-runc-v2
+# Installs a peer if `.ci/conda.txt` lists it. Each package has a folder of its own, which may also have git, perl and
+# openssl. It stays off PATH, so that the tests use those of the machine: install_conda_peer PEER
+install_conda_peer() {
+    local package program
+    if read -r _ package program < <(grep "^$1 " .ci/conda.txt); then
+        made "conda-${package/=/-}" <(echo "$package") -- make_conda_package "$package"
+        provide_peer "$1" "$made/env/bin/${program:-$1}"
+    fi
 }
 
 # The build script of `init` checks the version, which BuildKit gets from the linker.
@@ -204,19 +150,11 @@ install_buildkit() {
     provide_peer buildkit "$made"
 }
 
-# Needs the programs from conda-forge.
 install_base_images() {
+    install_conda_peer node
     made base-images .ci/gate/base-images.sh .ci/conda.txt /etc/ssl/certs/ca-certificates.crt <(go version) -- \
         make_base_images "$(<"$scratch/peers/node")"
     provide_peer base-images "$made"
-}
-
-# Each of these two takes longer to compile than containerd.
-install_crictl_and_gatekeeper() {
-    compile_go crictl "$KUBERNETES" sigs.k8s.io/cri-tools/cmd/crictl
-    provide_programs "$made" crictl
-    compile_go gatekeeper "$KUBERNETES/gatekeeper" .
-    provide_programs "$made" gatekeeper
 }
 
 # install_python_packages NAME FILE [OPTION…]
@@ -230,19 +168,54 @@ install_node_modules() {
     provide_peer "$1" "$made/node_modules"
 }
 
-install_others() {
-    install_python_packages python "$SIGSTORE/requirements.txt"
-    provide_peer python-sigstore "$made/bin/python"
-    install_python_packages just .ci/just.txt
-    provide_programs "$made/bin" just
-    install_python_packages actions .ci/actions.txt
-    provide_programs "$made/bin" act zizmor check-jsonschema
-    # It requires Python 3.12, and runs with the 3.11 of Debian 12.
-    install_python_packages witness .ci/witness.txt --ignore-requires-python
-    provide_programs "$made/bin" aics-witness aics-tlog
-    install_node_modules node-sigstore "$SIGSTORE"
-    install_node_modules workflow-parser tests/peers/workflow-parser
-    install_node_modules forge-modules tests/peers/forge
+# Installs a tool, unless it comes from Debian or from `find_peers`: install_peer NAME
+install_peer() {
+    case $1 in
+    olareg | regctl | oras | manifest-tool | nix2container | cosign | fulcio | timestamp-server | ct-log | image-spec | \
+        log-entries | containerd | containerd-shim-runc-v2)
+        install_go_peer "$1" "$1"
+        ;;
+    rekor-server) install_go_peer "$1" posix ;;
+    distribution) install_go_peer "$1" registry ;;
+    gitea-runner) install_go_peer "$1" runner ;;
+    buildkit) install_buildkit ;;
+    crictl)
+        compile_go "$1" "$KUBERNETES" sigs.k8s.io/cri-tools/cmd/crictl
+        provide_peer "$1" "$made/$1"
+        ;;
+    gatekeeper)
+        compile_go "$1" "$KUBERNETES/gatekeeper" .
+        provide_peer "$1" "$made/$1"
+        ;;
+    base-images) install_base_images ;;
+    python-sigstore)
+        install_python_packages "$1" "$SIGSTORE/requirements.txt"
+        provide_peer "$1" "$made/bin/python"
+        ;;
+    just)
+        install_python_packages "$1" .ci/just.txt
+        provide_peer "$1" "$made/bin/$1"
+        ;;
+    act | zizmor | check-jsonschema)
+        install_python_packages actions .ci/actions.txt
+        provide_peer "$1" "$made/bin/$1"
+        ;;
+    aics-witness | aics-tlog)
+        # They require Python 3.12, and run with the 3.11 of Debian 12.
+        install_python_packages witness .ci/witness.txt --ignore-requires-python
+        provide_peer "$1" "$made/bin/$1"
+        ;;
+    node-sigstore) install_node_modules "$1" "$SIGSTORE" ;;
+    workflow-parser) install_node_modules "$1" tests/peers/workflow-parser ;;
+    forge-modules) install_node_modules "$1" tests/peers/forge ;;
+    *) install_conda_peer "$1" ;;
+    esac
+}
+
+# install_peers NAME…
+install_peers() {
+    local peer
+    for peer; do install_peer "$peer"; done
 }
 
 # The peers that only cargo can find.

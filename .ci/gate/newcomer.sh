@@ -8,6 +8,8 @@ readonly SHELL_AND_UTILITIES='sh awk basename cat chmod cmp cp cut date dd diff 
     grep head id kill ln ls mkdir mkfifo mktemp mv od printf pwd rm rmdir sed sleep sort tail tar tee test
     touch tr true uname uniq wc xargs'
 
+is_fresh_clone=false
+
 # Continues in a clone, with a cargo home that only has the settings for package registries.
 start_afresh() {
     local home="${CARGO_HOME:-$HOME/.cargo}" clone="$cache/quorate" file
@@ -29,12 +31,13 @@ start_afresh() {
     # a third of it is symbols.
     export CARGO_HOME="$cache/cargo" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_DEV_STRIP=symbols
     cd "$clone"
+    is_fresh_clone=true
 }
 
 # Runs a command with the crates that earlier runs compiled from the same lock file. The first run starts with the macros and
 # build scripts that the tests have compiled.
 with_kept_crates() {
-    if ((${#chosen[@]} == 0)); then
+    if $is_fresh_clone; then
         made crates Cargo.lock <(rustc --version; declare -f start_afresh) -- make_kept_crates
         export CARGO_TARGET_DIR="$made"
     else
@@ -54,6 +57,14 @@ readme_commands() {
         README.md | sed 's/ *#.*//'
 }
 
+# check_readme_commands COMMAND…
+check_readme_commands() {
+    if (($# != 4)) || [[ $1 != "git clone "* || $3 != "cargo install --locked --path ." ]]; then
+        echo "the README must have four commands under \"Install, try, test\", and has: $*"
+        exit 1
+    fi
+}
+
 # Runs a command of the README with only the programs that the README lists: as_a_newcomer COMMAND
 as_a_newcomer() {
     local programs="$scratch/programs" rust name place
@@ -69,7 +80,7 @@ as_a_newcomer() {
     done
     sha256sum Cargo.lock >"$scratch/lock"
     echo "\$ $1"
-    env -u QUORATE_VECTORS -u QUORATE_BED -u QUORATE_BED_REQUIRE \
+    env -u HISTORY_SEEDS -u QUORATE_VECTORS -u QUORATE_BED -u QUORATE_BED_REQUIRE \
         CARGO_HOME="${CARGO_HOME:-$HOME/.cargo}" HOME="$scratch/home" PATH="$programs" sh -c "$1"
     # It is committed and complete.
     sha256sum --check --quiet "$scratch/lock"

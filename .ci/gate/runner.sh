@@ -4,6 +4,7 @@
 failures=0
 all_processor_seconds=0
 declare -A besides
+ended=()
 skipped=()
 table=()
 
@@ -23,19 +24,9 @@ RUNNER
     export "CARGO_TARGET_${host}_RUNNER=$scratch/runner"
 }
 
-wanted() {
-    ((${#chosen[@]} == 0)) || [[ " ${chosen[*]} " == *" $1 "* ]]
-}
-
 # Runs a function with the processor time that the stages in the foreground leave.
 with_low_priority() {
     renice -n 19 "$BASHPID" >/dev/null
-    "$@"
-}
-
-# Runs a function with an even lower priority, for work that only the last stages need.
-when_idle() {
-    chrt --idle --pid 0 "$BASHPID" 2>/dev/null || renice -n 19 "$BASHPID" >/dev/null
     "$@"
 }
 
@@ -75,34 +66,29 @@ note() {
         result="SKIPPED: $(<"$scratch/$1.skipped")"
         skipped+=("$1")
     fi
+    ended+=("$1")
     all_processor_seconds=$((all_processor_seconds + processor_seconds))
-    table+=("$(printf '%-16s %5d s %7d s  %s' "$1" "$seconds" "$processor_seconds" "$result")")
+    table+=("$(printf '%-20s %5d s %7d s  %s' "$1" "$seconds" "$processor_seconds" "$result")")
 }
 
 # stage NAME COMMAND…: runs it, and shows what it prints.
 stage() {
-    if wanted "$1"; then
-        printf '\n=== %s\n' "$1"
-        run_stage "$@" 2>&1 | tee "$scratch/$1.log"
-        note "$1"
-    fi
+    printf '\n=== %s\n' "$1"
+    run_stage "$@" 2>&1 | tee "$scratch/$1.log"
+    note "$1"
 }
 
 # The same beside what follows, until `joined NAME`.
 beside() {
-    if wanted "$1"; then
-        run_stage "$@" >"$scratch/$1.log" 2>&1 &
-        besides[$1]=$!
-    fi
+    run_stage "$@" >"$scratch/$1.log" 2>&1 &
+    besides[$1]=$!
 }
 
 joined() {
-    if wanted "$1"; then
-        wait "${besides[$1]}"
-        printf '\n=== %s\n' "$1"
-        cat "$scratch/$1.log"
-        note "$1"
-    fi
+    wait "${besides[$1]}"
+    printf '\n=== %s\n' "$1"
+    cat "$scratch/$1.log"
+    note "$1"
 }
 
 # The sum of the result lines of a stage: passed, failed, ignored.
@@ -113,21 +99,22 @@ count() {
 
 summary() {
     local name counted passed=0 failed=0 ignored=0
-    printf '\n=== summary\n%-16s %7s %9s\n' stage time processor
+    printf '\n=== summary\n%-20s %7s %9s\n' stage time processor
     printf '%s\n' "${table[@]}" | sort -k2,2 -n -r
-    printf '%-16s %5d s %7d s\n' 'in all' "$SECONDS" "$all_processor_seconds"
+    printf '%-20s %5d s %7d s\n' 'in all' "$SECONDS" "$all_processor_seconds"
     printf '\nthe ten slowest tests\n'
     sed -nE 's/^(test|time) (.*[^ ])( \.\.\. ok)? <([0-9.]+)s>$/\4 s  \2/p' "$scratch"/*.log | sort -n -r | head || true
     printf '\n'
-    for name in tests slow peers dockerfiles cluster contract kubernetes outages; do
-        if [[ ! -e $scratch/$name.log ]]; then continue; fi
+    for name in "${ended[@]}"; do
+        if ! grep -q '^test result: ' "$scratch/$name.log"; then continue; fi
         read -ra counted < <(count "$name")
         printf '%s: %d run, %d failed, %d ignored\n' \
             "$name" $((counted[0] + counted[1])) "${counted[1]}" "${counted[2]}"
         passed=$((passed + counted[0])) failed=$((failed + counted[1]))
-        # `tests` leaves out what `slow` runs.
+        # `tests` leaves out the slow tests, which other stages run.
         if [[ $name != tests ]]; then ignored=$((ignored + counted[2])); fi
     done
+    sed -nE 's/^test \[([^]]+)\] +([^ ]+) +\.\.\. ignored$/skipped (\1): \2/p' "$scratch"/*.log
     if ((failures)); then echo "stages that failed: $failures"; fi
     if ((${#skipped[@]})); then echo "stages that were skipped: ${skipped[*]}"; fi
     printf '%d passed, %d failed, %d skipped\n' "$passed" "$failed" "$ignored"

@@ -1,21 +1,12 @@
 # shellcheck shell=bash
-# The checks of the gate. `.ci/run` has their names and their order.
+# The checks of the gate. `groups.sh` has their names and their order.
 
 readonly CONTRACT=examples/contract
 readonly SOME_PASSED='[1-9][0-9]* passed'
 # For builds that run few tests. There, optimising our own crates takes longer than it saves.
 readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{core,bed}.opt-level=0)
-
-# The peers of each stage. A test that lacks one fails.
-readonly PEERS='docker-registry skopeo nix bash mandoc openssl node node-sigstore python-sigstore python3 merkle-vectors
-    unit-tests just act zizmor check-jsonschema workflow-parser buildah bwrap olareg distribution gitea gitea-runner
-    forge-modules crane regctl oras manifest-tool buildx image-spec log-entries cosign kyverno fulcio ct-log rekor-server
-    timestamp-server aics-witness aics-tlog nix2container go helm kubectl prometheus buildkit git-lfs other-go dpkg rpm npm jar
-    ssh-keygen dbus-uuidgen'
-readonly DOCKERFILE_PEERS='buildah buildkit base-images bwrap git-lfs skopeo gitea gitea-runner forge-modules node docker-registry'
-readonly CLUSTER_PEERS='etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl containerd
-    containerd-shim-runc-v2 coredns docker-registry helm'
-readonly KUBERNETES_PEERS='etcd kube-apiserver kubectl containerd crictl gatekeeper'
+# Tests with peers wait for their servers most of the time.
+readonly PEER_TEST_THREADS=$((3 * $(nproc)))
 
 check_toolchain() {
     local wanted have
@@ -53,9 +44,20 @@ check_licenses() {
     PATH="$made/bin:$PATH" cargo deny --log-level error check bans licenses sources
 }
 
-# The slow tests of the integration program, which `cargo test` leaves out. The stage `page` runs the signed vectors.
+# The slow tests of the integration program, which `cargo test` leaves out, and 40 further histories. The groups
+# `histories` and `page` run the two slowest tests.
 slow_tests() {
-    expect_result "$SOME_PASSED" cargo test --test it -- --ignored slow_ --skip signed_vectors::
+    expect_result "$SOME_PASSED" cargo test --test it -- --ignored slow_ --skip histories:: --skip signed_vectors::
+    HISTORY_SEEDS=8..48 expect_result '1 passed' cargo test --test it some_histories
+}
+
+# Plays the histories of `HISTORY_SEEDS`, or else those of the slow test.
+play_many_histories() {
+    if [[ -n ${HISTORY_SEEDS-} ]]; then
+        expect_result '1 passed' cargo test --test it some_histories
+    else
+        expect_result "$SOME_PASSED" cargo test --test it -- --ignored histories::
+    fi
 }
 
 # Runs tests and checks their counts, because a filter that matches no test passes too: expect_result PATTERN COMMAND…
@@ -68,45 +70,25 @@ expect_result() {
     fi
 }
 
-# Runs tests of `tests/peers`: run_peer_tests 'PEER PEER…' ARGUMENT…
+# Runs the tests that `tests/peers/main.rs` lists for the current group: run_peer_tests ARGUMENT…
 run_peer_tests() {
-    local required
-    required="$(xargs <<<"$1" | tr ' ' ,)"
+    local tools required=installable
+    mapfile -t tools < <(list_tools)
     # docker is compared if it is there.
-    write_bed "$scratch/bed.json" "$required,docker"
+    write_bed "$scratch/bed.json" "${tools[@]}" docker
     cat "$scratch/bed.json"
+    if [[ -n ${QUORATE_VECTORS-} ]]; then required+=,conformance-cases; fi
+
     # Most peers are Go programs with little memory, which by default spend much of their time on garbage collection.
-    GOGC=800 GOMEMLIMIT=1GiB QUORATE_BED="$scratch/bed.json" QUORATE_BED_REQUIRE="$required" QUORATE_VECTORS="$vectors" \
-        expect_result "$SOME_PASSED" cargo test --test peers -- "${@:2}"
-}
-
-# The tests with registries, clients, verifiers and a forge.
-with_peers() {
-    local required=$PEERS
-    if [[ -n $vectors && (-d $vectors || $vectors_are_required == true || -n ${QUORATE_VECTORS-}) ]]; then
-        required+=' vectors'
-    else
-        echo "without the golden data"
-    fi
-    run_peer_tests "$required" --test-threads "$((3 * $(nproc)))" --skip cluster:: --skip outages:: --skip dockerfiles::
-}
-
-# Ordinary Dockerfiles get two agreeing builds.
-with_dockerfiles() {
-    run_peer_tests "$DOCKERFILE_PEERS" dockerfiles::
+    GOGC=800 GOMEMLIMIT=1GiB QUORATE_BED="$scratch/bed.json" QUORATE_BED_GROUP="$group" QUORATE_BED_REQUIRE="$required" \
+        QUORATE_VECTORS="$vectors" expect_result "$SOME_PASSED" cargo test --test peers -- "$@"
 }
 
 # Tests in a complete cluster: with_cluster FILTER
 with_cluster() {
     local obstacle
     if ! obstacle="$(tests/peers/cluster/cluster check)"; then skip_stage "$obstacle"; fi
-    run_peer_tests "$CLUSTER_PEERS" "$1"
-}
-
-# The tests with single parts of a cluster. They need no root.
-with_kubernetes() {
-    install_crictl_and_gatekeeper
-    run_peer_tests "$KUBERNETES_PEERS" kubernetes::
+    run_peer_tests "$1"
 }
 
 # Gives another target folder the dependencies that are compiled already, but not our own crates: share_dependencies FOLDER
@@ -120,16 +102,8 @@ share_dependencies() {
     rm -r "$1/debug"/{.fingerprint/quorate-*,deps/*quorate*}
 }
 
-# `cargo test` for the build with the contract. It has a target folder of its own, so other stages can run meanwhile.
 test_with_contract_feature() {
-    cargo test "${UNOPTIMISED[@]}" --target-dir "${CARGO_TARGET_DIR:-target}/contract" --features anchor-evm "$@"
-}
-
-# Compiles and lints that build, for the stage `contract`.
-build_with_contract() {
-    share_dependencies "${CARGO_TARGET_DIR:-target}/contract"
-    test_with_contract_feature --no-run --test contract --test it
-    with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings
+    cargo test "${UNOPTIMISED[@]}" --features anchor-evm "$@"
 }
 
 # The contract that counts votes, on a chain of its own.

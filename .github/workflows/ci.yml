@@ -9,9 +9,20 @@ permissions:
   contents: read
 
 jobs:
-  ci:
+  gate:
+    name: ${{ matrix.group }}
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [default, histories, peers, forge, dockerfiles, cluster, page, packages, contract, static]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
+    env:
+      # Incremental builds and debug information would only fill the cache and the disk.
+      CARGO_INCREMENTAL: "0"
+      CARGO_PROFILE_DEV_DEBUG: "0"
+      # Go downloads the toolchain version that tests/peers/tools requires.
+      GOTOOLCHAIN: auto
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
@@ -21,37 +32,33 @@ jobs:
         run: |
           rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt
           rustup default 1.95.0
-      # The sandboxes of bubblewrap and Nix need user namespaces.
+      # The sandboxes of bubblewrap and Nix, and containerd without root, need user namespaces.
       - name: User namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Tests and lints
-        run: bash .ci/run
-        env:
-          # The conformance vectors are not in the repository. See tests/peers/README.md.
-          QUORATE_VECTORS: ""
-          # Go downloads the toolchain version that tests/peers/tools requires.
-          GOTOOLCHAIN: auto
-
-  separate:
-    strategy:
-      fail-fast: false
-      matrix:
-        stage: [kubernetes, static, arm64]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
-        with:
-          persist-credentials: false
-      - name: Rust
+      - name: The public conformance cases
+        if: matrix.group == 'default'
         run: |
-          rustup toolchain install 1.95.0 --profile minimal
-          rustup default 1.95.0
-      # The tests run containerd in a user namespace instead of as root.
-      - name: User namespaces
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: A stage with a long build
-        run: bash .ci/run "$STAGE"
+          cd "$RUNNER_TEMP"
+          git clone --quiet https://github.com/sigstore/sigstore-conformance
+          git -C sigstore-conformance checkout --quiet --detach a73de49
+          mkdir vectors
+          mv sigstore-conformance/test/assets/bundle-verify vectors/sigstore-conformance
+          echo "QUORATE_VECTORS=$PWD/vectors" >>"$GITHUB_ENV"
+      # The gate notices by itself which of the restored tools are outdated.
+      - name: Tools and compiled crates
+        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          path: |
+            ~/.cache/quorate-ci/made
+            ~/.cargo/registry/cache
+            ~/.cargo/registry/index
+            target
+          key: gate-${{ matrix.group }}-${{ hashFiles('Cargo.lock', '.ci/**', '.github/workflows/ci.yml', 'tests/peers/**/go.sum', 'tests/peers/*/requirements.txt', '**/package-lock.json') }}
+          restore-keys: gate-${{ matrix.group }}-
+      - name: Tests and lints
+        run: bash .ci/run "$GROUP"
         env:
-          STAGE: ${{ matrix.stage }}
-          GOTOOLCHAIN: auto
+          GROUP: ${{ matrix.group }}
+      # Each commit compiles our own crates again, and the cache of a repository is limited.
+      - name: Keep only dependencies
+        run: if [ -d target ]; then find target -maxdepth 4 -name '*quorate*' -prune -exec rm -r {} +; fi

@@ -15,6 +15,7 @@ use quorate::attestation::{AcceptedSigner, Bundle, CertificateMatcher, RawBundle
 use quorate::reason::Reason;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
+use sigstore_trust_root::SIGSTORE_PRODUCTION_TRUSTED_ROOT;
 
 const ISSUER: &str = "https://token.actions.githubusercontent.com";
 const SAN: &str = "https://github.com/sigstore-conformance/extremely-dangerous-public-oidc-beacon/.github/workflows/extremely-dangerous-oidc-beacon.yml@refs/heads/main";
@@ -53,13 +54,12 @@ const AS_0_3: [(&str, Result<(), Reason>); 6] = [
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("dsse_bundles_of_the_conformance_suite", [Peer::Vectors], |[vectors]| {
-            let suite = vectors.join("sigstore-conformance");
-            assert_cases(&CASES, |name| judge_case(&suite, name, <[u8]>::to_vec));
+        peers.trial("dsse_bundles_of_the_conformance_suite", [Peer::ConformanceCases], |[suite]| {
+            assert_cases(&CASES, |name| judge_case(suite, name, <[u8]>::to_vec));
             // Those of signed files are refused for that alone; no DSSE case is left out.
             let listed: BTreeSet<&str> = CASES.iter().map(|(name, _)| *name).collect();
             let mut others = 0;
-            for entry in fs::read_dir(&suite).unwrap() {
+            for entry in fs::read_dir(suite).unwrap() {
                 let folder = entry.unwrap();
                 let name = folder.file_name().into_string().unwrap();
                 if !folder.path().is_dir() || listed.contains(name.as_str()) {
@@ -73,15 +73,13 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             }
             eprintln!("{} DSSE bundles judged, {others} of signed files refused", CASES.len());
         }),
-        peers.trial("older_bundles_of_the_conformance_suite_as_0_3", [Peer::Vectors], |[vectors]| {
-            let suite = vectors.join("sigstore-conformance");
-            assert_cases(&AS_0_3, |name| judge_case(&suite, name, to_version_0_3));
+        peers.trial("older_bundles_of_the_conformance_suite_as_0_3", [Peer::ConformanceCases], |[suite]| {
+            assert_cases(&AS_0_3, |name| judge_case(suite, name, to_version_0_3));
         }),
-        peers.trial("another_trust_proves_no_conformance_case", [Peer::Vectors], |[vectors]| {
-            let suite = vectors.join("sigstore-conformance");
+        peers.trial("another_trust_proves_no_conformance_case", [Peer::ConformanceCases], |[suite]| {
             let case = |name: &str| fs::read(suite.join(name).join("bundle.sigstore.json")).unwrap();
-            let staging = load_trust(&suite, "rekor2-dsse-happy-path");
-            let public_good = load_trust(&suite, "happy-path-intoto-in-dsse-v3");
+            let staging = load_trust(suite, "rekor2-dsse-happy-path");
+            let public_good = load_trust(suite, "happy-path-intoto-in-dsse-v3");
             for (name, trust, reason) in [
                 ("happy-path-intoto-in-dsse-v3", &staging, Reason::LogUnknown),
                 ("rekor2-dsse-happy-path", &public_good, Reason::LogUnknown),
@@ -142,8 +140,8 @@ fn suite_signer() -> AcceptedSigner {
 fn load_trust(suite: &Path, name: &str) -> SigstoreTrust {
     quorate::init().unwrap();
     let own = suite.join(name).join("trusted_root.json");
-    let file = if own.exists() { own } else { suite.join("public_good_trusted_root.json") };
-    SigstoreTrust::from_json(&fs::read(file).unwrap()).unwrap()
+    let root = if own.exists() { fs::read(own).unwrap() } else { SIGSTORE_PRODUCTION_TRUSTED_ROOT.into() };
+    SigstoreTrust::from_json(&root).unwrap()
 }
 
 /// The same bundle with the version, and the one certificate, of 0.3.

@@ -16,8 +16,8 @@ const IDENTITY: &str = "https://github.com/sigstore-conformance/extremely-danger
 const ISSUER: &str = "https://token.actions.githubusercontent.com";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![peers.trial("sigstore_conformance::verify_bundle", [Peer::Vectors], |[vectors]| {
-        run_suite(&vectors.join("sigstore-conformance"));
+    vec![peers.trial("sigstore_conformance::verify_bundle", [Peer::ConformanceCases], |[suite]| {
+        run_suite(suite);
     })]
 }
 

@@ -65,8 +65,88 @@ mod witnesses;
 
 use std::process::ExitCode;
 
-use libtest_mimic::Arguments;
+use libtest_mimic::{Arguments, Trial};
 use quorate_support::peers::Peers;
+
+type ListTrials = fn(&Peers) -> Vec<Trial>;
+
+/// The modules that each group of `.ci/run` runs. Tests that mostly wait come first, so that the others fill the time.
+const GROUPS: [(&str, &[ListTrials]); 6] = [
+    (
+        "default",
+        &[
+            release_keyless::trials,
+            cosign::trials,
+            model::trials,
+            log_proofs::trials,
+            conformance_bundles::trials,
+            conformance_suite::trials,
+        ],
+    ),
+    (
+        "peers",
+        &[
+            service_faults::trials,
+            release::trials,
+            promote_faults::trials,
+            monitor::trials,
+            release_log::trials,
+            promote_to::trials,
+            registry_login::trials,
+            assemblers::trials,
+            nix_caches::trials,
+            image_sources::trials,
+            signing_program::trials,
+            votes_at_once::trials,
+            nar::trials,
+            nix::trials,
+            man_pages::trials,
+            push::trials,
+            image_spec::trials,
+            other_verifiers::trials,
+            keyless::trials,
+            mutations::trials,
+            other_tools::trials,
+            witnesses::trials,
+        ],
+    ),
+    (
+        "forge",
+        &[
+            forge::trials,
+            actions::trials,
+            build_scripts::trials,
+            gitlab::trials,
+            first_releases::trials,
+            page_upload::trials,
+        ],
+    ),
+    (
+        "dockerfiles",
+        &[
+            dockerfiles::trials,
+            rebuild::trials,
+            rebuild_lfs::trials,
+            rebuild_sandbox::trials,
+            rebuild_check::trials,
+            reproducible::trials,
+            causes::trials,
+        ],
+    ),
+    (
+        "cluster",
+        &[
+            cluster::trials,
+            kept_votes::trials,
+            vote_store::trials,
+            kubernetes::trials,
+            helm::trials,
+            kubectl_manifests::trials,
+            containerd::trials,
+        ],
+    ),
+    ("packages", &[publish::trials]),
+];
 
 fn main() -> ExitCode {
     // The trials of the conformance suite run this very program as the client.
@@ -79,57 +159,18 @@ fn main() -> ExitCode {
             }
         };
     }
-    let arguments = Arguments::from_args();
+
     let peers = Peers::discover();
-    // First what mostly waits, so that the others fill the time.
-    let mut trials = service_faults::trials(&peers);
-    trials.extend(forge::trials(&peers));
-    trials.extend(release::trials(&peers));
-    trials.extend(promote_faults::trials(&peers));
-    trials.extend(monitor::trials(&peers));
-    trials.extend(release_log::trials(&peers));
-    trials.extend(cluster::trials(&peers));
-    trials.extend(kept_votes::trials(&peers));
-    trials.extend(vote_store::trials(&peers));
-    trials.extend(kubernetes::trials(&peers));
-    trials.extend(helm::trials(&peers));
-    trials.extend(kubectl_manifests::trials(&peers));
-    trials.extend(containerd::trials(&peers));
-    trials.extend(promote_to::trials(&peers));
-    trials.extend(registry_login::trials(&peers));
-    trials.extend(actions::trials(&peers));
-    trials.extend(build_scripts::trials(&peers));
-    trials.extend(dockerfiles::trials(&peers));
-    trials.extend(gitlab::trials(&peers));
-    trials.extend(first_releases::trials(&peers));
-    trials.extend(assemblers::trials(&peers));
-    trials.extend(nix_caches::trials(&peers));
-    trials.extend(image_sources::trials(&peers));
-    trials.extend(rebuild::trials(&peers));
-    trials.extend(rebuild_lfs::trials(&peers));
-    trials.extend(rebuild_sandbox::trials(&peers));
-    trials.extend(rebuild_check::trials(&peers));
-    trials.extend(reproducible::trials(&peers));
-    trials.extend(causes::trials(&peers));
-    trials.extend(signing_program::trials(&peers));
-    trials.extend(votes_at_once::trials(&peers));
-    trials.extend(nar::trials(&peers));
-    trials.extend(log_proofs::trials(&peers));
-    trials.extend(model::trials(&peers));
-    trials.extend(nix::trials(&peers));
-    trials.extend(man_pages::trials(&peers));
-    trials.extend(publish::trials(&peers));
-    trials.extend(push::trials(&peers));
-    trials.extend(image_spec::trials(&peers));
-    trials.extend(other_verifiers::trials(&peers));
-    trials.extend(conformance_bundles::trials(&peers));
-    trials.extend(keyless::trials(&peers));
-    trials.extend(mutations::trials(&peers));
-    trials.extend(cosign::trials(&peers));
-    trials.extend(other_tools::trials(&peers));
-    trials.extend(page_upload::trials(&peers));
-    trials.extend(witnesses::trials(&peers));
-    trials.extend(release_keyless::trials(&peers));
-    trials.extend(conformance_suite::trials(&peers));
-    libtest_mimic::run(&arguments, trials).exit_code()
+    let trials = select_modules().flat_map(|list_trials| list_trials(&peers)).collect();
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+/// The modules of the group that `QUORATE_BED_GROUP` names, or else all modules.
+fn select_modules() -> impl Iterator<Item = &'static ListTrials> {
+    let mut groups = GROUPS.to_vec();
+    if let Ok(wanted) = std::env::var("QUORATE_BED_GROUP") {
+        groups.retain(|(name, _)| *name == wanted);
+        assert!(!groups.is_empty(), "QUORATE_BED_GROUP names `{wanted}`, which has no tests here");
+    }
+    groups.into_iter().flat_map(|(_, modules)| modules)
 }

@@ -25,15 +25,27 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             })
         })
         .collect();
-    trials.push(peers.trial("nar_hash_equals_golden_data::store_paths", [Peer::Vectors], |[vectors]| {
-        hash_store_paths(&vectors.join("nix2container"));
-    }));
-    trials.push(peers.trial("nar_hash_equals_golden_data::image_json", [Peer::Vectors], |[vectors]| {
-        hash_image_json(&vectors.join("nix2container"));
-    }));
-    trials.push(peers.trial("config_digest_equals_golden_data::image_json", [Peer::Vectors], |[vectors]| {
-        check_config_digests(&vectors.join("nix2container"));
-    }));
+    trials.push(peers.trial(
+        "nar_hash_equals_golden_data::store_paths",
+        [Peer::Nix2containerData],
+        |[golden]| {
+            hash_store_paths(golden);
+        },
+    ));
+    trials.push(peers.trial(
+        "nar_hash_equals_golden_data::image_json",
+        [Peer::Nix2containerData],
+        |[golden]| {
+            hash_image_json(golden);
+        },
+    ));
+    trials.push(peers.trial(
+        "config_digest_equals_golden_data::image_json",
+        [Peer::Nix2containerData],
+        |[golden]| {
+            check_config_digests(golden);
+        },
+    ));
     trials
 }
 

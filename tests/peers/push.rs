@@ -13,26 +13,23 @@ use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let needs = [Peer::Vectors, Peer::DockerRegistry, Peer::Skopeo, Peer::Buildah];
-    let pushed = peers.trial("push::golden_images", needs, |[vectors, registry, skopeo, buildah]| {
-        let golden = vectors.join("nix2container");
+    let needs = [Peer::Nix2containerData, Peer::DockerRegistry, Peer::Skopeo, Peer::Buildah];
+    let pushed = peers.trial("push::golden_images", needs, |[golden, registry, skopeo, buildah]| {
         push_golden_images(
-            &golden,
+            golden,
             &RealRegistry::start_distribution(registry, &RegistryAccess::Open),
             skopeo,
             buildah,
         );
     });
-    let needs = [Peer::Vectors, Peer::DockerRegistry];
-    let guarded = peers.trial("push::over_tls_with_a_password", needs, |[vectors, registry]| {
-        push_with_login(
-            &vectors.join("nix2container"),
-            &RealRegistry::start_distribution(registry, &RegistryAccess::TlsPassword),
-        );
+    let needs = [Peer::Nix2containerData, Peer::DockerRegistry];
+    let guarded = peers.trial("push::over_tls_with_a_password", needs, |[golden, registry]| {
+        push_with_login(golden, &RealRegistry::start_distribution(registry, &RegistryAccess::TlsPassword));
     });
-    let forge = peers.trial("push::to_gitea", [Peer::Vectors, Peer::Gitea], |[vectors, registry]| {
-        push_with_login(&vectors.join("nix2container"), &RealRegistry::start_gitea(registry));
-    });
+    let forge =
+        peers.trial("push::to_gitea", [Peer::Nix2containerData, Peer::Gitea], |[golden, registry]| {
+            push_with_login(golden, &RealRegistry::start_gitea(registry));
+        });
     vec![pushed, guarded, forge]
 }
 

@@ -139,8 +139,10 @@ pub enum Peer {
     Crictl,
     /// Gatekeeper's engine, without a cluster: `kubernetes/gatekeeper`.
     Gatekeeper,
-    /// The golden data made by real tools.
-    Vectors,
+    /// The verification cases of the public Sigstore conformance suite.
+    ConformanceCases,
+    /// Images, layers and NARs that nix2container and Nix have written.
+    Nix2containerData,
     /// The vectors of transparency-dev/merkle, which the crate `sigstore-merkle` carries along.
     MerkleVectors,
     /// The crate's own unit tests, as cargo built them.
@@ -213,7 +215,8 @@ impl Peer {
         Self::ContainerdShim,
         Self::Crictl,
         Self::Gatekeeper,
-        Self::Vectors,
+        Self::ConformanceCases,
+        Self::Nix2containerData,
         Self::MerkleVectors,
         Self::UnitTests,
     ];
@@ -285,7 +288,8 @@ impl Peer {
             Self::ContainerdShim => "containerd-shim-runc-v2",
             Self::Crictl => "crictl",
             Self::Gatekeeper => "gatekeeper",
-            Self::Vectors => "vectors",
+            Self::ConformanceCases => "conformance-cases",
+            Self::Nix2containerData => "nix2container-data",
             Self::MerkleVectors => "merkle-vectors",
             Self::UnitTests => "unit-tests",
         }
@@ -304,7 +308,6 @@ impl Peer {
                 | Self::BaseImages
                 | Self::Node
                 | Self::Python
-                | Self::Vectors
                 | Self::MerkleVectors
                 | Self::UnitTests
                 | Self::Gatekeeper
@@ -312,14 +315,40 @@ impl Peer {
                 | Self::Containerd
         )
     }
+
+    /// For golden data, its folder below `QUORATE_VECTORS`.
+    fn golden_folder(self) -> Option<&'static str> {
+        match self {
+            Self::ConformanceCases => Some("sigstore-conformance"),
+            Self::Nix2containerData => Some("nix2container"),
+            _ => None,
+        }
+    }
+
+    /// Whether `.ci/run` can install the peer.
+    fn is_installable(self) -> bool {
+        self != Self::Docker && self.golden_folder().is_none()
+    }
+
+    /// The peers that a name in `QUORATE_BED_REQUIRE` stands for.
+    fn find_required(name: &str) -> Vec<Self> {
+        let all = Self::ALL.iter().copied();
+        if name == "installable" {
+            return all.filter(|peer| peer.is_installable()).collect();
+        }
+
+        let named: Vec<Self> = all.filter(|peer| peer.name() == name).collect();
+        assert!(!named.is_empty(), "QUORATE_BED_REQUIRE names `{name}`, which is no peer");
+        named
+    }
 }
 
 /// The peers that were found.
 ///
 /// `QUORATE_BED` names a JSON file `{"skopeo": "/usr/bin/skopeo", …}`, and then only what it names
 /// is there; without it, the programs that need nothing more are looked for on `PATH`.
-/// `QUORATE_VECTORS` names the folder of golden data. `QUORATE_BED_REQUIRE=nix,vectors,…` makes
-/// the absence of those a failure.
+/// `QUORATE_VECTORS` names the folder of golden data. With `QUORATE_BED_REQUIRE=nix,skopeo,…`, a test fails if it lacks
+/// one of these peers. The name `installable` stands for all peers except Docker and the golden data.
 pub struct Peers {
     found: BTreeMap<Peer, PathBuf>,
     required: Vec<Peer>,
@@ -332,13 +361,15 @@ impl Peers {
             let text = fs::read(&file).expect("the file that QUORATE_BED names is there");
             serde_json::from_slice::<BTreeMap<String, PathBuf>>(&text).expect("QUORATE_BED names a JSON file")
         });
+        let vectors = env::var_os("QUORATE_VECTORS").filter(|folder| !folder.is_empty());
+
         let mut found = BTreeMap::new();
         for &peer in Peer::ALL {
-            let path = match &bed {
-                _ if peer == Peer::Vectors => env::var_os("QUORATE_VECTORS").map(PathBuf::from),
-                Some(bed) => bed.get(&peer.name().replace('-', "_")).cloned(),
-                None if peer.is_usable_from_path() => find_on_path(peer.name()),
-                None => None,
+            let path = match (peer.golden_folder(), &bed) {
+                (Some(folder), _) => vectors.as_ref().map(|vectors| Path::new(vectors).join(folder)),
+                (None, Some(bed)) => bed.get(&peer.name().replace('-', "_")).cloned(),
+                (None, None) if peer.is_usable_from_path() => find_on_path(peer.name()),
+                (None, None) => None,
             };
             // Tests change into folders of their own.
             if let Some(path) = path.and_then(|path| std::path::absolute(path).ok())
@@ -352,10 +383,7 @@ impl Peers {
             .split(',')
             .map(str::trim)
             .filter(|name| !name.is_empty())
-            .map(|name| {
-                let known = Peer::ALL.iter().copied().find(|peer| peer.name() == name);
-                known.unwrap_or_else(|| panic!("QUORATE_BED_REQUIRE names `{name}`, which is no peer"))
-            })
+            .flat_map(Peer::find_required)
             .collect();
         Self { found, required }
     }

@@ -1,0 +1,147 @@
+# shellcheck shell=bash
+# The groups of the gate: the tools of each group, and the order of its stages.
+
+# Every group gets these small tools.
+readonly COMMON_TOOLS='bash curl jq openssl pgrep python3 time'
+readonly SIGSTORE_SERVERS='fulcio ct-log rekor-server timestamp-server'
+
+# The other tools of each group, by their names in `install_peer`, `.ci/conda.txt` or `.ci/debian.txt`. A test in
+# `tests/peers` only finds the peers of its group, and fails if it lacks one.
+declare -rA GROUP_TOOLS=(
+    [default]="shellcheck npm golang docker-registry olareg $SIGSTORE_SERVERS cosign python-sigstore unit-tests merkle-vectors"
+    [lints]='shellcheck npm'
+    [histories]=''
+    [peers]="golang npm docker-registry olareg distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
+        $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
+        nix nix2container just mandoc runc newuidmap"
+    [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
+        buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip'
+    [dockerfiles]='golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
+        mount nix skopeo git-lfs mmdebstrap debian-keys base-images go other-go dpkg rpm zip jar ssh-keygen dbus-uuidgen'
+    [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
+        coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper'
+    [page]='clang llvm-ar npm chromium'
+    [packages]='crane npm zip musl-gcc'
+    [contract]='npm'
+    [static]='musl-gcc arm64-gcc arm64-libc qemu'
+)
+
+# Prints the tools of the current group, one a line.
+list_tools() {
+    xargs -n 1 <<<"$COMMON_TOOLS ${GROUP_TOOLS[$group]}"
+}
+
+# Installs the Debian packages of the current group. Its other tools follow with the processor time that later stages
+# leave, until `finish_installing`.
+start_installing() {
+    local tools
+    mapfile -t tools < <(list_tools)
+    stage "$group-debian" install_debian_packages "${tools[@]}"
+    beside "$group-tools" with_low_priority install_peers "${tools[@]}"
+}
+
+finish_installing() {
+    joined "$group-tools"
+}
+
+install_tools() {
+    start_installing
+    finish_installing
+}
+
+# Installs the tools of the current group, and meanwhile compiles `tests/peers`.
+prepare_peer_tests() {
+    start_installing
+    stage "$group-build" cargo test --test peers --no-run
+    finish_installing
+}
+
+run_lints() {
+    stage shell check_scripts
+    stage fmt cargo fmt --check
+    stage clippy with_kept_crates cargo clippy --workspace --all-targets -- -D warnings
+    stage clippy-contract with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings
+    stage fuzz with_kept_crates check_fuzz_targets
+    stage doc with_kept_crates env RUSTDOCFLAGS='-D warnings' cargo doc --no-deps
+    stage typescript .ci/page lint
+    stage deny check_licenses
+}
+
+run_group_default() {
+    local commands
+    mapfile -t commands < <(readme_commands)
+    check_readme_commands "${commands[@]}"
+
+    start_installing
+    stage quickstart as_a_newcomer "${commands[1]}"
+    stage tests as_a_newcomer "${commands[3]}"
+    stage picture check_picture
+
+    # These tests mostly wait for retries.
+    beside slow slow_tests
+    run_lints
+    joined slow
+
+    finish_installing
+    stage find-peers find_peers
+    stage release run_peer_tests --test-threads "$PEER_TEST_THREADS"
+}
+
+run_group_lints() {
+    install_tools
+    run_lints
+}
+
+run_group_histories() {
+    install_tools
+    stage histories play_many_histories
+}
+
+run_group_peers() {
+    prepare_peer_tests
+    stage peers run_peer_tests --test-threads "$PEER_TEST_THREADS"
+}
+
+run_group_forge() {
+    prepare_peer_tests
+    stage forge run_peer_tests --test-threads "$PEER_TEST_THREADS"
+}
+
+run_group_dockerfiles() {
+    prepare_peer_tests
+    stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles::
+    stage dockerfiles run_peer_tests dockerfiles::
+}
+
+run_group_cluster() {
+    prepare_peer_tests
+    stage kubernetes run_peer_tests --skip cluster:: --skip outages::
+    stage cluster with_cluster cluster::
+    stage outages with_cluster outages::
+}
+
+run_group_page() {
+    install_tools
+    stage page-build build_page
+    stage page .ci/page test "$scratch/page.html"
+}
+
+run_group_packages() {
+    prepare_peer_tests
+    beside cargo-install install_with_cargo
+    stage dist make_packages
+    stage publish run_peer_tests
+    joined cargo-install
+    stage elsewhere release_elsewhere
+}
+
+run_group_contract() {
+    install_tools
+    stage contract with_contract
+}
+
+run_group_static() {
+    install_tools
+    stage static release_with_static_program
+    stage arm64 release_on_arm64
+}

@@ -1,0 +1,57 @@
+# Checks whose result can change without a commit, or that take too long for each commit.
+name: weekly
+
+on:
+  schedule:
+    - cron: "17 4 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - name: Known vulnerabilities of dependencies
+        run: |
+          python3 -m venv "$RUNNER_TEMP/deny"
+          "$RUNNER_TEMP/deny/bin/pip" install --require-hashes --only-binary=:all: -r .ci/requirements.txt
+          PATH="$RUNNER_TEMP/deny/bin:$PATH" cargo deny check advisories
+
+  oldest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - name: The Rust version of Cargo.toml
+        run: |
+          version="$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)"
+          rustup toolchain install "$version" --profile minimal
+          rustup default "$version"
+      - name: All code compiles, and the tests pass
+        run: |
+          cargo check --locked --workspace --all-targets --all-features
+          cargo test --locked
+
+  new-histories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - name: Rust
+        run: |
+          rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt
+          rustup default 1.95.0
+      - name: A thousand seeds that no earlier run has played
+        run: |
+          first=$((100000 + 1000 * GITHUB_RUN_NUMBER))
+          HISTORY_SEEDS="$first..$((first + 1000))" bash .ci/run histories
