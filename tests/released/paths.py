@@ -93,6 +93,8 @@ class Crate:
         """Every public path, and the item there."""
         self.first: dict[str, str] = {}
         """The shortest public path of each item."""
+        self.foreign: list[str] = []
+        """The public paths of items that another crate defines."""
         self.this = ""
         """What `Self` stands for."""
         self.walk(str(document["root"]), "")
@@ -111,6 +113,9 @@ class Crate:
             if kind == "use":
                 name, target = inner["name"], str(inner["id"])
                 if target not in self.index:
+                    # The crate root only re-exports whole modules, which `HEAD` imports.
+                    if above:
+                        self.foreign.append(above + name)
                     continue
                 kind = self.item(target)[1]
                 if inner["is_glob"]:
@@ -335,6 +340,7 @@ class Crate:
         yield "    }\n};"
 
     def write(self) -> Iterator[str]:
+        yield from (f"use {path} as _;" for path in sorted(self.foreign))
         for path, key in sorted(self.all.items()):
             item, kind, inner = self.item(key)
             first = self.first[key]
@@ -345,8 +351,9 @@ class Crate:
             elif first != path or kind == "type_alias":
                 yield f"use {path} as _;"
             elif kind == "function":
-                module = f"quorate::{path}".rpartition("::")[0]
-                yield f"const _: () = {{ {self.function(module, item)} }};"
+                # A re-export may give the function another name.
+                module, _, name = f"quorate::{path}".rpartition("::")
+                yield f"const _: () = {{ {self.function(module, item | {'name': name})} }};"
             elif kind == "trait":
                 yield from self.trait(path, inner)
             elif kind in ("constant", "static"):
