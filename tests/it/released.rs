@@ -3,6 +3,7 @@
 //! `tests/released/` has the data of each release. Its README explains how to create them.
 
 mod answers;
+mod cache_entries;
 mod command_line;
 mod facts;
 mod generate;
@@ -12,6 +13,8 @@ mod paths_680d4ad;
 mod paths_af3bda1;
 #[rustfmt::skip]
 mod paths_eafd272;
+#[rustfmt::skip]
+mod paths_f11bfe7;
 mod ci_and_nix;
 mod codes_and_variables;
 mod rebuild;
@@ -23,7 +26,7 @@ use std::path::{Path, PathBuf};
 use facts::{Facts, lost_facts};
 
 /// The commits of the releases.
-const RELEASES: [&str; 3] = ["af3bda1", "eafd272", "680d4ad"];
+const RELEASES: [&str; 4] = ["af3bda1", "eafd272", "680d4ad", "f11bfe7"];
 /// The commit of the last release.
 const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
@@ -117,6 +120,11 @@ fn the_state_of_rebuild_opens() {
 #[test]
 fn a_work_list_of_rebuild_opens() {
     releases_since("680d4ad").for_each(|release| rebuild::check_work_list(&release));
+}
+
+#[test]
+fn a_changed_cache_entry_approves_nothing() {
+    releases_since("f11bfe7").for_each(|release| cache_entries::check_changed_entries(&release));
 }
 
 /// Writes the lists of what this commit offers. Run it only for a commit that is a release.

@@ -10,7 +10,7 @@ use quorate_support::{COMMIT, NAR_HASH, ProgramOutput};
 use serde_json::{Value, json};
 
 use super::workspace::Workspace;
-use super::{generate, is_since};
+use super::{cache_entries, generate, is_since};
 
 /// A question: its name, the exit code, and the command line. `DIGEST` is the release 1 of the app, `WEB_QUESTIONS` the release
 /// 1.5.0 of the web, and `LOG` the log that the monitor read.
@@ -215,6 +215,9 @@ pub(crate) fn ask_all(release: &Path, mut on_answer: impl FnMut(&str, Value)) {
     }
     if is_since(release, "680d4ad") {
         on_answer("page", view_page(&fs::read(release.join("page.html")).unwrap()));
+    }
+    if is_since(release, "f11bfe7") {
+        on_answer("cache-entries", cache_entries::answer_from_stored_entries(release));
     }
 }
 

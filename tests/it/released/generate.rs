@@ -20,7 +20,7 @@ use quorate_support::{COMMIT, GITHUB_ISSUER, MAIN_REF, SOURCE};
 use serde_json::{Value, json};
 
 use super::workspace::{Workspace, copy_recursively};
-use super::{answers, rebuild};
+use super::{answers, cache_entries, rebuild};
 
 const APP: &str = "registry.example/acme/app";
 const TOOL: &str = "registry.example/acme/tool";
@@ -81,7 +81,8 @@ struct Options {
 
 /// Puts new data in the place of what the folder has, but for what people write themselves.
 pub(crate) fn generate_stored_files(release: &Path) {
-    for name in STORED_FILES.iter().chain(&["acme", "answers"]) {
+    let made_separately = ["acme", "answers", "rebuild", "source.bundle", "work.json", cache_entries::FOLDER];
+    for name in STORED_FILES.iter().chain(&made_separately) {
         let path = release.join(name);
         let _ = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
     }
@@ -126,6 +127,7 @@ pub(crate) fn generate_stored_files(release: &Path) {
         copy_recursively(&workspace.path(name), &release.join(name));
     }
     rebuild::make_files(release, &options.newer);
+    cache_entries::make_files(release);
 
     fs::create_dir(release.join("answers")).unwrap();
     answers::ask_all(release, |name, answer| answers::store_answer(release, name, &answer));
