@@ -4,6 +4,8 @@
 
 #![allow(clippy::too_many_lines, reason = "tables")]
 
+mod upstream_corrections;
+
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
@@ -990,7 +992,7 @@ const UNSIGNED_FIELDS: &[&str] = &[
     "/verificationMaterial/tlogEntries/0/inclusionProof/logIndex",
     "/verificationMaterial/tlogEntries/0/inclusionProof/rootHash",
     "/verificationMaterial/tlogEntries/0/inclusionProof/treeSize",
-    // The name next to a signature. Only the key ID and the signature count.
+    // Other spellings of the same signature line.
     "/verificationMaterial/tlogEntries/0/inclusionProof/checkpoint/envelope",
     // Parts of the token that its signature does not cover. The time is compared.
     "/verificationMaterial/timestampVerificationData/rfc3161Timestamps/0/signedTimestamp",

@@ -152,12 +152,19 @@ impl PublicKey {
     pub fn is_valid_signature(&self, message: &[u8], signature: &[u8]) -> bool {
         match &self.0 {
             CurvePoint::P256(point) => {
-                UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, point).verify(message, signature)
+                UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, point).verify(message, signature).is_ok()
             }
-            CurvePoint::Ed25519(point) => UnparsedPublicKey::new(&ED25519, point).verify(message, signature),
+            CurvePoint::Ed25519(point) => {
+                !begins_with_weak_ed25519_point(signature)
+                    && UnparsedPublicKey::new(&ED25519, point).verify(message, signature).is_ok()
+            }
         }
-        .is_ok()
     }
+}
+
+/// Whether an Ed25519 key, or the point R of an Ed25519 signature, has small order or a non-canonical encoding.
+pub(super) fn begins_with_weak_ed25519_point(key_or_signature: &[u8]) -> bool {
+    key_or_signature.first_chunk().is_some_and(|point| is_weak_ed25519(*point))
 }
 
 /// Whether an Ed25519 point has small order (its order divides 8), or a non-canonical encoding (a number of

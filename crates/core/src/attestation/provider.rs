@@ -5,6 +5,7 @@ use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use sigstore_crypto::{CryptoProvider, Error, HashContext, Result, SigningScheme};
 use sigstore_types::HashAlgorithm;
 
+use super::key::begins_with_weak_ed25519_point;
 pub use crate::compat::renamed::attestation::provider::*;
 
 /// The provider that `quorate::init` installs.
@@ -57,9 +58,18 @@ impl CryptoProvider for RingProvider {
     }
 
     fn verify_raw(&self, scheme: SigningScheme, key: &[u8], data: &[u8], signature: &[u8]) -> Result<()> {
+        let invalid = || Error::Verification(format!("the {} signature is invalid", scheme.name()));
+
+        // `ring` accepts points of small order. Anyone can sign for such a key.
+        if scheme == SigningScheme::Ed25519
+            && (begins_with_weak_ed25519_point(key) || begins_with_weak_ed25519_point(signature))
+        {
+            return Err(invalid());
+        }
+
         UnparsedPublicKey::new(verification_algorithm(scheme)?, key)
             .verify(data, signature)
-            .map_err(|_| Error::Verification(format!("the {} signature is invalid", scheme.name())))
+            .map_err(|_| invalid())
     }
 
     /// `ring` cannot verify a signature over a digest. No bundle that `quorate` accepts needs it.

@@ -274,6 +274,13 @@ impl TrustedLog {
         })
     }
 
+    /// Whether a signature line has the key ID of this log, but another name than the checkpoint's origin.
+    pub(super) fn has_misnamed_signature(&self, checkpoint: &Checkpoint) -> bool {
+        let id = self.id.key_id.as_bytes();
+        let mut lines = checkpoint.signatures().iter();
+        lines.any(|line| id.starts_with(line.key_id.as_bytes()) && line.name != checkpoint.origin())
+    }
+
     /// The name of the log without port and path.
     fn host(&self) -> &str {
         let host = self.name.split('/').next().unwrap_or_default();

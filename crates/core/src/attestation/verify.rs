@@ -537,6 +537,11 @@ fn verify_entry_in_log(
             "the proof has another index, size or root than the entry or the checkpoint".to_owned(),
         ));
     }
+    // The verifier ignores the names in signature lines. A Rekor v2 signs under its origin.
+    if is_v2 && checkpoint.is_some_and(|checkpoint| log.has_misnamed_signature(checkpoint)) {
+        let detail = "the log's signature has another name than the origin of the checkpoint";
+        return Err((Reason::LogProof, detail.to_owned()));
+    }
     let max_timestamps = if timestamp_times.is_empty() { usize::MAX } else { 1 };
     let selection = ProofSelection { entry: Some(entry), max_timestamps };
     let result = run_verifier(raw_bundle, signer, trust, &log.verifier, selection)?;
@@ -547,6 +552,10 @@ fn verify_entry_in_log(
             Reason::LogEntry,
             "the entry has another certificate or key than the bundle".to_owned(),
         ));
+    }
+    // The verifier compares only one of the two with the bundle. A monitor could read the other one.
+    if is_v2 && has_key_and_certificate(entry) {
+        return Err((Reason::LogEntry, "the entry has both a key and a certificate".to_owned()));
     }
     if !result.tlog_verified() {
         return Err((Reason::LogProof, "the log entry was not verified".to_owned()));
@@ -672,6 +681,14 @@ fn is_signer_in_entry(
             certificate.is_some() && DerCertificate::from_pem(&pem).ok().as_ref() == certificate
         }
     })
+}
+
+/// Whether an entry of Rekor v2 names its signer both by a key and by a certificate.
+fn has_key_and_certificate(entry: &TransparencyLogEntry) -> bool {
+    let body: serde_json::Value =
+        serde_json::from_slice(entry.canonicalized_body.as_bytes()).unwrap_or_default();
+    body.pointer("/spec/hashedRekordV002/signature/verifier")
+        .is_some_and(|signer| !signer["publicKey"].is_null() && !signer["x509Certificate"].is_null())
 }
 
 /// The reason code for an error of the verifier.
