@@ -38,12 +38,13 @@ const APP: &str = r#"
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, Test); 12] = [
+    let tests: [(&str, Test); 13] = [
         ("its_own_tests_hold", run_nix_tests),
         ("it_knows_the_systems_that_the_binary_knows", check_systems),
         ("refusals_say_why", check_refusals),
         ("a_plan_is_assembled", check_plan),
         ("the_outputs_of_the_flake", check_outputs),
+        ("the_lock_file_pins_all_inputs", check_lock_file),
         ("options_have_the_defaults_of_the_documentation", check_defaults),
         ("images_for_every_system", check_images),
         ("a_system_without_packages_in_the_inputs", check_rare_system),
@@ -212,6 +213,20 @@ fn check_plan(program: &Path) {
         report["manifests"].as_array().unwrap().iter().map(|image| &image["digest"]).collect();
     assert_eq!(digests, [&json!(amd64), &json!(arm64)]);
     assert!(registry.writes().is_empty());
+}
+
+/// Nix refuses a remote flake if it would have to change the lock file.
+fn check_lock_file(program: &Path) {
+    let folder = tempfile::tempdir().unwrap();
+    let flake = folder.path().join("flake");
+    fs::create_dir(&flake).unwrap();
+    for name in ["flake.nix", "flake.lock"] {
+        fs::copy(Path::new(ROOT).join(name), flake.join(name)).unwrap();
+    }
+
+    let mut command = nix_command(program, folder.path());
+    command.args(["flake", "metadata", "--offline", "--no-update-lock-file"]);
+    run_successfully(command.arg(format!("path:{}", flake.display())));
 }
 
 /// What `nix flake check` and users find, with stand-ins for the inputs.

@@ -11,7 +11,7 @@ inputs:
   build-with:
     description: >-
       The tool that builds the program if necessary, `cargo` or `nix`. With `cargo`, Cargo.lock pins all dependencies.
-      With `nix` and no flake.lock, the build uses the current nixpkgs
+      With `nix`, flake.lock also pins the compiler
     default: cargo
   keep:
     description: >-
