@@ -95,6 +95,7 @@ run_group_lints() {
 run_group_histories() {
     install_tools
     stage histories play_many_histories
+    stage small-world expect_result '1 passed' cargo test --lib -- --ignored small_world::
 }
 
 run_group_peers() {

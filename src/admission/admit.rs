@@ -20,6 +20,7 @@ use crate::clock;
 use crate::cluster::review::DecidedImage;
 use crate::cluster::{AdmissionDecision, ImagePull, ImageUse, Workload, find_image_coverage};
 use crate::error::{Error, ErrorKind};
+use crate::oci::image_name::ImageName;
 use crate::oci::{Reference, TagOrDigest};
 use crate::ops::answer::{answer_from_error, answer_from_verdict, answer_without_verdict};
 use crate::ops::log_check::check_release_logs;
@@ -120,7 +121,8 @@ impl AdmissionGuard {
         let deadline = tokio::time::Instant::now() + time_limit;
         let one = async |one: &'a ImageUse| match &one.image {
             Ok(image) => {
-                let request = ImageAdmissionRequest { image, requested_name: image, namespace, deadline };
+                let requested_name = &ImageName::new(image.clone(), &one.written);
+                let request = ImageAdmissionRequest { image, requested_name, namespace, deadline };
                 let ImageDecision { decision, reason, uses_kept_votes } =
                     self.decide_image(&generation, request).await;
                 DecidedImage { one, answer: decision, why: reason, late: uses_kept_votes }
@@ -136,17 +138,22 @@ impl AdmissionGuard {
         (generation.rules.clone(), decisions)
     }
 
-    /// The answer for an image that a node is about to pull, within `time_limit`.
-    pub(crate) async fn decide_pull(&self, pull: &ImagePull, time_limit: Duration) -> ImageDecision {
+    /// The answer for an image that a node is about to pull, within `time_limit`. `is_pinned` tells whether the Pod
+    /// names the digest. Otherwise the node has resolved the tag.
+    pub(crate) async fn decide_pull(
+        &self,
+        pull: &ImagePull,
+        is_pinned: bool,
+        time_limit: Duration,
+    ) -> ImageDecision {
         let deadline = tokio::time::Instant::now() + time_limit;
         let ImagePull { image, tag } = pull;
-        let by_tag = tag.as_ref().map(|tag| image.repository.at_tag(tag.clone()));
-        let request = ImageAdmissionRequest {
-            image,
-            requested_name: by_tag.as_ref().unwrap_or(image),
-            namespace: "",
-            deadline,
+        let requested_name = &match tag {
+            Some(tag) if !is_pinned => image.repository.at_tag(tag.clone()).into(),
+            _ => ImageName { reference: image.clone(), pinned_tag: tag.clone() },
         };
+
+        let request = ImageAdmissionRequest { image, requested_name, namespace: "", deadline };
         self.decide_image(&self.generation(), request).await
     }
 
@@ -155,7 +162,7 @@ impl AdmissionGuard {
         generation: &Arc<RulesGeneration>,
         request: ImageAdmissionRequest<'_>,
     ) -> ImageDecision {
-        let ImageAdmissionRequest { image, namespace, deadline, .. } = request;
+        let ImageAdmissionRequest { image, requested_name, namespace, deadline } = request;
         let find_coverage = |digest| {
             let AdmissionRules { policy, cluster, .. } = &*generation.rules;
             find_image_coverage(policy, cluster.as_ref(), &image.repository, digest, clock::now())
@@ -167,7 +174,11 @@ impl AdmissionGuard {
         if let Some((decision, reason)) = answer_without_verdict(find_coverage(digest)) {
             return ImageDecision { decision, reason, uses_kept_votes: false };
         }
-        let votes = match self.votes.get_or_fetch_votes(generation, image, namespace, deadline).await {
+
+        // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
+        let name =
+            ImageName { reference: image.clone(), pinned_tag: digest.and(requested_name.tag()).cloned() };
+        let votes = match self.votes.get_or_fetch_votes(generation, &name, namespace, deadline).await {
             Ok(found) => found,
             Err(error) => return ImageDecision::from_error(&error),
         };
@@ -197,16 +208,13 @@ impl AdmissionGuard {
         let ImageVotes { image, uses_kept_votes } = votes;
         let policy = &generation.rules.policy;
         let verdict = image.judge_as(&generation.rules, requested_name)?;
-        if !policy.requires_log_or_contract(&requested_name.repository) {
+        if !policy.requires_log_or_contract(&requested_name.reference.repository) {
             return Ok(verdict);
         }
-        let tag = match &requested_name.target {
-            TagOrDigest::Tag(tag) => Some(tag),
-            TagOrDigest::Digest(_) => None,
-        };
+        let tag = requested_name.resolved_tag();
         // While the registry is down, a tag keeps the digest that the logs allowed before.
         let was_tag_allowed = *uses_kept_votes
-            && self.votes.find_kept_tag_digest(generation, requested_name) == Some(verdict.digest);
+            && self.votes.find_kept_tag_digest(generation, &requested_name.reference) == Some(verdict.digest);
         let kept_proofs = uses_kept_votes.then_some(&image.proofs);
         let logs = ClusterLogSource {
             votes: &self.votes,
@@ -225,7 +233,7 @@ impl AdmissionGuard {
         };
         let verdict = checked?.verdict;
         if let Some(tag) = tag.filter(|_| !uses_kept_votes && verdict.approval().is_some()) {
-            self.votes.keep_tag_digest(requested_name, tag, image).await;
+            self.votes.keep_tag_digest(&requested_name.reference, tag, image).await;
         }
         Ok(verdict)
     }
@@ -236,7 +244,7 @@ impl AdmissionGuard {
 struct ImageAdmissionRequest<'a> {
     image: &'a Reference,
     /// The name in the request, which can have a tag where `image` has a digest.
-    requested_name: &'a Reference,
+    requested_name: &'a ImageName,
     /// Empty if it is not known.
     namespace: &'a str,
     deadline: tokio::time::Instant,

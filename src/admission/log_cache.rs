@@ -166,13 +166,19 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
         if let Some(kept) = self.kept_proofs {
             return Ok(kept.clone());
         }
-        let found =
-            self.votes.get_or_fetch_votes(self.generation, image, self.namespace, self.deadline).await;
+        let found = self
+            .votes
+            .get_or_fetch_votes(self.generation, &image.clone().into(), self.namespace, self.deadline)
+            .await;
         Ok(found.map(|found| found.image.proofs.clone()).unwrap_or_default())
     }
 
     async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
-        match self.votes.get_or_fetch_votes(self.generation, image, self.namespace, self.deadline).await {
+        match self
+            .votes
+            .get_or_fetch_votes(self.generation, &image.clone().into(), self.namespace, self.deadline)
+            .await
+        {
             Ok(found) => Ok(Some(found.image.judge_as_leaving(&self.generation.rules, tag))),
             // The registry has no such image.
             Err(error) if error.kind() == ErrorKind::Request => Ok(None),

@@ -23,6 +23,7 @@ use crate::cluster::ClusterSettings;
 use crate::cluster::file::DEFAULT_STALE_PERIOD;
 use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use crate::error::Error;
+use crate::oci::image_name::ImageName;
 use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::context::{JudgedImage, JudgingContext};
@@ -79,7 +80,7 @@ pub(super) struct CachedImage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ReadCompleteness {
     Complete,
-    /// A mirror has a quorum of its own, and its origin cannot be reached.
+    /// The image's repository has a quorum of its own, and does not need an unread repository of `names`.
     WithoutOrigin,
     /// The image is refused, and a repository could not be read. A later approval from such a read is never fresh.
     Partial,
@@ -135,13 +136,16 @@ impl CachedImage {
         }
     }
 
-    /// The verdict on the image for a request that named it as `image`, by the current time.
-    pub(super) fn judge_as(&self, rules: &AdmissionRules, image: &Reference) -> Result<Verdict, Error> {
-        let mut expected =
-            build_requirements(&rules.policy, &image.repository, None, None, VerdictPurpose::Verify)?;
-        if let TagOrDigest::Tag(tag) = &image.target {
-            expected.tag = Some(tag.clone());
-        }
+    /// The verdict on the image for a request that uses this name, by the current time.
+    pub(super) fn judge_as(&self, rules: &AdmissionRules, name: &ImageName) -> Result<Verdict, Error> {
+        let expected = build_requirements(
+            &rules.policy,
+            &name.reference.repository,
+            None,
+            None,
+            VerdictPurpose::Verify,
+        )?
+        .with_tag_of(name);
         Ok(decide(&rules.policy, &self.candidate, &self.evidence, clock::now(), &expected))
     }
 
@@ -156,8 +160,8 @@ impl CachedImage {
         )
     }
 
-    fn freshness(&self, rules: &AdmissionRules, image: &Reference) -> CacheFreshness {
-        let is_approved = self.judge_as(rules, image).is_ok_and(|verdict| verdict.approval().is_some());
+    fn freshness(&self, rules: &AdmissionRules, name: &ImageName) -> CacheFreshness {
+        let is_approved = self.judge_as(rules, name).is_ok_and(|verdict| verdict.approval().is_some());
         let read_at =
             self.read_at.filter(|_| !(is_approved && self.completeness == ReadCompleteness::Partial));
         read_at.map_or(CacheFreshness::Expired, |at| CacheFreshness::from_age(is_approved, at.elapsed()))
@@ -186,7 +190,7 @@ struct ImageCache {
     images: HashMap<Reference, (Arc<CachedImage>, Instant)>,
     /// The digests that tags named, and when.
     tags: HashMap<Reference, (Digest, Instant)>,
-    pending_reads: HashMap<Reference, SharedImageRead>,
+    pending_reads: HashMap<ImageName, SharedImageRead>,
     total_bytes: usize,
 }
 
@@ -297,18 +301,19 @@ impl VoteCache {
     pub(super) async fn get_or_fetch_votes(
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
-        image: &Reference,
+        name: &ImageName,
         namespace: &str,
         deadline: tokio::time::Instant,
     ) -> Result<ImageVotes, Arc<Error>> {
+        let image = &name.reference;
         let current_votes = |image| Ok(ImageVotes { image, uses_kept_votes: false });
         let cached = self
             .find_in_memory(generation, image)
-            .map(|cached| (cached.freshness(&generation.rules, image), cached));
+            .map(|cached| (cached.freshness(&generation.rules, name), cached));
         if let Some((CacheFreshness::Fresh, cached)) = cached {
             return current_votes(cached);
         }
-        let mut read = self.join_or_start_read(generation, image, namespace);
+        let mut read = self.join_or_start_read(generation, name, namespace);
         if let Some((CacheFreshness::RefreshInBackground, cached)) = cached {
             return current_votes(cached);
         }
@@ -327,7 +332,7 @@ impl VoteCache {
                     return current_votes(found);
                 }
                 // Votes of another replica arrived during the read.
-                Some(Ok(_)) => read = self.join_or_start_read(generation, image, namespace),
+                Some(Ok(_)) => read = self.join_or_start_read(generation, name, namespace),
                 Some(Err(error)) => break error,
                 None => {
                     break Arc::new(self.record_timeout(&read, &image.repository, waiting_since.elapsed()));
@@ -396,24 +401,24 @@ impl VoteCache {
     fn join_or_start_read(
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
-        image: &Reference,
+        name: &ImageName,
         namespace: &str,
     ) -> SharedImageRead {
         let mut cache = generation.lock_cache();
-        if let Some(read) = cache.pending_reads.get(image).filter(|read| read.result.is_pending()) {
+        if let Some(read) = cache.pending_reads.get(name).filter(|read| read.result.is_pending()) {
             return read.clone();
         }
         let has_begun = Arc::new(AtomicBool::default());
         let (votes, generation, begun) = (self.clone(), generation.clone(), has_begun.clone());
-        let (owned_image, namespace) = (image.clone(), namespace.to_owned());
+        let (owned_name, namespace) = (name.clone(), namespace.to_owned());
         let task = async move {
             let _permit = votes.acquire_read_permit(&namespace).await;
             begun.store(true, Ordering::Relaxed);
-            votes.fetch_into_cache(&generation, &owned_image).await
+            votes.fetch_into_cache(&generation, &owned_name).await
         };
         let result = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
         let read = SharedImageRead { result, has_begun };
-        cache.pending_reads.insert(image.clone(), read.clone());
+        cache.pending_reads.insert(name.clone(), read.clone());
         read
     }
 
@@ -440,10 +445,11 @@ impl VoteCache {
     async fn fetch_into_cache(
         &self,
         generation: &RulesGeneration,
-        image: &Reference,
+        name: &ImageName,
     ) -> Result<Arc<CachedImage>, Arc<Error>> {
+        let image = &name.reference;
         let repository = &image.repository;
-        let mut reading = Box::pin(self.fetch_and_keep_votes(generation, image));
+        let mut reading = Box::pin(self.fetch_and_keep_votes(generation, name));
         let mut slow = None;
         let result = loop {
             if let Ok(result) = tokio::time::timeout(REGISTRY_SLOW_AFTER, &mut reading).await {
@@ -465,7 +471,7 @@ impl VoteCache {
         }
         let result = result.map_err(Arc::new);
         let mut cache = generation.lock_cache();
-        cache.pending_reads.remove(image);
+        cache.pending_reads.remove(name);
         if let Ok(read) = &result {
             let digest = read.candidate.digest();
             if matches!(image.target, TagOrDigest::Tag(_)) {
@@ -479,8 +485,9 @@ impl VoteCache {
     async fn fetch_and_keep_votes(
         &self,
         generation: &RulesGeneration,
-        image: &Reference,
+        name: &ImageName,
     ) -> Result<Arc<CachedImage>, Error> {
+        let image = &name.reference;
         let registry = self.registry().with_deadline(READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
         let AdmissionRules { policy, trusts, evidence_from, .. } = &*generation.rules;
         let repository = &image.repository;
@@ -491,7 +498,7 @@ impl VoteCache {
             // Only the digest of the tag had to be read.
             let cached = self.find_in_memory(generation, &by_digest);
             let is_fresh = |cached: &Arc<CachedImage>| {
-                cached.freshness(&generation.rules, image) == CacheFreshness::Fresh
+                cached.freshness(&generation.rules, name) == CacheFreshness::Fresh
             };
             if let Some(cached) = cached.filter(is_fresh) {
                 return Ok(cached);
@@ -506,13 +513,17 @@ impl VoteCache {
         }
         let stored_bundles: BTreeSet<Digest> = kept.keys().copied().collect();
         let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;
-        let judged = context.judge_parts(repository.into(), &mut parts, &skipped, kept, &expected).await?;
+        let for_name = expected.clone().with_tag_of(name);
+        let judged = context.judge_parts(repository.into(), &mut parts, &skipped, kept, &for_name).await?;
         let completeness = match judged.unread_origin {
             None => ReadCompleteness::Complete,
             Some(_) if judged.is_approved_without_origin() => ReadCompleteness::WithoutOrigin,
             Some(_) => ReadCompleteness::Partial,
         };
-        let JudgedImage { gathered, verdict, .. } = judged;
+
+        // The kept votes serve all names of the image.
+        let JudgedImage { gathered, .. } = judged;
+        let verdict = context.decide(&gathered, &expected);
         kept_proofs::add_log_proofs(&registry, policy, &verdict, &mut parts).await;
         let now = clock::now();
         let last_complete_read =

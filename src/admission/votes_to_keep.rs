@@ -70,6 +70,7 @@ pub(super) fn select_votes_to_keep(
 pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[VerifiedBundle]) -> bool {
     let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
     cells.any(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation))
+        || !verdict.other_dissents.is_empty()
         || !verdict.waived.is_empty()
         || proven.iter().any(|vote| is_dissent(&vote.attestation))
 }

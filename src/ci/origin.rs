@@ -56,7 +56,7 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
     let is_complete = given.commit.is_some()
         && given.sequence.is_some()
         && given.source_uri.is_some()
-        && given.git_ref.is_some();
+        && given.git_ref.as_ref().is_some_and(|git_ref| git_ref.starts_with("refs/"));
     let needs_lookup = infer && !is_complete;
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let job = needs_lookup.then(|| detect_ci_job(variable)).flatten();
@@ -118,7 +118,13 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
     let origin = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
     let source_uri = given_or_derived("source", given.source_uri, job_field(|job| &job.source_uri), origin);
     let checked_out = checkout.and_then(|checkout| checkout.git_ref);
-    let git_ref = given_or_derived("ref", given.git_ref, job_field(|job| &job.git_ref), checked_out);
+    let job_ref = job_field(|job| &job.git_ref);
+    // A branch can be named like a version. The job or the checkout knows which kind a short name has.
+    let built_ref = job_ref.as_ref().or(checked_out.as_ref());
+    let built_name = built_ref
+        .and_then(|full| full.strip_prefix("refs/heads/").or_else(|| full.strip_prefix("refs/tags/")));
+    let given_ref = given.git_ref.filter(|name| Some(name.as_str()) != built_name);
+    let git_ref = given_or_derived("ref", given_ref, job_ref, checked_out);
     Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
 }
 

@@ -19,6 +19,7 @@ use crate::attestation::CommitHash;
 use crate::error::{Error, ErrorKind};
 use crate::files;
 use crate::files::build_outputs;
+use crate::oci::annotations::CREATED_ANNOTATION;
 use crate::oci::handover::ImageSource;
 use crate::oci::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
 use crate::oci::release::{ReleaseRequirements, RequiredPlatforms};
@@ -26,7 +27,7 @@ use crate::oci::{
     Annotations, ImageLocation, ImageStore, NixSystem, Platform, Reference, Repository, Tag, TagOrDigest,
     media_type, reference::ReferenceError,
 };
-use crate::ops::assemble::{AssembleRequest, CREATED_ANNOTATION, IndexType, assemble_index};
+use crate::ops::assemble::{AssembleRequest, IndexType, assemble_index};
 use crate::policy::ImageRule;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;

@@ -125,6 +125,8 @@ impl CliCommand for AttestArgs {
             build.release_repositories =
                 rules.flat_map(|rule| rule.accepted_names().iter().cloned()).collect();
             build.release_repositories.push(repository.clone());
+            build.git_tags =
+                policy.as_ref().map(|policy| policy.git_tags_for(repository)).unwrap_or_default();
             let builds = build.resolve_builds(builder.as_deref(), &registry, session.printer).await?;
             if let Some(policy) = &policy {
                 for build in &builds {

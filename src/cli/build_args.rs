@@ -16,6 +16,8 @@ use crate::image::build_output::BuildOutput;
 use crate::image::{pushed_config, tree};
 use crate::nix::NarHash;
 use crate::oci::{Digest, ImageConfig, NixSystem, Repository};
+use crate::policy::git_refs::expand_short_ref;
+use crate::policy::version::GitTagTemplate;
 use crate::registry::Registry;
 use crate::terminal::Printer;
 
@@ -89,6 +91,9 @@ pub(super) struct BuildArgs {
     /// Repositories of the release. No build result is read from there.
     #[arg(skip)]
     pub(super) release_repositories: Vec<Repository>,
+    /// The form of git tags in the policy, by which a short `--ref` is read.
+    #[arg(skip)]
+    pub(super) git_tags: GitTagTemplate,
     /// Configuration digests of images that were read to find their system.
     #[arg(skip)]
     known_config_digests: Vec<PerSystem<Digest>>,
@@ -212,6 +217,8 @@ impl BuildArgs {
         for note in notes {
             printer.print_message(&format!("note: {note}"));
         }
+        let git_ref = git_ref.map(|name| self.expand_ref(name, printer));
+
         let mut builds = Vec::new();
         for system in systems {
             let options = self.options_for_system(system)?;
@@ -236,6 +243,23 @@ impl BuildArgs {
             builds.push(build);
         }
         Ok(builds)
+    }
+
+    /// The full name of a git ref. An unclear name stays as it is, so that it passes neither as a branch nor as a tag.
+    fn expand_ref(&self, name: String, printer: Printer) -> String {
+        match expand_short_ref(&name, &self.git_tags) {
+            Ok(full) if full == name || name.is_empty() => name,
+            Ok(full) => {
+                printer.print_message(&format!("note: ref {full}, from `--ref {name}`"));
+                full
+            }
+            Err(unclear) => {
+                printer.print_message(&format!(
+                    "warning: the vote names no branch and no version, because {unclear}"
+                ));
+                name
+            }
+        }
     }
 
     /// Every system in the options, each once.

@@ -242,7 +242,9 @@ impl NodeVerifyArgs {
         match self.prepare_check(cluster, session).await {
             Ok((guard, pulled)) => {
                 let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
-                let answer = guard.decide_pull(&pulled, time_left).await;
+                // The digest that the node has resolved follows the name in the Pod, which may have its own.
+                let is_pinned = self.image.matches('@').count() > 1;
+                let answer = guard.decide_pull(&pulled, is_pinned, time_left).await;
                 if let Some(trouble) = guard.take_storage_error() {
                     session.printer.print_error(&trouble);
                 }

@@ -15,7 +15,8 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{parse_image_name, parse_page_url};
 use crate::error::Error;
-use crate::oci::{Digest, Reference};
+use crate::oci::Digest;
+use crate::oci::image_name::ImageName;
 use crate::ops::pack::{PackRequest, pack_image};
 use crate::page::data::{Base64Bytes, PageData, ReleasePageTemplate};
 use crate::policy::{Policy, VerdictPurpose};
@@ -36,8 +37,8 @@ Examples:
   quorate pack ghcr.io/acme/app:1.4.2 --page quorate-page.html --out app.html")]
 pub(super) struct PackArgs {
     /// Image, by tag or digest
-    #[arg(value_parser = parse_image_name::<Reference>)]
-    image: Reference,
+    #[arg(value_parser = parse_image_name::<ImageName>)]
+    image: ImageName,
     #[command(flatten)]
     approval: ApprovalArgs,
     /// Write the offline bundle to this file
@@ -70,10 +71,10 @@ impl CliCommand for PackArgs {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
         let page_template = self.page.as_deref().map(read_empty_page).transpose()?;
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
-        let repository = &self.image.repository;
+        let repository = &self.image.reference.repository;
         registry.announce_access(repository, if self.attach { Access::Push } else { Access::Pull })?;
         let request = PackRequest {
-            image: self.image.clone(),
+            image: self.image.reference.clone(),
             evidence_from: self.approval.rules.announce_vote_repositories(&registry)?,
             raised: self.approval.resolve_raised_quorum(&policy, repository, &VerdictPurpose::Verify)?,
             commit: self.approval.expect_commit.0.clone(),
@@ -96,7 +97,16 @@ impl CliCommand for PackArgs {
             }
         };
         let note = |note: VerdictNoteCode| session.print_note(note.text());
-        let report = Box::pin(pack_image(&registry, &policy, &trusts, &request, write_bundle, note)).await?;
+        let report = Box::pin(pack_image(
+            &registry,
+            &policy,
+            &trusts,
+            &request,
+            self.image.pinned_tag.clone(),
+            write_bundle,
+            note,
+        ))
+        .await?;
         Ok(match to_refusal_error(&report.verdict) {
             None => CommandOutput::success(report).with_notes(notes),
             error => CommandOutput::new(report, error),
@@ -121,7 +131,7 @@ impl PackArgs {
         let text = files::read_file(&path).map_err(|error| page_error().caused_by(error))?;
         let now = clock::now();
         let data = PageData {
-            repository: self.image.repository.to_string(),
+            repository: self.image.reference.repository.to_string(),
             bundle: Base64Bytes(bundle.to_vec()),
             policy: String::from_utf8_lossy(&text).into_owned(),
             policy_files,

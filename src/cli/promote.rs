@@ -1,7 +1,7 @@
 //! `quorate promote`.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -26,8 +26,9 @@ use crate::ci::git;
 use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::interrupt::Interrupt;
+use crate::oci::image_name::ImageName;
 use crate::oci::reference::ReferenceError;
-use crate::oci::{Digest, Reference, Repository, Tag};
+use crate::oci::{Digest, Repository, Tag};
 use crate::ops::promote::{PromoteRequest, promote_release};
 use crate::ops::record::{PromotionRecordSigner, check_signer_is_not_builder};
 use crate::ops::sign::SigningSetup;
@@ -59,8 +60,8 @@ Examples:
   quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2 --policy quorate.toml")]
 pub(super) struct PromoteArgs {
     /// Image, by tag or digest
-    #[arg(value_parser = parse_image_name::<Reference>)]
-    image: Reference,
+    #[arg(value_parser = parse_image_name::<ImageName>)]
+    image: ImageName,
     /// Tag for the image. May be repeated [default: all tags of the policy]
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PROMOTE_TAG")]
     tags: Vec<SeparatedList<Tag>>,
@@ -157,9 +158,9 @@ impl CliCommand for PromoteArgs {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let access = if self.dry_run { Access::Pull } else { Access::Push };
-        let destination = self.to.as_ref().unwrap_or(&self.image.repository);
-        if *destination != self.image.repository {
-            registry.announce_access(&self.image.repository, Access::Pull)?;
+        let destination = self.to.as_ref().unwrap_or(&self.image.reference.repository);
+        if *destination != self.image.reference.repository {
+            registry.announce_access(&self.image.reference.repository, Access::Pull)?;
         }
         registry.announce_access(destination, access)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
@@ -193,7 +194,8 @@ impl CliCommand for PromoteArgs {
         };
         let request = PromoteRequest {
             log_keys: anchoring.as_ref(),
-            image: self.image.clone(),
+            image: self.image.reference.clone(),
+            pinned_tag: self.image.pinned_tag.clone(),
             evidence_from,
             to: self.to.clone(),
             tags: flatten_lists(&self.tags),
@@ -285,7 +287,7 @@ impl PromoteArgs {
     }
 
     fn list_tags_to_remove(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {
-        let rules = policy.rules_for_repository(&self.image.repository);
+        let rules = policy.rules_for_repository(&self.image.reference.repository);
         let mut tags = flatten_lists(&self.untag);
         tags.sort();
         tags.dedup();
@@ -332,25 +334,12 @@ fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
         (Reason::TagImmutable, _) if report.is_frozen_release_line(tag) => {
             error.hint(RELEASE_LINE_RULES_HINT)
         }
-        // On its own line, the option fits a terminal.
-        (Reason::TagUnverified, Some(_)) => error.hint(format!(
-            "check the image that the tag names; if the tag may leave it, add this option:\n--adopt {}",
-            format_adopt_value(report)
-        )),
+        (Reason::TagUnverified, Some(_)) => error.hint(report.advise_on_unapproved_images()),
         (Reason::TagImmutable, _) => {
             error.hint(build_metadata_hint(report).unwrap_or_else(|| reason.hint().to_owned()))
         }
         _ => error.hint(reason.hint()),
     })
-}
-
-/// The value of `--adopt` that lets all tags move. It includes the images that this run already adopts.
-fn format_adopt_value(report: &PromoteReport) -> String {
-    let unapproved = report.tags.iter().filter(|tag| {
-        tag.allowed == Some("adopt") || matches!(tag.refusal, Some((Reason::TagUnverified, _)))
-    });
-    let digests: BTreeSet<String> = unapproved.filter_map(|tag| Some(tag.before?.to_string())).collect();
-    Vec::from_iter(digests).join(",")
 }
 
 /// The next step for a git tag such as `v1.30.1+k3s2`, if the version tag names `v1.30.1+k3s1`.

@@ -16,9 +16,10 @@ use super::value_parsers::{
 };
 use crate::error::Error;
 use crate::files::{self, BundleFiles};
-use crate::oci::{Reference, Repository};
+use crate::oci::Repository;
+use crate::oci::image_name::ImageName;
 use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
-use crate::ops::verify::{VerifyRequest, VerifySource, verify_images};
+use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource, check_images};
 use crate::policy::{Policy, Verdict, VerdictOutcome, VerdictPurpose};
 use crate::registry::{Access, Registry};
 use crate::report::verdict::{self as report, to_refusal_error};
@@ -40,8 +41,8 @@ Examples:
   quorate verify ghcr.io/acme/app:1.4.2 --layout ./app --bundle ./bundles")]
 pub(super) struct VerifyArgs {
     /// Images, by tag or digest
-    #[arg(value_name = "IMAGE", required = true, value_parser = parse_image_name::<Reference>)]
-    images: Vec<Reference>,
+    #[arg(value_name = "IMAGE", required = true, value_parser = parse_image_name::<ImageName>)]
+    images: Vec<ImageName>,
     #[command(flatten)]
     approval: ApprovalArgs,
     /// Check only this platform of the index. A dissent about another platform still refuses the image
@@ -107,7 +108,7 @@ impl CliCommand for VerifyArgs {
         let trust = &self.approval.rules.trust;
         let trusts = if matches!(source, VerifySource::Registry | VerifySource::AttachedPack) {
             for image in &self.images {
-                registry.announce_access(&image.repository, Access::Pull)?;
+                registry.announce_access(&image.reference.repository, Access::Pull)?;
             }
             trust.load_policy_trusts(&policy, &registry, session).await?
         } else {
@@ -116,8 +117,9 @@ impl CliCommand for VerifyArgs {
         };
         let build_request = |image| self.build_request(image, &policy, &source, &evidence_from, &bundles);
         let requests = self.images.iter().map(build_request).collect();
-        let answers = verify_images(&registry, &policy, &trusts, requests, Duration::MAX).await;
-        let results: Vec<report::ImageVerifyResult> = self.images.iter().cloned().zip(answers).collect();
+        let answers = check_images(&registry, &policy, &trusts, requests, Duration::MAX).await;
+        let results: Vec<report::ImageVerifyResult> =
+            self.images.iter().map(|image| image.reference.clone()).zip(answers).collect();
         let error = match results.as_slice() {
             [(_, Err(error))] => return Err(error.clone()),
             [(_, Ok(verified))] => match to_refusal_error(&verified.verdict) {
@@ -163,26 +165,27 @@ impl VerifyArgs {
 
     fn build_request(
         &self,
-        image: &Reference,
+        image: &ImageName,
         policy: &Policy,
         source: &VerifySource,
         evidence_from: &[Repository],
         bundles: &BundleFiles,
-    ) -> Result<VerifyRequest, Error> {
-        Ok(VerifyRequest {
-            image: image.clone(),
+    ) -> Result<ImageCheck, Error> {
+        let request = VerifyRequest {
+            image: image.reference.clone(),
             source: source.clone(),
             evidence_from: evidence_from.to_vec(),
             bundles: bundles.clone(),
             platforms: flatten_lists(&self.platform).into_iter().map(|platform| platform.0).collect(),
             raised: self.approval.resolve_raised_quorum(
                 policy,
-                &image.repository,
+                &image.reference.repository,
                 &VerdictPurpose::Verify,
             )?,
             commit: self.approval.expect_commit.0.clone(),
             explain: self.explain_split,
-        })
+        };
+        Ok(ImageCheck { request, pinned_tag: image.pinned_tag.clone() })
     }
 }
 

@@ -38,7 +38,7 @@ impl AdmissionGuard {
         time: Duration,
     ) -> ((AdmissionDecision, String), bool) {
         let ImageDecision { decision: answer, reason: why, uses_kept_votes: is_late } =
-            self.decide_pull(pulled, time).await;
+            self.decide_pull(pulled, false, time).await;
         ((answer, why), is_late)
     }
 }

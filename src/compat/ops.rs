@@ -28,7 +28,7 @@ pub(crate) mod pack {
         request: &PackRequest,
         keep: impl FnOnce(&[u8]) -> Result<(), Error>,
     ) -> Result<PackReport, Error> {
-        pack_image(registry, policy, trusts, request, keep, |_| {}).await
+        pack_image(registry, policy, trusts, request, None, keep, |_| {}).await
     }
 }
 
@@ -36,7 +36,7 @@ pub(crate) mod verify {
     use crate::attestation::NamedTrusts;
     use crate::error::Error;
     use crate::ops::log_check::RunLogCache;
-    use crate::ops::verify::{VerifyRequest, verify_image};
+    use crate::ops::verify::{ImageCheck, VerifyRequest, check_images, verify_image};
     use crate::policy::Policy;
     use crate::registry::Registry;
     use crate::report::verdict::VerifiedImage;
@@ -51,6 +51,20 @@ pub(crate) mod verify {
         trusts: &NamedTrusts,
         request: &VerifyRequest,
     ) -> Result<VerifiedImage, Error> {
-        verify_image(registry, policy, trusts, request, &RunLogCache::default()).await
+        verify_image(registry, policy, trusts, request, None, &RunLogCache::default()).await
+    }
+
+    /// Judges several images, each for no longer than `image_timeout`. The results are in the order of the requests,
+    /// and a failed request returns its own error.
+    pub async fn verify_images(
+        registry: &Registry,
+        policy: &Policy,
+        trusts: &NamedTrusts,
+        requests: Vec<Result<VerifyRequest, Error>>,
+        image_timeout: std::time::Duration,
+    ) -> Vec<Result<VerifiedImage, Error>> {
+        let checks =
+            requests.into_iter().map(|request| Ok(ImageCheck { request: request?, pinned_tag: None }));
+        check_images(registry, policy, trusts, checks.collect(), image_timeout).await
     }
 }

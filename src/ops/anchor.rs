@@ -7,7 +7,7 @@ use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::Timestamp;
 
 use super::context::{JudgedImage, JudgingContext};
-use super::image_parts::{GatheredImage, fetch_required_manifest};
+use super::image_parts::fetch_required_manifest;
 #[cfg(feature = "anchor-evm")]
 use super::log_check::check_contracts;
 use super::log_check::{
@@ -24,7 +24,7 @@ pub use crate::compat::renamed::ops::anchor::*;
 use crate::error::{Error, ErrorKind};
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
-use crate::policy::promotion::decide_strictest_environment;
+use crate::policy::promotion::CommitHints;
 use crate::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
@@ -405,19 +405,19 @@ pub async fn submit_to_release_logs(
     (image, evidence_from): (&Reference, &[Repository]),
     log_keys: &ReleaseLogKeys,
 ) -> Result<(Verdict, AnchorReport), Error> {
-    let context = &JudgingContext::new(registry, policy, trusts, evidence_from).with_unlisted_votes();
+    // Tag rules may need more votes than the quorum, so the log records the highest quorum that the release meets.
+    let hints = CommitHints::for_image(&image.clone().into());
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from)
+        .with_unlisted_votes()
+        .with_commit_hints(&hints);
     let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
     let raw = fetch_required_manifest(registry, image).await?;
     let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
-    let JudgedImage { gathered, verdict, .. } =
+    let JudgedImage { verdict, .. } =
         context.fetch_and_judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
         return Ok((verdict, AnchorReport::default()));
     }
-    // Tag rules may need more votes than the quorum, so the log records the highest
-    // quorum that the release meets.
-    let GatheredImage { candidate, evidence, .. } = &gathered;
-    let verdict = decide_strictest_environment(policy, candidate, evidence, clock::now(), &expected);
     let anchored = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
     Ok((verdict, AnchorReport { anchored, ..AnchorReport::default() }))
 }

@@ -9,15 +9,13 @@ pub use crate::compat::renamed::ops::assemble::*;
 use crate::error::Error;
 use crate::image::layout::ImageLayout;
 use crate::image::{images, layers};
+use crate::oci::annotations::CREATED_ANNOTATION;
 use crate::oci::handover::ImageSource;
 use crate::oci::release::{self, AssemblyRefusal, ImageFaultCode, ReleaseRequirements, SourceImage};
 use crate::oci::{Annotations, ImageIndex, ImageStore, Tag, media_type};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{self, Registry};
 use crate::report::assemble::{AssembleOutcome, AssembledIndex};
-
-/// The annotation for the creation time (image-spec, `annotations.md`).
-pub(crate) const CREATED_ANNOTATION: &str = "org.opencontainers.image.created";
 
 /// The maximum number of candidate tags.
 const MAX_CANDIDATE_TAGS: usize = 100;

@@ -7,7 +7,7 @@ use futures_util::stream::{self, StreamExt as _};
 
 use super::answer::{answer_from_error, answer_from_verdict, answer_without_verdict};
 use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
-use super::verify::{self, verify_images};
+use super::verify::{self, ImageCheck, check_images};
 use crate::attestation::NamedTrusts;
 use crate::clock;
 use crate::cluster::{
@@ -16,6 +16,7 @@ use crate::cluster::{
 };
 pub use crate::compat::renamed::ops::audit::*;
 use crate::error::{Error, ErrorKind};
+use crate::oci::image_name::ImageName;
 use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
 use crate::registry::Registry;
@@ -42,7 +43,7 @@ pub struct AuditRules<'a> {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct AuditedImageKey {
     /// The reference, or an invalid name with its error.
-    image: Result<Reference, (String, String)>,
+    image: Result<ImageName, (String, String)>,
     running: Option<RunningImageId>,
     /// Whether `kubectl apply` can start the image by its name as well.
     can_start_by_name: bool,
@@ -50,7 +51,10 @@ struct AuditedImageKey {
 
 impl AuditedImageKey {
     fn from_use(image_use: &ImageUse) -> Self {
-        let image = image_use.image.clone().map_err(|error| (image_use.written.clone(), error.to_string()));
+        let image = match &image_use.image {
+            Ok(reference) => Ok(ImageName::new(reference.clone(), &image_use.written)),
+            Err(error) => Err((image_use.written.clone(), error.to_string())),
+        };
         Self { image, running: image_use.running.clone(), can_start_by_name: image_use.can_start }
     }
 
@@ -94,12 +98,18 @@ pub async fn audit_workloads(
         let numbers = workload.uses.iter().map(position_of).collect();
         (workload, numbers)
     });
+
+    let mut judged = BTreeMap::new();
+    for (image, result) in &auditor.results {
+        judged.entry(image.reference.clone()).or_insert_with(|| result.clone());
+    }
     AuditResult {
         policy: rules.policy.digest(),
         cluster: rules.cluster.map(ClusterSettings::digest),
         workloads: workloads.collect(),
         images,
-        judged: auditor.results,
+        judged,
+        judged_by_name: auditor.results,
         unchecked: BTreeMap::new(),
     }
 }
@@ -108,45 +118,53 @@ struct ImageAuditor<'a, F> {
     registry: &'a Registry,
     rules: AuditRules<'a>,
     build_request: F,
-    results: BTreeMap<Reference, Result<VerifiedImage, Error>>,
+    results: BTreeMap<ImageName, Result<VerifiedImage, Error>>,
     /// For the image of one platform, the indexes that contain it.
-    parents: BTreeMap<Reference, Vec<Reference>>,
+    parents: BTreeMap<Reference, Vec<ImageName>>,
 }
 
 impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'a, F> {
     /// Judges the images that were not judged before.
-    async fn judge_all(&mut self, mut images: BTreeSet<Reference>) {
+    async fn judge_all(&mut self, mut images: BTreeSet<ImageName>) {
         images.retain(|image| !self.results.contains_key(image));
-        let requests = images.iter().map(&self.build_request).collect();
+        let requests = images.iter().map(|image| {
+            Ok(ImageCheck {
+                request: (self.build_request)(&image.reference)?,
+                pinned_tag: image.pinned_tag.clone(),
+            })
+        });
         let AuditRules { policy, trusts, .. } = self.rules;
-        let answers = verify_images(self.registry, policy, trusts, requests, IMAGE_TIMEOUT).await;
+        let answers = check_images(self.registry, policy, trusts, requests.collect(), IMAGE_TIMEOUT).await;
         self.results.extend(images.into_iter().zip(answers));
     }
 
     /// Whether an exemption or a policy rule applies to an image.
-    fn find_coverage(&self, image: &Reference, digest: Option<Digest>) -> ImageCoverage<'a> {
+    fn find_coverage(&self, image: &ImageName, digest: Option<Digest>) -> ImageCoverage<'a> {
         let AuditRules { policy, cluster, .. } = self.rules;
-        find_image_coverage(policy, cluster, &image.repository, digest, clock::now())
+        find_image_coverage(policy, cluster, &image.reference.repository, digest, clock::now())
     }
 
     /// The image to judge first. A running digest has priority over the tag, which may have moved.
     fn select_image_to_judge(
         &self,
         AuditedImageKey { image, running, .. }: &AuditedImageKey,
-    ) -> Option<Reference> {
+    ) -> Option<ImageName> {
         let image = image.as_ref().ok()?;
         let known_digest = find_known_digest(image, running.as_ref());
         let has_rule = matches!(self.find_coverage(image, known_digest), ImageCoverage::Judged);
         Some(match running {
             Some(RunningImageId::Other(_)) => return None,
-            Some(RunningImageId::Image(digest)) => image.repository.at_digest(*digest),
+            Some(RunningImageId::Image(digest)) => ImageName {
+                reference: image.reference.repository.at_digest(*digest),
+                pinned_tag: image.pinned_tag.clone(),
+            },
             _ => image.clone(),
         })
         .filter(|_| has_rule)
     }
 
     /// The image that the object names, if the running digest belongs to a single platform.
-    fn select_named_index(&self, check: &AuditedImageKey) -> Option<Reference> {
+    fn select_named_index(&self, check: &AuditedImageKey) -> Option<ImageName> {
         let first = self.results.get(&self.select_image_to_judge(check)?)?.as_ref().ok()?;
         check.image.clone().ok().filter(|_| is_refused_as_platform_image(first))
     }
@@ -159,14 +177,14 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
                 && let Some((_, Ok(part))) = self.find_result(check, image)
                 && is_refused_as_platform_image(part)
             {
-                platform_images.entry(&image.repository).or_default().insert(part.verdict.digest);
+                platform_images.entry(&image.reference.repository).or_default().insert(part.verdict.digest);
             }
         }
         for (repository, parts) in platform_images {
             let registry = self.registry.with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()));
             for (part, parents) in find_parent_indexes(&registry, repository, &parts).await {
-                let parents: Vec<Reference> =
-                    parents.into_iter().map(|parent| repository.at_digest(parent)).collect();
+                let parents: Vec<ImageName> =
+                    parents.into_iter().map(|parent| repository.at_digest(parent).into()).collect();
                 self.judge_all(parents.iter().cloned().collect()).await;
                 self.parents.insert(repository.at_digest(part), parents);
             }
@@ -177,10 +195,10 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     fn find_parent_index(
         &self,
         platform_image: &VerifiedImage,
-    ) -> Option<(&Reference, &Result<VerifiedImage, Error>)> {
+    ) -> Option<(&ImageName, &Result<VerifiedImage, Error>)> {
         let part = platform_image.verdict.repository.at_digest(platform_image.verdict.digest);
         let parents = || self.parents.get(&part).into_iter().flatten();
-        let is_approved = |index: &&Reference| {
+        let is_approved = |index: &&ImageName| {
             self.results.get(*index).is_some_and(|found| {
                 found.as_ref().is_ok_and(|verified| verified.verdict.approval().is_some())
             })
@@ -192,22 +210,22 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     async fn resolve_running_tags(
         &self,
         checks: &BTreeSet<AuditedImageKey>,
-    ) -> BTreeMap<Reference, Option<Digest>> {
+    ) -> BTreeMap<ImageName, Option<Digest>> {
         let started_from_tag = |check: &AuditedImageKey| {
             let AuditedImageKey { image: Ok(image), running: Some(RunningImageId::Image(_)), .. } = check
             else {
                 return None;
             };
-            let is_judged_tag =
-                matches!(image.target, TagOrDigest::Tag(_)) && self.select_image_to_judge(check).is_some();
+            let is_judged_tag = matches!(image.reference.target, TagOrDigest::Tag(_))
+                && self.select_image_to_judge(check).is_some();
             Some(image.clone()).filter(|image| is_judged_tag && !self.results.contains_key(image))
         };
-        let tags: BTreeSet<Reference> = checks.iter().filter_map(started_from_tag).collect();
+        let tags: BTreeSet<ImageName> = checks.iter().filter_map(started_from_tag).collect();
         let resolutions = stream::iter(tags).map(|tag| async {
             let digest = self
                 .registry
                 .with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()))
-                .fetch_current_digest(&tag)
+                .fetch_current_digest(&tag.reference)
                 .await;
             Some((tag, digest.ok()?))
         });
@@ -217,7 +235,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     fn to_image_report(
         &self,
         check: &AuditedImageKey,
-        current_tags: &BTreeMap<Reference, Option<Digest>>,
+        current_tags: &BTreeMap<ImageName, Option<Digest>>,
     ) -> AuditedImage {
         let AuditedImageKey { image, running, .. } = check;
         let (judged_as, (answer, why)) = match image {
@@ -236,12 +254,15 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
             _ => None,
         };
         AuditedImage {
-            image: image.as_ref().map_or_else(|(written, _)| written.clone(), ToString::to_string),
+            image: image
+                .as_ref()
+                .map_or_else(|(written, _)| written.clone(), |image| image.reference.to_string()),
             running: running.clone(),
             answer,
             why,
             notes: note.into_iter().collect(),
-            by: judged_as.cloned(),
+            by: judged_as.map(|image| image.reference.clone()),
+            pinned_tag: judged_as.and_then(|image| image.pinned_tag.clone()),
         }
     }
 
@@ -250,9 +271,9 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     #[allow(clippy::option_option, reason = "not known, or known to be gone")]
     fn find_current_digest(
         &self,
-        image: &Reference,
+        image: &ImageName,
         running: Option<&RunningImageId>,
-        current_tags: &BTreeMap<Reference, Option<Digest>>,
+        current_tags: &BTreeMap<ImageName, Option<Digest>>,
     ) -> Option<Option<Digest>> {
         match (self.results.get(image), running) {
             (Some(Ok(named)), Some(RunningImageId::Image(digest))) if !named.holds.contains_key(digest) => {
@@ -266,8 +287,8 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     fn answer_with_name_check(
         &self,
         check: &AuditedImageKey,
-        image: &Reference,
-    ) -> (Option<&Reference>, (AdmissionDecision, String)) {
+        image: &ImageName,
+    ) -> (Option<&ImageName>, (AdmissionDecision, String)) {
         let running = self.answer_single_check(check, image);
         let Some(by_name) = check.to_check_by_name().filter(|_| running.1.0.is_allowed()) else {
             return running;
@@ -288,8 +309,8 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     fn answer_single_check(
         &self,
         check: &AuditedImageKey,
-        image: &Reference,
-    ) -> (Option<&Reference>, (AdmissionDecision, String)) {
+        image: &ImageName,
+    ) -> (Option<&ImageName>, (AdmissionDecision, String)) {
         let running = check.running.as_ref();
         if let Some(answer) =
             answer_without_verdict(self.find_coverage(image, find_known_digest(image, running)))
@@ -336,8 +357,8 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     fn find_result(
         &self,
         check: &AuditedImageKey,
-        image: &Reference,
-    ) -> Option<(&Reference, &Result<VerifiedImage, Error>)> {
+        image: &ImageName,
+    ) -> Option<(&ImageName, &Result<VerifiedImage, Error>)> {
         let first = self.results.get_key_value(&self.select_image_to_judge(check)?)?;
         let named = self.results.get_key_value(image);
         let contains_running = |verified: &VerifiedImage| match &check.running {
@@ -359,8 +380,8 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
 }
 
 /// The digest of an image, if it is known without a registry request.
-fn find_known_digest(image: &Reference, running: Option<&RunningImageId>) -> Option<Digest> {
-    match (running, &image.target) {
+fn find_known_digest(image: &ImageName, running: Option<&RunningImageId>) -> Option<Digest> {
+    match (running, &image.reference.target) {
         (Some(RunningImageId::Image(digest)), _) | (_, TagOrDigest::Digest(digest)) => Some(*digest),
         _ => None,
     }

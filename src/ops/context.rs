@@ -16,6 +16,8 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, ImageStore, Repository, Slot};
+use crate::policy::DecisionInput;
+use crate::policy::promotion::{CommitHints, decide_promotion};
 use crate::policy::{ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus, decide};
 use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest};
 
@@ -31,6 +33,10 @@ pub(crate) struct JudgingContext<'a> {
     /// Further repositories from which votes are read.
     pub(crate) evidence_from: &'a [Repository],
     vote_tags: VoteTagReading,
+    /// Set if the image is judged for a promotion, or for a release log.
+    commit_hints: Option<&'a CommitHints>,
+    /// Whether every verdict stands without the votes in an unreadable repository of `names`.
+    are_names_optional: bool,
 }
 
 /// When the tags of votes are read on a registry with the referrers API. A vote has such a tag if the registry did not
@@ -63,7 +69,7 @@ impl<'a> From<&'a Repository> for ImageRepositories<'a> {
 }
 
 impl JudgedImage {
-    /// Whether a mirror approves the image with its own votes, and its origin cannot be reached.
+    /// Whether the image is approved by the votes in its own repository, and another repository of `names` is unread.
     pub(crate) fn is_approved_without_origin(&self) -> bool {
         self.unread_origin.is_some() && self.verdict.approval().is_some()
     }
@@ -77,13 +83,31 @@ impl<'a> JudgingContext<'a> {
         evidence_from: &'a [Repository],
     ) -> Self {
         let vote_tags = VoteTagReading::IfVotesAreMissing;
-        Self { registry: registry.clone(), policy, trusts, evidence_from, vote_tags }
+        Self {
+            registry: registry.clone(),
+            policy,
+            trusts,
+            evidence_from,
+            vote_tags,
+            commit_hints: None,
+            are_names_optional: false,
+        }
     }
 
     /// A context that also finds a dissent that the registry does not list yet. It is for commands whose result lasts, and
     /// costs one request for each builder and platform.
     pub(crate) fn with_unlisted_votes(self) -> Self {
         Self { vote_tags: VoteTagReading::Always, ..self }
+    }
+
+    /// A context that selects the release, and its environment, as a promotion does.
+    pub(crate) fn with_commit_hints(self, hints: &'a CommitHints) -> Self {
+        Self { commit_hints: Some(hints), ..self }
+    }
+
+    /// A context that does without unreadable repositories of `names`. Its verdicts must not approve a tag or a deployment.
+    pub(crate) fn with_optional_names(self) -> Self {
+        Self { are_names_optional: true, ..self }
     }
 
     /// A context whose requests have their own deadline and memory limit.
@@ -165,7 +189,7 @@ impl<'a> JudgingContext<'a> {
     /// pull-through cache gets no votes at all. The bundles in `cached_bundles` come from earlier reads, and are added too.
     ///
     /// # Errors
-    /// If a repository cannot be read, unless the verdict [stands](unread_votes::verdict_stands) without its votes.
+    /// If a repository cannot be read, unless the verdict [stands](unread_votes::is_valid_without_unread_votes) without its votes.
     pub(crate) async fn judge_parts(
         &self,
         location: ImageRepositories<'_>,
@@ -177,11 +201,12 @@ impl<'a> JudgingContext<'a> {
         let with_own_votes = self.judge_own_votes(location, parts, skipped, expected).await?;
         let own_count = parts.bundles.len();
         let needs_answer = cached_bundles.is_empty()
-            && !unread_votes::can_decide_locally(&with_own_votes.verdict, location.stored_in);
+            && !self.are_names_optional
+            && !unread_votes::can_decide_locally(&with_own_votes.verdict);
         let time_left = self.registry.time_left();
         let context =
             self.with_deadline(if needs_answer { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
-        let unread = context.add_origin_votes(location, parts).await?;
+        let unread = context.add_origin_votes(location, parts).await;
         parts.bundles.extend(cached_bundles);
         let mut with_all_votes = (parts.bundles.len() > own_count)
             .then(|| self.verify_and_decide(location, parts, skipped, expected));
@@ -197,12 +222,13 @@ impl<'a> JudgingContext<'a> {
         let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
         match unread {
             Some(unread)
-                if !unread_votes::is_valid_without_unread_votes(
-                    verdict,
-                    &with_own_votes.verdict,
-                    location.stored_in,
-                    &unread,
-                ) =>
+                if !self.are_names_optional
+                    && !unread_votes::is_valid_without_unread_votes(
+                        verdict,
+                        &with_own_votes.verdict,
+                        location.stored_in,
+                        &unread,
+                    ) =>
             {
                 Err(unread.into_error())
             }
@@ -225,8 +251,22 @@ impl<'a> JudgingContext<'a> {
     ) -> JudgedImage {
         let gathered =
             verify_image_parts(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
-        let verdict = decide(self.policy, &gathered.candidate, &gathered.evidence, clock::now(), expected);
+        let verdict = self.decide(&gathered, expected);
         JudgedImage { gathered, verdict, unread_origin: None }
+    }
+
+    /// Decides on votes that are verified already.
+    pub(crate) fn decide(&self, gathered: &GatheredImage, expected: &ReleaseExpectations) -> Verdict {
+        let GatheredImage { candidate, evidence, .. } = gathered;
+        let policy = self.policy;
+        let now = clock::now();
+
+        match self.commit_hints {
+            Some(hints) => {
+                decide_promotion(&DecisionInput { policy, candidate, evidence, now, expected }, hints)
+            }
+            None => decide(policy, candidate, evidence, now, expected),
+        }
     }
 
     /// Decides on the votes in `parts`. If votes are missing, it adds the unlisted votes, and decides again.
@@ -306,7 +346,7 @@ impl<'a> JudgingContext<'a> {
         Ok(parts.bundles.len() > listed_count)
     }
 
-    /// The repositories in `names` that are not among the [places of votes](Self::places_of_votes).
+    /// The repositories in `names` that are not among the [places of votes](Self::vote_repositories).
     fn origin_repositories(&self, location: ImageRepositories<'_>) -> BTreeSet<&Repository> {
         let already_read = self.vote_repositories(location.stored_in);
         let names = self
@@ -322,10 +362,10 @@ impl<'a> JudgingContext<'a> {
         &self,
         location: ImageRepositories<'_>,
         parts: &mut ImageParts,
-    ) -> Result<Option<UnreadVotes>, Error> {
+    ) -> Option<UnreadVotes> {
         let names = self.origin_repositories(location);
         if names.is_empty() {
-            return Ok(None);
+            return None;
         }
         let mut reads = Vec::new();
         for image in list_child_manifests(parts, self.policy, location.judged_as) {
@@ -333,20 +373,23 @@ impl<'a> JudgingContext<'a> {
                 reads.push(async move { (name, self.collect_votes(location, name, image.digest).await) });
             }
         }
-        let (mut skipped, mut failures) = (Vec::new(), Vec::new());
+
+        let mut failures = Vec::new();
         for (name, result) in join_all(reads).await {
             match result {
                 Ok(collected) => {
                     for bundle in collected.bundles {
                         parts.add_bundle(bundle);
                     }
-                    skipped.extend(to_rejections(collected.skipped, None));
+                    let skipped: Vec<_> = to_rejections(collected.skipped, None).collect();
+                    let withheld = find_withheld_vote_error(self.policy, location.judged_as, &skipped);
+                    failures
+                        .extend(withheld.map(|failure| UnreadVotes { repository: name.clone(), failure }));
                 }
                 Err(failure) => failures.push(UnreadVotes { repository: name.clone(), failure }),
             }
         }
-        let most_severe = failures.into_iter().min_by_key(|unread| unread.failure.is_outage());
-        find_withheld_vote_error(self.policy, location.judged_as, &skipped).map_or(Ok(most_severe), Err)
+        failures.into_iter().min_by_key(|unread| unread.failure.is_outage())
     }
 }
 

@@ -16,6 +16,7 @@ use crate::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
 use crate::http::service::ServiceClient;
 use crate::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
+use crate::policy::promotion::CommitHints;
 use crate::policy::{ContractRule, Policy, Refusal, Verdict, VerdictPurpose, VoteStatus};
 use crate::reason::Reason;
 use crate::registry::Registry;
@@ -152,7 +153,8 @@ pub async fn build_contract_calls(
     (image, evidence_from): (&Reference, &[Repository]),
 ) -> Result<(Verdict, Vec<ContractCall>), Error> {
     let repository = &image.repository;
-    let context = &JudgingContext::new(registry, policy, trusts, evidence_from);
+    let hints = CommitHints::for_image(&image.clone().into());
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from).with_commit_hints(&hints);
     let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;
     let raw = fetch_required_manifest(registry, image).await?;
     let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);

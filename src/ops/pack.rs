@@ -11,10 +11,11 @@ use crate::attestation::{CommitHash, NamedTrusts};
 pub use crate::compat::ops::pack::*;
 pub use crate::compat::renamed::ops::pack::*;
 use crate::error::Error;
+use crate::oci::image_name::ImageName;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::ImagePart;
-use crate::oci::{Digest, Manifest, Reference, Repository, TagOrDigest};
-use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictOutcome, VerdictPurpose};
+use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
+use crate::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::pack::{OfflineBundleSummary, PackReport};
@@ -45,6 +46,7 @@ pub(crate) async fn pack_image(
     policy: &Policy,
     trusts: &NamedTrusts,
     request: &PackRequest,
+    pinned_tag: Option<Tag>,
     write_bundle: impl FnOnce(&[u8]) -> Result<(), Error>,
     note: impl FnOnce(VerdictNoteCode),
 ) -> Result<PackReport, Error> {
@@ -57,11 +59,8 @@ pub(crate) async fn pack_image(
         VerdictPurpose::Verify,
     )?;
     // An offline bundle is verified by digest, so its tag can only be checked here.
-    let tag = match &request.image.target {
-        TagOrDigest::Tag(tag) => Some(tag),
-        TagOrDigest::Digest(_) => None,
-    };
-    let expected = ReleaseExpectations { tag: tag.cloned(), ..expected };
+    let name = ImageName { reference: request.image.clone(), pinned_tag };
+    let expected = expected.with_tag_of(&name);
     let context =
         &JudgingContext::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
     let image = fetch_required_manifest(registry, &request.image).await?;
@@ -88,7 +87,8 @@ pub(crate) async fn pack_image(
     }
     let logs = RunLogCache::default();
     let source = RegistryLogSource { context, logs: &logs };
-    let ReleaseLogCheck { verdict, .. } = check_release_logs(&source, policy, tag, verdict).await?;
+    let ReleaseLogCheck { verdict, .. } =
+        check_release_logs(&source, policy, name.resolved_tag(), verdict).await?;
     if verdict.approval().is_none() {
         return Ok(PackReport { verdict, packed: None });
     }

@@ -20,9 +20,10 @@ pub use crate::compat::renamed::ops::verify::*;
 use crate::error::Error;
 use crate::files::BundleFiles;
 use crate::image::images::{self, missing_image_error};
+use crate::oci::image_name::ImageName;
 use crate::oci::pack::{ImageParts, PackError};
 use crate::oci::place::{ImageSelector, LayoutReference};
-use crate::oci::{Digest, ImageLocation, ImageStore, Platform, Reference, Repository, TagOrDigest};
+use crate::oci::{Digest, ImageLocation, ImageStore, Platform, Reference, Repository, Tag, TagOrDigest};
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 use crate::reason::Reason;
 use crate::registry::{RawManifest, Registry};
@@ -49,6 +50,12 @@ pub struct VerifyRequest {
     pub explain: bool,
 }
 
+/// A request, with the tag of an image that is named `IMAGE:TAG@DIGEST`.
+pub(crate) struct ImageCheck {
+    pub(crate) request: VerifyRequest,
+    pub(crate) pinned_tag: Option<Tag>,
+}
+
 /// Where an image and its votes are read.
 #[derive(Debug, Clone)]
 pub enum VerifySource {
@@ -68,32 +75,33 @@ const MAX_CONCURRENT_IMAGES: usize = 8;
 enum SharedMemoryAttempt {
     Done(Result<VerifiedImage, Error>),
     /// The image needs more than its share of the memory, so it is judged again on its own.
-    OverMemoryShare(VerifyRequest),
+    OverMemoryShare(ImageCheck),
 }
 
 /// Judges several images, each for no longer than `image_timeout`. The results are in the order of the requests,
 /// and a failed request returns its own error.
-pub async fn verify_images(
+pub(crate) async fn check_images(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    requests: Vec<Result<VerifyRequest, Error>>,
+    checks: Vec<Result<ImageCheck, Error>>,
     image_timeout: Duration,
 ) -> Vec<Result<VerifiedImage, Error>> {
-    let concurrent = MAX_CONCURRENT_IMAGES.min(requests.len());
+    let concurrent = MAX_CONCURRENT_IMAGES.min(checks.len());
     let logs = RunLogCache::default();
     let client_with_share = |share_count| {
         registry.with_deadline(image_timeout.min(registry.time_left())).with_memory_share(share_count)
     };
-    let attempts = requests.into_iter().map(|request| async {
-        let request = match request {
-            Ok(request) => request,
+    let attempts = checks.into_iter().map(|check| async {
+        let check = match check {
+            Ok(check) => check,
             Err(error) => return SharedMemoryAttempt::Done(Err(error)),
         };
         let client = client_with_share(concurrent);
-        let result = verify_image(&client, policy, trusts, &request, &logs).await;
+        let result =
+            verify_image(&client, policy, trusts, &check.request, check.pinned_tag.as_ref(), &logs).await;
         if client.is_over_memory_limit() && concurrent > 1 {
-            SharedMemoryAttempt::OverMemoryShare(request)
+            SharedMemoryAttempt::OverMemoryShare(check)
         } else {
             SharedMemoryAttempt::Done(result)
         }
@@ -103,8 +111,16 @@ pub async fn verify_images(
     for result in attempts {
         results.push(match result {
             SharedMemoryAttempt::Done(result) => result,
-            SharedMemoryAttempt::OverMemoryShare(request) => {
-                verify_image(&client_with_share(1), policy, trusts, &request, &logs).await
+            SharedMemoryAttempt::OverMemoryShare(check) => {
+                verify_image(
+                    &client_with_share(1),
+                    policy,
+                    trusts,
+                    &check.request,
+                    check.pinned_tag.as_ref(),
+                    &logs,
+                )
+                .await
             }
         });
     }
@@ -118,12 +134,13 @@ pub(crate) async fn verify_image(
     policy: &Policy,
     trusts: &NamedTrusts,
     request: &VerifyRequest,
+    pinned_tag: Option<&Tag>,
     logs: &RunLogCache,
 ) -> Result<VerifiedImage, Error> {
-    let verified = verify_once(registry, policy, trusts, request, logs).await?;
+    let verified = verify_once(registry, policy, trusts, request, pinned_tag, logs).await?;
     let is_outdated = verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
     if is_outdated && registry.fetch_current_digest(&request.image).await? != Some(verified.verdict.digest) {
-        return verify_once(registry, policy, trusts, request, logs).await;
+        return verify_once(registry, policy, trusts, request, pinned_tag, logs).await;
     }
     Ok(verified)
 }
@@ -133,6 +150,7 @@ async fn verify_once(
     policy: &Policy,
     trusts: &NamedTrusts,
     request: &VerifyRequest,
+    pinned_tag: Option<&Tag>,
     logs: &RunLogCache,
 ) -> Result<VerifiedImage, Error> {
     let VerifyRequest { image, platforms, .. } = request;
@@ -144,11 +162,8 @@ async fn verify_once(
         request.commit.clone(),
         VerdictPurpose::Verify,
     )?;
-    let tag = match &request.image.target {
-        TagOrDigest::Tag(tag) => Some(tag.clone()),
-        TagOrDigest::Digest(_) => None,
-    };
-    let expected = ReleaseExpectations { platforms: platforms.clone(), tag, ..expected };
+    let name = ImageName { reference: image.clone(), pinned_tag: pinned_tag.cloned() };
+    let expected = ReleaseExpectations { platforms: platforms.clone(), ..expected }.with_tag_of(&name);
     let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from);
     let log_source = RegistryLogSource { context, logs };
     let (mut parts, mut skipped, mut notes) = match &request.source {

@@ -8,14 +8,15 @@ use jiff::SignedDuration;
 use quorate_core::git_address::GitHost;
 use tokio::process::Command;
 
+use super::checkout::MissingSubmodules;
 use super::flake_build::{FlakeBuild, SecondBuildResult};
 use super::id_mapping::IdMapping;
 use super::job::ResultRefScope;
 use super::mirror::GitMirror;
 use super::nix::NixSettings;
-use super::output::{BuildFolder, force_remove_folder};
+use super::output::{BuildFolder, force_remove_folder, to_result_variable};
 use super::programs::{command_with_umask, run_for_text, run_logged};
-use super::requirements::{require_executable_folder, require_program};
+use super::requirements::{describe_noexec_fix, require_program};
 use super::sandbox::{BuildConditions, Sandbox};
 use super::unwritable_path_error;
 use crate::attestation::CommitHash;
@@ -103,12 +104,11 @@ impl BuildMachine {
         }
     }
 
-    /// Checks that this machine can build in the folder `builds`, isolated from the key.
-    pub(crate) async fn check(&self, builds: &Path, progress: &dyn Fn(&str)) -> Result<(), Error> {
+    /// Checks that this machine can build, isolated from the key.
+    pub(crate) async fn check(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
         require_program("git", "git")?;
         match (&self.sandbox, &self.recipe) {
-            (None, BuildRecipe::Flake(..)) => Ok(()),
-            (None, BuildRecipe::Command(_)) => require_executable_folder(builds),
+            (None, _) => Ok(()),
             (Some(sandbox), BuildRecipe::Flake(..)) => NixSettings::check_sandbox(sandbox).await,
             (Some(sandbox), BuildRecipe::Command(_)) => {
                 sandbox.check_isolation().await?;
@@ -117,7 +117,7 @@ impl BuildMachine {
                         "warning: builds get no subordinate IDs, so most Dockerfiles fail: {fix}"
                     ));
                 }
-                require_executable_folder(builds)
+                Ok(())
             }
         }
     }
@@ -166,7 +166,7 @@ impl BuildMachine {
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
         progress: &dyn Fn(&str),
-    ) -> Result<(), Error> {
+    ) -> Result<MissingSubmodules, Error> {
         self.remove_folder(folder.path()).await?;
         fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
         let least_space = self.min_free_gb.saturating_mul(GB / 10).max(MB);
@@ -190,7 +190,7 @@ impl BuildMachine {
         let built =
             built.or_else(|error| self.require_free_bytes(folder.path(), least_space).and(Err(error)));
         let cleaned = self.remove_folder(&folder.scratch_folder()).await;
-        let Err(error) = built else { return cleaned };
+        let Err(error) = built else { return cleaned.and(built) };
         // The next build removes what is left.
         let _ = (self.remove_folder(&folder.out_folder()).await, fs::remove_file(folder.store_link()));
         Err(match folder.last_log_lines().pop() {
@@ -204,33 +204,51 @@ impl BuildMachine {
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
         progress: &dyn Fn(&str),
-    ) -> Result<(), Error> {
+    ) -> Result<MissingSubmodules, Error> {
         order.mirror.checkout(order.git_ref, order.commit, &folder.source_folder()).await?;
         match &self.recipe {
             BuildRecipe::Command(script) => {
-                order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, progress).await?;
-                self.run_command(script, order, folder).await
+                let needs_all = runs_build_script(script);
+                let missing = order
+                    .mirror
+                    .complete_checkout(order.commit, folder, &self.git_hosts, needs_all, progress)
+                    .await?;
+                match self.run_command(script, order, folder).await {
+                    Ok(()) => Ok(missing),
+                    Err(error) => Err(missing.explain(&error.to_string()).unwrap_or(error)),
+                }
             }
             BuildRecipe::Flake(nix, package) => {
-                let attribute = &flake_attribute(package.as_deref(), order)?;
-                let flake = FlakeBuild { nix, folder, attribute, sandbox: self.sandbox.as_ref() };
-                let stored = match order.attempt {
-                    BuildAttempt::First => flake.build().await?,
-                    BuildAttempt::Retry => flake.delete_outputs_and_build().await?,
-                    BuildAttempt::Second => match flake.repeat_derivations().await? {
-                        SecondBuildResult::Output(stored) => stored,
-                        SecondBuildResult::UnstableStep(derivation) => {
-                            return folder.mark_unstable(&derivation);
-                        }
-                        SecondBuildResult::Impossible => return folder.mark_not_repeatable(),
-                    },
-                };
-                let is_program = BuildOutput::Path(stored.clone()).is_image_script();
-                let copy = if is_program { folder.program_path() } else { folder.image_path() };
-                run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
-                if is_program { self.run_image_program(&stored, folder).await } else { Ok(()) }
+                self.build_flake(nix, package.as_deref(), order, folder).await?;
+                Ok(MissingSubmodules::default())
             }
         }
+    }
+
+    async fn build_flake(
+        &self,
+        nix: &NixSettings,
+        package: Option<&str>,
+        order: &BuildOrder<'_>,
+        folder: &BuildFolder,
+    ) -> Result<(), Error> {
+        let attribute = &flake_attribute(package, order)?;
+        let flake = FlakeBuild { nix, folder, attribute, sandbox: self.sandbox.as_ref() };
+        let stored = match order.attempt {
+            BuildAttempt::First => flake.build().await?,
+            BuildAttempt::Retry => flake.delete_outputs_and_build().await?,
+            BuildAttempt::Second => match flake.repeat_derivations().await? {
+                SecondBuildResult::Output(stored) => stored,
+                SecondBuildResult::UnstableStep(derivation) => {
+                    return folder.mark_unstable(&derivation);
+                }
+                SecondBuildResult::Impossible => return folder.mark_not_repeatable(),
+            },
+        };
+        let is_program = BuildOutput::Path(stored.clone()).is_image_script();
+        let copy = if is_program { folder.program_path() } else { folder.image_path() };
+        run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
+        if is_program { self.run_image_program(&stored, folder).await } else { Ok(()) }
     }
 
     async fn run_command(
@@ -244,10 +262,15 @@ impl BuildMachine {
         }
         let mut shell = checkout_shell(self.sandbox.as_ref(), folder, order.conditions).await?;
         shell.env("SYSTEM", order.system.as_str()).env("SOURCE_DATE_EPOCH", order.committer_time.to_string());
-        run_logged(shell.arg(script), &folder.log_path()).await.map_err(|error| match &self.sandbox {
-            Some(sandbox) => error.hint(sandbox.describe_limits(&folder.last_log_lines())),
-            None => error,
-        })?;
+
+        if let Err(error) = run_logged(shell.arg(script), &folder.log_path()).await {
+            let limits =
+                self.sandbox.as_ref().map(|sandbox| sandbox.describe_limits(&folder.last_log_lines()));
+            return Err(match describe_noexec_fix(folder.path()).or(limits) {
+                Some(hint) => error.hint(hint),
+                None => error,
+            });
+        }
         self.take_ownership(&folder.out_folder()).await
     }
 
@@ -263,6 +286,13 @@ impl BuildMachine {
     }
 }
 
+/// Whether a command runs the script of `init`, which copies the whole checkout. `build.sh` has the same rule.
+fn runs_build_script(command: &str) -> bool {
+    let words: Vec<&str> = command.split_whitespace().collect();
+    words.contains(&"./build-image")
+        || words.windows(2).any(|pair| matches!(pair, ["sh" | "bash", "build-image"]))
+}
+
 /// A shell in the checkout. The script is its next argument.
 async fn checkout_shell(
     sandbox: Option<&Sandbox>,
@@ -273,7 +303,10 @@ async fn checkout_shell(
         return sandbox.shell_command(folder, conditions).await;
     }
     let mut shell = command_with_umask("sh");
-    shell.arg("-euc").current_dir(folder.source_folder()).env("RESULT", folder.image_path());
+    shell
+        .arg("-euc")
+        .current_dir(folder.source_folder())
+        .env("RESULT", to_result_variable(&folder.source_folder(), &folder.image_path()));
     shell.envs(folder.login_variables(&folder.login()));
     Ok(shell)
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_core::git_address::{GitAddress, GitAddressError, GitHost};
 
-use super::checkout::{CheckoutCompletion, WorkingTree};
+use super::checkout::{CheckoutCompletion, MissingSubmodules, WorkingTree};
 use super::git::{
     FETCHED_REFS, create_bare_repository, git_command_with_user_settings, isolated_git_command,
     isolated_git_command_in, run_fetch,
@@ -138,8 +138,9 @@ impl GitMirror {
         commit: &CommitHash,
         folder: &BuildFolder,
         other_hosts: &[GitHost],
+        needs_all_submodules: bool,
         progress: &dyn Fn(&str),
-    ) -> Result<(), Error> {
+    ) -> Result<MissingSubmodules, Error> {
         let own_hosts = self.origin.iter().filter_map(GitAddress::host).chain(&self.named_host);
         let hosts = own_hosts.chain(other_hosts).cloned().collect();
         let project = WorkingTree {
@@ -149,9 +150,14 @@ impl GitMirror {
             origin: self.origin.clone(),
             own_copy: self.own_copy.clone(),
         };
-        CheckoutCompletion { hosts, staging: folder.scratch_folder().join("fetched.git"), progress }
-            .complete(project)
-            .await
+        CheckoutCompletion {
+            hosts,
+            staging: folder.scratch_folder().join("fetched.git"),
+            needs_all_submodules,
+            progress,
+        }
+        .complete(project)
+        .await
     }
 
     /// The digest of `flake.lock`, if the commit has this file.

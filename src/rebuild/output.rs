@@ -1,5 +1,6 @@
 //! The folder of one build. The code that was built controls its content.
 
+use std::ffi::OsString;
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
@@ -30,6 +31,14 @@ pub(crate) enum BuildResult {
     UnstableStep(String),
     /// The second build of a flake cannot repeat all steps of the first build.
     NotRepeatable,
+}
+
+/// The value of `$RESULT`. It is absolute, and begins with one `/..` for each folder of the checkout's path. So
+/// `./$RESULT` and `$PWD/$RESULT` name the image too, as they do in the CI jobs.
+pub(super) fn to_result_variable(checkout: &Path, image: &Path) -> OsString {
+    let mut path = OsString::from("/..".repeat(checkout.components().skip(1).count()));
+    path.push(image);
+    path
 }
 
 /// The first or second build of a job.

@@ -7,7 +7,6 @@ use std::path::Path;
 use rustix::fs::{Access, access};
 
 use super::programs::find_program;
-use super::unwritable_path_error;
 use crate::error::Error;
 
 /// The alternative to each fix of the sandbox.
@@ -30,16 +29,15 @@ pub(super) fn require_program(program: &str, package: &str) -> Result<(), Error>
     })
 }
 
-/// Fails if builds cannot start programs in their folder, such as `./gradlew` or the `sh` of a base image.
-pub(super) fn require_executable_folder(builds: &Path) -> Result<(), Error> {
-    let program = tempfile::NamedTempFile::new_in(builds).map_err(unwritable_path_error(builds))?;
-    fs::set_permissions(&program, Permissions::from_mode(0o700)).map_err(unwritable_path_error(builds))?;
-    access(program.path(), Access::EXEC_OK).map_err(|_| {
-        Error::invalid_request(format!("a build cannot start programs in `{}`: it is mounted `noexec`", builds.display()))
-            .hint(
-                "choose a folder on another file system with `--state DIR` or `--build-only DIR`; in a systemd unit, \
-                 replace `DynamicUser=yes` with a fixed `User=`",
-            )
+/// The hint for a failed build, if it cannot start programs in its folder, such as `./gradlew`.
+pub(super) fn describe_noexec_fix(folder: &Path) -> Option<String> {
+    let program = tempfile::NamedTempFile::new_in(folder).ok()?;
+    fs::set_permissions(&program, Permissions::from_mode(0o700)).ok()?;
+
+    access(program.path(), Access::EXEC_OK).is_err().then(|| {
+        "a build cannot start programs in its folder, which is mounted `noexec`: choose a folder on another file system \
+         with `--state DIR` or `--build-only DIR`; in a systemd unit, replace `DynamicUser=yes` with a fixed `User=`"
+            .to_owned()
     })
 }
 

@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use super::build_log::find_missing_program;
 use super::id_mapping::{IdMapping, NOBODY, is_root};
-use super::output::BuildFolder;
+use super::output::{BuildFolder, to_result_variable};
 use super::programs::{NETWORK_VARIABLES, command_with_umask, find_program, run_for_text};
 use super::requirements::{describe_namespace_fix, require_program};
 use super::unwritable_path_error;
@@ -208,7 +208,8 @@ impl Sandbox {
             .await?;
         }
         let mut shell = self.bubblewrap_command(&writable, host_name);
-        shell.env("HOME", home).env("RESULT", "/build/out/result").envs(NAMESPACE_SETTINGS);
+        let result = to_result_variable(Path::new(source), Path::new("/build/out/result"));
+        shell.env("HOME", home).env("RESULT", result).envs(NAMESPACE_SETTINGS);
         shell.envs(folder.login_variables(Path::new(LOGIN_FOLDER)));
         shell.envs((conditions == BuildConditions::Varied).then_some(("TZ", "UTC-13")));
         shell.args(["sh", "-c", &format!("cd {source} && exec sh -euc \"$0\"")]);

@@ -17,6 +17,8 @@ use crate::cluster::{AdmissionDecision, ImageUse, RunningImageId, Workload};
 pub use crate::compat::renamed::report::audit::*;
 pub use crate::compat::report::audit::*;
 use crate::error::Error;
+use crate::oci::Tag;
+use crate::oci::image_name::ImageName;
 use crate::oci::{Digest, Reference};
 use crate::text::to_printable_line;
 
@@ -41,6 +43,8 @@ pub struct AuditResult {
     pub images: Vec<AuditedImage>,
     /// The verdict of each image that was judged.
     pub judged: BTreeMap<Reference, Result<VerifiedImage, Error>>,
+    /// The same verdicts. One digest can have several, if objects pin it with different tags.
+    pub(crate) judged_by_name: BTreeMap<ImageName, Result<VerifiedImage, Error>>,
     /// The kinds of objects that were not checked, and how many objects have them.
     pub unchecked: BTreeMap<String, usize>,
 }
@@ -60,6 +64,14 @@ pub struct AuditedImage {
     pub notes: Vec<String>,
     /// The reference that was judged.
     pub by: Option<Reference>,
+    /// The tag that was compared, if the image is named `IMAGE:TAG@DIGEST`.
+    pub(crate) pinned_tag: Option<Tag>,
+}
+
+impl AuditedImage {
+    fn judged_name(&self) -> Option<ImageName> {
+        Some(ImageName { reference: self.by.clone()?, pinned_tag: self.pinned_tag.clone() })
+    }
 }
 
 /// The answer as a symbol, a word and a colour.
@@ -391,7 +403,10 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
         },
         detail: &image.why,
         notes: &image.notes,
-        result: image.by.as_ref().and_then(|by| audit.judged.get(by)).map(to_verify_result_json),
+        result: image
+            .judged_name()
+            .and_then(|name| audit.judged_by_name.get(&name))
+            .map(to_verify_result_json),
     });
     let body = AuditJson {
         answer: audit.most_severe().map(|image| image.answer.as_str()),
@@ -459,8 +474,10 @@ pub fn render_audit_html(audit: &AuditResult) -> String {
         }
         let refused =
             audit.images.iter().filter(|image| matches!(image.answer, AdmissionDecision::Refused(_)));
-        let refused: BTreeSet<&Reference> = refused.filter_map(|image| image.by.as_ref()).collect();
-        for verified in refused.into_iter().filter_map(|image| audit.judged.get(image)?.as_ref().ok()) {
+        let refused: BTreeSet<ImageName> = refused.filter_map(AuditedImage::judged_name).collect();
+        for verified in
+            refused.into_iter().filter_map(|image| audit.judged_by_name.get(&image)?.as_ref().ok())
+        {
             page.add_verified_image(verified);
         }
     })

@@ -7,6 +7,7 @@ use super::verdict::{VerifiedImage, find_missing_votes, to_refusal_error, verdic
 use crate::attestation::BuildContent;
 use crate::error::Error;
 use crate::oci::{Digest, Reference, Tag};
+use crate::policy::verdict::OtherDissent;
 use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use crate::reason::Reason;
 
@@ -19,7 +20,7 @@ pub(super) struct VerdictDocument<'a> {
     /// The tag by which the user named the image.
     pub tag: Option<&'a Tag>,
     pub policy: Digest,
-    /// Lines about the build: commit, source and environment.
+    /// Lines about the release: version, commit, source and environment.
     pub build_lines: Vec<String>,
     /// Why the image is not approved, and the next step.
     pub problem: Option<Error>,
@@ -167,6 +168,7 @@ impl BuildDisagreement {
 fn describe_build(verdict: &Verdict) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(group) = &verdict.group {
+        lines.extend(verdict.version.iter().map(|version| format!("version {version}")));
         lines.push(format_commit(&group.commit, group.sequence));
         match (&group.source, &group.target) {
             (Some(source), Some(target)) => lines.push(format!("source {source}, target {target}")),
@@ -214,8 +216,19 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
         .map(|one| format!("waived {} of {}: {}", one.statement, one.builder, one.detail));
     let ignored =
         verdict.ignored.iter().map(|one| format!("ignored {}: {}: {}", one.bundle, one.reason, one.detail));
-    remarks.extend(waived.chain(ignored).map(|text| VoteRemark { text, disagreement: None }));
+    let dissents = verdict.other_dissents.iter().map(describe_other_dissent);
+    remarks.extend(dissents.chain(waived).chain(ignored).map(|text| VoteRemark { text, disagreement: None }));
     remarks
+}
+
+fn describe_other_dissent(
+    OtherDissent { version, commit, platform, builder, reason, .. }: &OtherDissent,
+) -> String {
+    let version = version.as_ref().map(|version| format!("version {version}, ")).unwrap_or_default();
+    format!(
+        "{platform} {builder}: {reason}: disagrees about another release of this image: {version}commit {:.8}",
+        commit.as_str()
+    )
 }
 
 fn find_disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<BuildDisagreement> {

@@ -23,7 +23,7 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.verify.v1+json";
 pub const LIST_MEDIA_TYPE: &str = "application/vnd.quorate.verify-list.v1+json";
 
 /// The result of `verify` for one image.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct VerifiedImage {
     /// The verdict.
     pub verdict: Verdict,

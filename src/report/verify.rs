@@ -57,10 +57,22 @@ json_types! {
         policy: FileDigestJson,
         environment: Option<&'a str>,
         refusals: Vec<RefusalJson<'a>>,
+        /// The version of the release. If the release is not approved, it may rest on a single statement.
+        version: Option<String> as AddedLater,
         group: Option<GroupJson<'a>>,
         platforms: Vec<PlatformVotesJson<'a>>,
         waived: Vec<WaivedJson<'a>>,
         ignored: Vec<IgnoredJson<'a>>,
+        /// The dissents about other releases of the same image. They do not block this release.
+        other_dissents: Vec<OtherDissentJson<'a>> as AddedLater,
+    }
+    struct OtherDissentJson<'a> {
+        version: Option<String>,
+        commit: &'a str as Commit,
+        platform: String as Platform,
+        builder: &'a str,
+        reason: &'static str as Reason,
+        statements: Vec<String> as Digest,
     }
     struct RefusalJson<'a> { reason: &'static str as Reason, detail: &'a str }
     struct GroupJson<'a> {
@@ -176,16 +188,26 @@ pub(super) fn to_verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
         reason: ignored.reason.code(),
         detail: &ignored.detail,
     });
+    let other_dissents = verdict.other_dissents.iter().map(|dissent| OtherDissentJson {
+        version: to_optional_string(dissent.version.as_ref()),
+        commit: dissent.commit.as_str(),
+        platform: dissent.platform.to_string(),
+        builder: &dissent.builder,
+        reason: dissent.reason.code(),
+        statements: to_strings(&dissent.statements),
+    });
     VerdictJson {
         verdict: verdict.outcome.as_str(),
         image: ImageJson::new(&verdict.repository, verdict.digest),
         policy: verdict.policy.into(),
         environment: verdict.environment.as_deref(),
         refusals: refusals.collect(),
+        version: to_optional_string(verdict.version.as_ref()),
         group,
         platforms: verdict.platforms.iter().map(to_platform_votes_json).collect(),
         waived: waived.collect(),
         ignored: ignored.collect(),
+        other_dissents: other_dissents.collect(),
     }
 }
 

@@ -172,6 +172,21 @@ quorate:build:
             if git lfs ls-files | grep '^[0-9a-f]* - ' >&2; then fail 'these LFS files are missing' 'run `git lfs push --all origin`'; fi
         }
 
+        # Fetches the submodules of the repository in the current folder one by one, so that a failure leaves out only one.
+        fetch_available_submodules() {
+            local entry path
+            while IFS= read -rd '' entry; do
+                if [[ $entry != 160000* ]]; then continue; fi
+                path="${entry#*$'\t'}"
+                if ! git_with_logins --literal-pathspecs submodule update --init --force --depth=1 -- "$path" </dev/null; then
+                    warn "the submodule $(printf %q "$path") cannot be fetched"
+                    rm -rf -- "$path" && mkdir -p -- "$path"
+                elif [ -e "$path/.git" ]; then
+                    (cd -- "$path"; fetch_available_submodules; fetch_lfs_files; reset_modes) </dev/null
+                fi
+            done < <(git ls-files --stage -z)
+        }
+
         # Gives the tracked files of the repository in the current folder the modes of umask 022.
         reset_modes() {
             local entry
@@ -190,9 +205,15 @@ quorate:build:
             fi
             repositories=.
             if [ -f .gitmodules ]; then
-                git_with_logins submodule update --init --recursive --depth=1 || fail 'cannot fetch the submodules' \
-                    'add a read-only login to the secret PULL_LOGIN. To leave out a submodule, set `update = none` in .gitmodules'
-                repositories+=$'\n'"$(git submodule foreach --quiet --recursive pwd)"
+                if git_with_logins submodule update --init --recursive --depth=1; then
+                    repositories+=$'\n'"$(git submodule foreach --quiet --recursive pwd)"
+                elif [[ " $BUILD " =~ [[:space:]](\./|(ba)?sh[[:space:]]+)build-image[[:space:]] ]]; then
+                    # The script of `quorate init` copies the whole checkout.
+                    fail 'cannot fetch the submodules' \
+                        'add a read-only login to the secret PULL_LOGIN. To leave out a submodule, set `update = none` in .gitmodules'
+                else
+                    fetch_available_submodules
+                fi
             fi
             while IFS= read -r repository; do
                 if [ -n "$repository" ]; then (cd "$repository"; fetch_lfs_files; reset_modes) </dev/null; fi
@@ -234,6 +255,7 @@ quorate:build:
 
         # Runs BUILD as `quorate rebuild` does: its RESULT is an absolute path outside of the checkout.
         run_build_command() {
+            local slashes
             work="$(mktemp -d "${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.XXXXXX")"
             trap 'rm -rf "$work"' EXIT
             if [ -n "${PULL_LOGIN-}" ]; then
@@ -243,7 +265,9 @@ quorate:build:
             fi
             SOURCE_DATE_EPOCH="$(git log -1 --format=%ct)"
             export SOURCE_DATE_EPOCH
-            RESULT="$work/result" bash -euo pipefail -c "$BUILD"
+            # With one `/..` for each folder of the checkout's path, `./$RESULT` and `$PWD/$RESULT` name the same file.
+            slashes="$(printf %s "$PWD" "$(pwd -P)" | tr -cd /)"
+            RESULT="${slashes//?//..}$work/result" bash -euo pipefail -c "$BUILD"
             # A command can also write `result` in the checkout.
             if [ -e "$work/result" ] || [ -L "$work/result" ]; then
                 rm -rf -- "$RESULT"

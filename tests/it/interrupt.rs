@@ -2,6 +2,7 @@
 
 #![cfg(unix)]
 
+use crate::latest_tag::{start_env, voted_build};
 use std::fs;
 use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
@@ -355,4 +356,18 @@ fn a_run_that_is_killed_leaves_no_report_of_an_earlier_one() {
     child.kill().unwrap();
     child.wait().unwrap();
     assert!(read_report(&env).contains("✗ undecided") && read_report(&env).contains("was killed"));
+}
+
+#[test]
+fn an_interrupt_after_the_read_back_leaves_a_complete_release() {
+    let env = start_env("");
+    let release = voted_build(&env, "refs/tags/v1.0.0", "10");
+    // The second list looks for releases that were promoted meanwhile.
+    let gate = Gate::default();
+    env.bed.registry.add_fault(gate.fault().path("tags/list").skip(1));
+
+    let mut child = spawn_quorate(&env, &["promote", &release.reference, "-o", "json"]);
+    interrupt_at(&gate, &mut child);
+    assert_eq!(ProgramOutput::wait_for(child).exits(0).json()["outcome"], "moved");
+    assert_eq!(env.tag_digest("latest"), Some(release.digest));
 }

@@ -21,6 +21,7 @@ mod docs;
 mod example_policies;
 mod examples;
 mod explain_split;
+mod former_release;
 mod fuzz;
 mod histories;
 mod hostile_bundles;

@@ -104,7 +104,7 @@ fn a_vote_never_decides_what_is_built() {
     for (tag, lie, expected) in lies {
         let commit = publish_candidate(&project, tag, tag);
         project.vote(&commit, &format!("refs/tags/{}", if tag == "ref" { "v9" } else { tag }), IMAGE, lie);
-        let run = project.rebuild(&["--ref", tag]).exits(i32::from(tag != "commit"));
+        let run = project.rebuild(&["--ref", &format!("tags/{tag}")]).exits(i32::from(tag != "commit"));
         assert!(first_build_detail(&run).contains(expected), "{}", run.stdout);
     }
     assert_eq!(count_builds(&project), 0);
@@ -274,7 +274,9 @@ fn a_pattern_with_refs_matches_only_full_names() {
     }
     let found = |pattern| list_build_statuses(&project.rebuild(&["--dry-run", "--ref", pattern]).exits(0));
     assert_eq!(found("refs/tags/*"), ["v1.0.0 unbuilt"]);
-    assert_eq!(found("v*"), ["v1.0.0 unbuilt", "vendor unbuilt"]);
+    assert_eq!(found("v*"), ["v1.0.0 unbuilt"]);
+    assert_eq!(found("vendor"), ["vendor unbuilt"]);
+    project.rebuild(&["--dry-run", "--ref", "web-v*"]).exits(2).notes("`refs/tags/web-v*`");
     assert_eq!(found("refs/tags/v1*, refs/heads/refs/*"), ["v1.0.0 unbuilt", "v9 unbuilt"]);
 
     // The building half applies its own patterns to a work list.

@@ -36,7 +36,7 @@ fn add_submodule(project: &UpstreamProject, parent: &str, path: &str, url: &str,
     run_git(&folder, &["add", ".gitmodules"]);
 }
 
-/// Releases the project with the submodule `www/theme`, and builds it from `source`.
+/// Releases the project with the submodule `www/theme`, and builds it from `source` with its `build-image`.
 fn build_with(
     project: &UpstreamProject,
     source: &str,
@@ -44,10 +44,13 @@ fn build_with(
     more: &[&str],
 ) -> ProgramOutput {
     add_submodule(project, "origin", "www/theme", url, commit);
-    project.release_image(&build_image("amd64", "one").docker_archive());
     let script =
         format!("({LIST}) >~/seen || true; test -z \"$(git status --porcelain)\"; cp image.tar \"$RESULT\"");
-    project.build_only(&[&["--source", source, "--source-uri", SOURCE, "--build", &script], more].concat())
+    project.env.write("origin/build-image", format!("set -e; {script}"));
+    project.release_image(&build_image("amd64", "one").docker_archive());
+    project.build_only(
+        &[&["--source", source, "--source-uri", SOURCE, "--build", "sh ./build-image"], more].concat(),
+    )
 }
 
 #[test]
@@ -108,7 +111,7 @@ fn another_host_is_contacted_only_if_the_owner_allows_it() {
 }
 
 #[test]
-fn nothing_is_built_without_a_submodule() {
+fn build_image_does_not_run_without_a_submodule() {
     let project = UpstreamProject::new();
     let server = GitServer::start(project.env.folder());
     let (theme, local) =
@@ -140,4 +143,30 @@ fn a_local_source_has_local_submodules_if_git_permits_them() {
     project.env.write(".gitconfig", "[protocol \"file\"]\nallow = always\n");
     build(&["--retry"]).exits(0);
     assert!(project.read("seen").contains("-rw-r--r-- file"), "{}", project.read("seen"));
+}
+
+#[test]
+fn a_build_without_a_submodule_can_vote_but_never_dissents() {
+    let project = crate::rebuild::new_project();
+    let other = GitServer::start(project.env.folder());
+    add_submodule(&project, "origin", "theme", &other.url("theme"), &"1".repeat(40));
+    let commit = crate::rebuild::publish_and_vote(&project, "v1.0.0");
+    let build = |script: &str| {
+        let half = ["--build-only", "builds", "--state", "other", "--build", script];
+        project.without_key_files(|| {
+            ProgramOutput::from_command(&mut project.rebuild_command_without_key(&half))
+        })
+    };
+    let sign = || project.rebuild(&["--sign-only", "builds", "--record-dissent"]);
+
+    let differing = build("cp ~/other.tar \"$RESULT\"").exits(3).mentions("--git-host");
+    assert!(first_build_detail(&differing).contains("the image differs"), "{}", differing.stdout);
+    project.env.bed.registry.clear_requests();
+    assert_eq!(list_build_statuses(&sign().exits(3)), ["v1.0.0 failed"]);
+    assert!(project.env.bed.registry.writes().is_empty());
+
+    build("cp $SYSTEM.tar \"$PWD/$RESULT\"").exits(0).notes("warning: the submodule `theme`");
+    sign().exits(0);
+    assert!(project.is_approved(&commit));
+    assert_eq!(other.connections(), 0);
 }

@@ -263,7 +263,8 @@ fn each_version_of_one_image_gets_an_entry() {
         }
     }
     for action in ["added", "already"] {
-        let report = log_env.promote(&release, &["-o", "json"]).exits(0).json();
+        let report =
+            log_env.promote(&release, &["--tag", "1.0.0,1.0.1,latest", "-o", "json"]).exits(0).json();
         let actions: Vec<_> =
             report["anchored"].as_array().unwrap().iter().map(|entry| &entry["action"]).collect();
         assert_eq!(actions, [action; 2], "{report}");

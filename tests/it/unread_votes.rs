@@ -60,12 +60,12 @@ fn dissent(env: &TestEnv, release: &Release) -> ProgramOutput {
 #[test]
 fn a_later_dissent_at_the_origin_counts_in_a_mirror() {
     let mirrored = MirroredRelease::new();
-    assert_eq!(mirrored.judge("its origin"), [(0, false); 4]);
+    assert_eq!(mirrored.judge("may have a dissent"), [(0, false); 4]);
     dissent(&mirrored.env, &mirrored.release);
     assert_eq!(mirrored.judge("a builder disagrees"), [(1, true); 4]);
     // The node has kept the dissent. The other commands cannot know it.
     mirrored.env.bed.registry.add_fault(Fault::status(503));
-    assert_eq!(mirrored.judge("its origin cannot be reached"), [(0, true), (0, true), (0, true), (1, false)]);
+    assert_eq!(mirrored.judge("may have a dissent"), [(0, true), (0, true), (0, true), (1, false)]);
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
     let mirrored = MirroredRelease::new();
     let origin = &mirrored.env.bed.registry;
     origin.add_fault(Fault::new(FaultAction::Reset));
-    assert_eq!(mirrored.judge("its origin cannot be reached"), [(0, true); 4]);
+    assert_eq!(mirrored.judge("may have a dissent"), [(0, true); 4]);
     let report = mirrored.run(&["verify", &format!("{}:1.0.0", mirrored.repository()), "-o", "json"]).json();
     assert_eq!(report["notes"][0]["code"], "origin-unread");
     origin.clear_faults();
@@ -85,15 +85,25 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
 }
 
 #[test]
-fn the_origin_needs_an_answer_of_its_other_names() {
+fn the_origin_only_needs_the_repositories_of_evidence_from() {
     let MirroredRelease { env, release, mirror } = MirroredRelease::new();
     let names = format!("quorum = 2\nnames = [\"{}\", \"{}/mirror/app\"]", env.repository(), mirror.host());
     env.write("quorate.toml", env.policy_text(2).replacen("quorum = 2", &names, 1));
     env.quorate(&["verify", &release.reference]).exits(0);
-    mirror.add_fault(Fault::status(503));
-    env.quorate(&["verify", &release.reference])
+
+    let other = format!("{}/mirror/app", mirror.host());
+    for status in [503, 403] {
+        mirror.clear_faults();
+        mirror.add_fault(Fault::status(status));
+        let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
+        assert_eq!(report["notes"][0]["code"], "origin-unread");
+        env.quorate(&["promote", &release.reference]).exits(0).notes("`--evidence-from`");
+    }
+    env.quorate(&["verify", &release.reference, "--evidence-from", &other]).exits(3);
+    env.quorate(&["verify", &release.reference, "--quorum", "3"])
         .exits(3)
-        .fails_with("mirror/app`, which the policy lists in `names`");
+        .fails_with("which the policy lists in `names`");
+
     // A known dissent is a refusal, whatever the other repository has.
     dissent(&env, &release);
     env.quorate(&["verify", &release.reference]).exits(1).fails_with("a builder disagrees");
@@ -117,4 +127,35 @@ fn a_dissent_that_is_not_listed_yet_stops_a_promotion() {
         .exits(1)
         .fails_with("a builder disagrees");
     assert_eq!(env.tag_digest("latest"), None);
+}
+
+#[test]
+fn latest_leaves_a_copied_release_after_the_former_registry_has_closed() {
+    let mirrored = MirroredRelease::new();
+    let MirroredRelease { env, release, .. } = &mirrored;
+    let moved = mirrored.repository();
+    let policy = std::fs::read_to_string(env.path("mirror.toml")).unwrap();
+    env.write("mirror.toml", policy.replacen("names = [", &format!("names = [\"{moved}\", "), 1));
+    mirrored.run(&["promote", &format!("{moved}:1.0.0"), "--tag", "latest"]).exits(0);
+    env.bed.registry.add_fault(Fault::status(403));
+
+    let reference = format!("{moved}:git-2");
+    let [amd64, arm64] = release.images.each_ref().map(|image| format!("{moved}@{}", image.manifest_digest));
+    mirrored.run(&["assemble", &reference, &amd64, &arm64, "--commit-time", "2"]).exits(0);
+    let next = Release { reference, digest: String::new(), images: release.images.clone() };
+    for builder in ["github", "garnix"] {
+        for (_, system) in [AMD64, quorate_support::ARM64] {
+            env.attest(
+                &next,
+                builder,
+                system,
+                &["--commit", quorate_support::OTHER_COMMIT, "--sequence", "2"],
+            )
+            .exits(0);
+        }
+    }
+
+    let report = mirrored.run(&["promote", &next.reference, "--tag", "latest", "-o", "json"]).exits(0).json();
+    assert_eq!(report["tags"][0]["action"], "moved");
+    mirrored.run(&["verify", &format!("{moved}:latest")]).exits(0);
 }

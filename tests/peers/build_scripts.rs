@@ -20,6 +20,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name("jobs_reset_the_modes_of_tracked_files"), [Peer::Bash], |_| reset_modes()),
         peers.trial(&name("the_result_is_outside_of_the_checkout"), [Peer::Bash], |_| place_result()),
         peers.trial(&name("a_build_gets_only_the_read_only_login"), [Peer::Bash], |_| pass_logins()),
+        peers.trial(&name("only_build_image_needs_all_submodules"), [Peer::Bash], |_| leave_out_submodule()),
         peers.trial(&name("a_missing_lfs_file_stops_the_job"), [Peer::GitLfs], |_| require_lfs_files()),
         peers.trial(&name("each_system_gets_its_platform"), [Peer::Buildkit], select_platform),
         peers.trial(&name("another_version_of_buildkit_is_refused"), [Peer::Buildkit], check_version),
@@ -114,7 +115,12 @@ fn reset_modes() {
 fn place_result() {
     let checkout = Checkout::with_files(&[("services/api/image", "api")]);
     let outside = "cd services/api; cp image \"$RESULT\"; test -z \"$(git status --porcelain)\"";
-    for (build, image) in [(outside, "api"), ("printf old >result", "old")] {
+    for (build, image) in [
+        (outside, "api"),
+        ("printf old >result", "old"),
+        ("printf pwd >\"$PWD/$RESULT\"", "pwd"),
+        ("printf dot >\"./$RESULT\"", "dot"),
+    ] {
         checkout.run_job(build, &[]).exits(0);
         assert_eq!(
             run_successfully(checkout.command("tar").args(["-xOf", "../kept/app.tar", "result"])),
@@ -123,6 +129,32 @@ fn place_result() {
         fs::remove_file(checkout.path("result")).unwrap();
     }
     checkout.run_job("true", &[]).exits(2).notes("the build wrote no image");
+}
+
+fn leave_out_submodule() {
+    let origin = Checkout::with_files(&[("build-image", "touch \"$RESULT\"")]);
+    let [private, public] = ["private", "public"].map(|name| {
+        let library = Checkout::with_files(&[("file", name)]);
+        let url = format!("file://{}", library.path("").display());
+        run_git(
+            &origin.path(""),
+            &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", &url, name],
+        );
+        library
+    });
+    origin.commit();
+    drop(private);
+
+    let build_clone = |build: &str| {
+        let clone = Checkout(tempfile::tempdir().unwrap());
+        run_git(clone.0.path(), &["clone", "--quiet", origin.path("").to_str().unwrap(), "app"]);
+        clone.run_job(build, &[("GIT_ALLOW_PROTOCOL", "file")])
+    };
+    build_clone("cp public/file \"$RESULT\"; test -z \"$(git status --porcelain)\"")
+        .exits(0)
+        .notes("the submodule private cannot be fetched");
+    build_clone("sh ./build-image").exits(2).notes("cannot fetch the submodules");
+    drop(public);
 }
 
 fn pass_logins() {

@@ -241,10 +241,7 @@ fn faulty_machines(account: TestAccount) {
              mount --bind /bin/false \"$(command -v bwrap)\""
         )
     };
-    let no_exec =
-        "install -d -o home state; mount --bind state state; mount -o remount,bind,noexec state".to_owned();
     for (change, expected) in [
-        (no_exec, "mounted `noexec`"),
         (hide("git"), "`apt-get install git`"),
         (hide("bwrap"), "`apt-get install bubblewrap`"),
         (
@@ -256,6 +253,9 @@ fn faulty_machines(account: TestAccount) {
         let refused = run(&change, COPY).exits(2).mentions(expected);
         assert!(!refused.stderr.contains("building"), "{}", refused.stderr);
     }
+
+    let no_exec = "install -d -o home state; mount --bind state state; mount -o remount,bind,noexec state";
+    run(no_exec, "cp /bin/true .; ./true").exits(3).notes("building").mentions("mounted `noexec`");
 
     let chown = format!("chown 42 .; {COPY}");
     let failed = run(&hide("newuidmap"), &chown).exits(3).mentions("`apt-get install uidmap`");

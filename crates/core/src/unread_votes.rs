@@ -26,8 +26,8 @@ impl UnreadVotes {
 
 /// Whether `verdict` stands without the unread votes. `local_verdict` is the verdict on only the votes of `repository`.
 ///
-/// A dissent or another refusal stands. An approval only stands behind an air gap: the repository is a mirror with a
-/// quorum of its own, and its origin is down or cannot be reached.
+/// A dissent or another refusal stands. An approval only stands if `repository` has a quorum of its own. If these votes
+/// name the repository, it is the origin, and needs no other one. A mirror needs its origin, except during an outage.
 pub fn is_valid_without_unread_votes(
     verdict: &Verdict,
     local_verdict: &Verdict,
@@ -36,24 +36,19 @@ pub fn is_valid_without_unread_votes(
 ) -> bool {
     match verdict.outcome {
         VerdictOutcome::Met(_) => {
-            is_mirror_with_quorum(local_verdict, repository) && unread.failure.is_outage()
+            let is_origin = local_verdict.group.as_ref().is_some_and(|group| group.name == *repository);
+            local_verdict.approval().is_some() && (is_origin || unread.failure.is_outage())
         }
         _ => is_final_refusal(verdict),
     }
 }
 
-/// Whether the verdict on the votes of `repository` can stand if the other repositories do not answer.
-pub fn can_decide_locally(local_verdict: &Verdict, repository: &Repository) -> bool {
-    is_final_refusal(local_verdict) || is_mirror_with_quorum(local_verdict, repository)
+/// Whether the verdict on the votes of the image's repository can stand if the other repositories do not answer.
+pub fn can_decide_locally(local_verdict: &Verdict) -> bool {
+    is_final_refusal(local_verdict) || local_verdict.approval().is_some()
 }
 
 fn is_final_refusal(verdict: &Verdict) -> bool {
     !matches!(verdict.outcome, VerdictOutcome::Met(_) | VerdictOutcome::Short)
         && !verdict.is_refused_for_its_tag()
-}
-
-/// Whether the image is approved by votes that name another repository.
-fn is_mirror_with_quorum(local_verdict: &Verdict, repository: &Repository) -> bool {
-    local_verdict.approval().is_some()
-        && local_verdict.group.as_ref().is_some_and(|group| group.name != *repository)
 }

@@ -140,8 +140,8 @@ impl VotedImageFixture {
         rules: &Arc<RulesGeneration>,
     ) -> Result<CacheOutcome, Arc<Error>> {
         let until = tokio::time::Instant::now() + READ_TIMEOUT;
-        let found = cache.get_or_fetch_votes(rules, &self.image, "", until).await?;
-        let verdict = found.image.judge_as(&rules.rules, &self.image).unwrap();
+        let found = cache.get_or_fetch_votes(rules, &self.image.clone().into(), "", until).await?;
+        let verdict = found.image.judge_as(&rules.rules, &self.image.clone().into()).unwrap();
         Ok(match verdict.approval() {
             Some(_) if found.uses_kept_votes => ApprovedInOutage,
             Some(_) => Approved,
@@ -273,11 +273,18 @@ async fn a_flood_of_requests_is_no_outage() {
     let _others =
         cache.read_permits.acquire_many(u32::try_from(MAX_CONCURRENT_READS).unwrap()).await.unwrap();
     let now = tokio::time::Instant::now;
-    let error = cache.get_or_fetch_votes(&rules, &fixture.image, "", now()).await.err().unwrap();
+    let error =
+        cache.get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", now()).await.err().unwrap();
     assert!(error.to_string().contains("too many images"), "{error}");
     // If the others wait for a registry, it may be down for this image, too.
     let _slow = SlowReadGuard::new(&cache.slow_reads);
-    assert!(cache.get_or_fetch_votes(&rules, &fixture.image, "", now()).await.unwrap().uses_kept_votes);
+    assert!(
+        cache
+            .get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", now())
+            .await
+            .unwrap()
+            .uses_kept_votes
+    );
 }
 
 #[tokio::test]
@@ -348,13 +355,13 @@ async fn a_dissent_that_arrives_during_a_read_counts() {
     let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
     let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1)]).await;
     // A read that has judged the image before the dissent arrives, and that a later request joins.
-    let approval = cache.fetch_and_keep_votes(&rules, &fixture.image).await.unwrap();
+    let approval = cache.fetch_and_keep_votes(&rules, &fixture.image.clone().into()).await.unwrap();
     import_replica_votes(&cache.folder, &rules.rules, disputed).unwrap();
     let result = SharedRead::start(async { Ok(approval) }, || Error::undecided("interrupted"));
     rules
         .lock_cache()
         .pending_reads
-        .insert(fixture.image.clone(), SharedImageRead { result, has_begun: Arc::default() });
+        .insert(fixture.image.clone().into(), SharedImageRead { result, has_begun: Arc::default() });
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
 }
 

@@ -14,6 +14,7 @@ use crate::error::Error;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{NixSystem, Reference, Repository};
 use crate::ops::rebuild::{RebuildProject, RebuildScope};
+use crate::policy::git_refs::expand_short_ref;
 use crate::policy::{Builder, Glob, Policy};
 use crate::reason::Reason;
 
@@ -36,7 +37,7 @@ pub(super) struct RebuildScopeArgs {
     system: Vec<SeparatedList<NixSystem>>,
     /// Build only these branches and tags, such as `refs/tags/v*`. May be repeated [default: `refs` of the policy]
     ///
-    /// A pattern that begins with `refs/` only matches full names. Other patterns, such as `v*`, match branches and tags.
+    /// Short forms are read as in a policy: `v*` matches git tags, and `main` is a branch.
     #[arg(long = "ref", value_name = "PATTERN", env = "QUORATE_REBUILD_REF")]
     refs: Vec<SeparatedList<String>>,
     /// Leave out older tags. `any` sets no limit
@@ -115,6 +116,7 @@ impl RebuildScopeArgs {
                     candidate: candidate.clone(),
                     url,
                     source_uri,
+                    refs: self.expand_ref_patterns(policy, &repository)?,
                 });
             }
         }
@@ -129,13 +131,29 @@ impl RebuildScopeArgs {
             projects,
             systems: self.select_systems(builder)?,
             target: self.target.clone(),
-            refs: flatten_lists(&self.refs).iter().map(|pattern| Glob::new(pattern)).collect(),
             max_tag_age: self.since,
             max_refs: self.newest,
             machine_share: self.share,
             commit_prefix: self.commit_prefix.clone(),
             commit_length: self.commit_length.unwrap_or(u8::MAX).into(),
         })
+    }
+
+    fn expand_ref_patterns(
+        &self,
+        policy: Option<&Policy>,
+        repository: &Repository,
+    ) -> Result<Vec<Glob>, Error> {
+        let git_tags = policy.map(|policy| policy.git_tags_for(repository)).unwrap_or_default();
+
+        let mut patterns = Vec::new();
+        for pattern in flatten_lists(&self.refs) {
+            let full = expand_short_ref(&pattern, &git_tags).map_err(|unclear| {
+                Error::invalid_request("`--ref` needs a full name").hint(unclear.to_string())
+            })?;
+            patterns.push(Glob::new(&full));
+        }
+        Ok(patterns)
     }
 
     fn list_images(&self, policy: Option<&Policy>) -> Result<Vec<(Repository, Option<Reference>)>, Error> {

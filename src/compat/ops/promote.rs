@@ -61,6 +61,7 @@ impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
     fn from(request: &'a Request<'a>) -> Self {
         Self {
             image: request.image.clone(),
+            pinned_tag: None,
             evidence_from: request.evidence_from.clone(),
             to: request.to.clone(),
             no_attachments: false,

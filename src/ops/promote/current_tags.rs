@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use futures_util::future::{join, try_join_all};
 
-use super::newer_release::{NewerRelease, NewerReleaseSearch, RepositoryTagList};
+use super::newer_release::{MAX_RIVAL_TAGS, NewerRelease, NewerReleaseSearch, RepositoryTagList};
+use super::version_tags::fetch_tag_digests;
 use super::{ApprovedImage, PromotionRun};
 use crate::clock;
 use crate::error::Error;
@@ -14,7 +15,8 @@ use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
 use crate::policy::moves::CurrentTagTarget;
 use crate::policy::plan::{
-    CurrentTag, TagMoveOptions, TagStep, list_needed_searches, plan_tags, stays_on_newer_release,
+    CurrentTag, TagMoveOptions, TagStep, list_needed_searches, needs_higher_version_tag, plan_tags,
+    stays_on_newer_release,
 };
 use crate::policy::{ReleaseExpectations, TagKind, Verdict};
 use crate::registry::{HeldManifests, RawManifest};
@@ -68,6 +70,7 @@ impl PromotionRun<'_> {
         };
         let options = self.request.tag_options();
         self.check_logs_of_kept_releases(image, &mut tags, &options).await?;
+        self.find_higher_version_tags(image, &mut tags, &options).await?;
         self.search_newer_releases(image, &mut tags, &options).await;
         Ok(tags)
     }
@@ -90,7 +93,9 @@ impl PromotionRun<'_> {
                 continue;
             };
             let verdict = check_release_logs(&source, context.policy, None, verdict).await?.verdict;
-            tagged.current.target = CurrentTagTarget::from_verdict(&verdict, &tagged.current.tag);
+            if verdict.approval().is_none() {
+                tagged.current.target = tagged.current.target.clone().into_former();
+            }
             tagged.verdict = Some(verdict);
         }
         Ok(())
@@ -145,14 +150,7 @@ impl PromotionRun<'_> {
                 continue;
             };
             reads.push(async move {
-                let judged = context
-                    .fetch_and_judge(
-                        repository.into(),
-                        manifest.clone(),
-                        &ReleaseExpectations::for_tagged_release(tag),
-                    )
-                    .await?;
-                Ok::<_, Error>((manifest.digest, judged.gathered))
+                Ok::<_, Error>((manifest.digest, self.fetch_image_under_tag(tag, manifest).await?))
             });
         }
         let old_images: BTreeMap<Digest, GatheredImage> = try_join_all(reads).await?.into_iter().collect();
@@ -177,12 +175,66 @@ impl PromotionRun<'_> {
                 }
             };
             ImageUnderTag {
-                current: CurrentTag { tag: tag.clone(), kind: *kind, target: before },
+                current: CurrentTag {
+                    tag: tag.clone(),
+                    kind: *kind,
+                    target: before,
+                    higher_version_tag: None,
+                },
                 manifest,
                 verdict,
             }
         };
         Ok(tags.iter().zip(manifests).map(judge_tag).collect())
+    }
+
+    /// Fetches the votes that show the position of the image under a tag.
+    async fn fetch_image_under_tag(&self, tag: &Tag, manifest: &RawManifest) -> Result<GatheredImage, Error> {
+        let repository = self.request.destination();
+        let mut context = self.step_context();
+        // After a move, a tag must be able to leave a release whose former registry is closed.
+        if *repository == self.request.image.repository {
+            context = context.with_optional_names();
+        }
+
+        let expected = ReleaseExpectations::for_tagged_release(tag);
+        let mut gathered =
+            context.fetch_and_judge(repository.into(), manifest.clone(), &expected).await?.gathered;
+        self.read_version_tags(&gathered).await?.add_to(&mut gathered.candidate);
+        Ok(gathered)
+    }
+
+    /// An unapproved image may be a newer release that has lost its votes. Then only its version tag shows that.
+    async fn find_higher_version_tags(
+        &self,
+        image: &ApprovedImage,
+        tags: &mut CurrentTags,
+        options: &TagMoveOptions,
+    ) -> Result<(), Error> {
+        let registry = self.step_context().registry;
+
+        for ImageUnderTag { current, .. } in &mut tags.tags {
+            if !needs_higher_version_tag(&image.approval, current, options) {
+                continue;
+            }
+            let list = match &tags.tag_list {
+                Some(list) => list,
+                None => tags.tag_list.insert(self.list_tags().await),
+            };
+            let listed = match list {
+                RepositoryTagList::Read(listed) => listed,
+                RepositoryTagList::Unsupported => continue,
+                RepositoryTagList::Failed(error) => return Err(error.duplicate()),
+            };
+
+            let mut higher =
+                image.approval.list_higher_version_tags(&current.tag, &self.request.tags, listed);
+            higher.truncate(MAX_RIVAL_TAGS);
+            let digests = fetch_tag_digests(&registry, self.request.destination(), &higher).await?;
+            current.higher_version_tag =
+                higher.into_iter().find(|tag| digests.get(tag).copied() == current.target.other_digest());
+        }
+        Ok(())
     }
 
     /// Adds the results of the searches that the plan needs.

@@ -3,20 +3,22 @@
 
 use std::sync::Arc;
 
+use quorate_core::unread_votes::is_valid_without_unread_votes;
 use serde_json::json;
 
+use super::version_tags::VersionTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::attestation::CommitHash;
 use crate::clock;
+use crate::error::Error;
 use crate::files::journal::Journal;
 use crate::oci::Tag;
 use crate::ops::attachment_copy::copy_attachments;
-use crate::ops::context::{ImageRepositories, JudgedImage};
+use crate::ops::context::{ImageRepositories, JudgedImage, JudgingContext};
 use crate::ops::copy;
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::requirements::refuse_quorum_below_policy;
-use crate::policy::promotion::{UnapprovedCommitAction, decide_promotion};
-use crate::policy::{DecisionInput, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
+use crate::policy::{ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::RawManifest;
 use crate::report::promote::PromoteReport;
 use crate::report::verdict::VerdictNoteCode;
@@ -36,11 +38,15 @@ impl PromotionRun<'_> {
     ) -> Result<JudgedRelease, PromotionEarlyEnd> {
         let (source, destination) = (&self.request.image.repository, self.request.destination());
         let location = ImageRepositories { stored_in: source, judged_as: destination };
-        let judged = self.step_context().fetch_and_judge(location, image.clone(), &self.expected).await?;
-        let mut judged = self.decide_for_request(judged);
-        let remarks = Vec::from_iter(
+        let judged = self.release_context().fetch_and_judge(location, image.clone(), &self.expected).await?;
+        let version_tags = self.read_version_tags(&judged.gathered).await?;
+        let mut judged = self.decide_with_version_tags(judged, &version_tags)?;
+
+        let mut remarks = Vec::from_iter(
             judged.is_approved_without_origin().then(|| VerdictNoteCode::OriginUnread.text().to_owned()),
         );
+        remarks.extend(self.describe_other_versions(&judged, &version_tags));
+
         let (mut copied, mut attachments) = (None, Vec::new());
         if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
             journal.append_step("copying", json!({ "from": source.to_string() }))?;
@@ -51,11 +57,11 @@ impl PromotionRun<'_> {
                     Box::pin(copy_attachments(&context, source, destination, &judged.gathered)).await;
             }
             // The destination must return a quorum itself: its readers may not reach the source.
-            let context = self.step_context();
+            let context = self.release_context();
             let copy =
                 fetch_required_manifest(&context.registry, &destination.at_digest(image.digest)).await?;
-            judged = self
-                .decide_for_request(context.judge_without_origins(destination, copy, &self.expected).await?);
+            let at_destination = context.judge_without_origins(destination, copy, &self.expected).await?;
+            judged = self.decide_with_version_tags(at_destination, &version_tags)?;
         }
         refuse_quorum_below_policy(self.context.policy, destination, &self.expected, &judged.verdict)?;
         journal.append_step("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
@@ -75,18 +81,27 @@ impl PromotionRun<'_> {
         Ok(JudgedRelease { image, evidence: gathered.evidence, report })
     }
 
-    /// Decides again, for the environment and the commit that the request means.
-    fn decide_for_request(&self, judged: JudgedImage) -> JudgedImage {
-        let (candidate, evidence) = (&judged.gathered.candidate, &judged.gathered.evidence);
-        let (policy, expected) = (self.context.policy, &self.expected);
-        let question = DecisionInput { policy, candidate, evidence, now: clock::now(), expected };
-        let unapproved = if self.request.wait.is_some() {
-            UnapprovedCommitAction::Await
-        } else {
-            UnapprovedCommitAction::Ignore
-        };
-        let verdict = decide_promotion(&question, &self.commit_hints, unapproved);
-        JudgedImage { verdict, ..judged }
+    /// The context in which the promoted image is judged.
+    fn release_context(&self) -> JudgingContext<'_> {
+        self.step_context().with_commit_hints(&self.commit_hints)
+    }
+
+    /// Decides again. Only the votes show which version tags must be read, and these can select another release.
+    fn decide_with_version_tags(
+        &self,
+        mut judged: JudgedImage,
+        tags: &VersionTags,
+    ) -> Result<JudgedImage, Error> {
+        tags.add_to(&mut judged.gathered.candidate);
+        let verdict = self.release_context().decide(&judged.gathered, &self.expected);
+
+        let source = &self.request.image.repository;
+        match judged.unread_origin {
+            Some(unread) if !is_valid_without_unread_votes(&verdict, &verdict, source, &unread) => {
+                Err(unread.into_error())
+            }
+            _ => Ok(JudgedImage { verdict, ..judged }),
+        }
     }
 
     /// The verdict on the commit by which an approved release gets `tags`, for its entry in a release log.

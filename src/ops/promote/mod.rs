@@ -6,8 +6,10 @@
 //! |---|---|
 //! | `request` | the inputs |
 //! | `judge` | the verdict, and the copy to another repository |
+//! | `version_tags` | the tags that show which commit an index belongs to |
 //! | `current_tags`, `newer_release` | the images that the tags name now, and newer releases that should have them |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
+//! | `tag_write` | the state of one tag, from its planned step to its report |
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
 //! | `untag`, `wait` | the options of these names |
 
@@ -16,8 +18,10 @@ mod judge;
 mod newer_release;
 mod request;
 mod steps;
+mod tag_write;
 mod tag_writes;
 mod untag;
+mod version_tags;
 mod wait;
 
 use futures_util::future::join;

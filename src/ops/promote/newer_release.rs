@@ -20,7 +20,7 @@ use crate::registry::{self, is_registry_limit_error};
 use crate::report::verdict::describe_refusal;
 
 /// The search is given up after this many tags. Tags of withdrawn releases do not count.
-const MAX_RIVAL_TAGS: usize = 32;
+pub(super) const MAX_RIVAL_TAGS: usize = 32;
 /// The most tags that a message lists.
 const MAX_TAGS_IN_MESSAGE: usize = 100;
 
@@ -58,7 +58,13 @@ enum RivalImage {
     Irrelevant,
     /// No release by the policy.
     Unapproved,
-    Release(Box<(Approval, GatheredImage)>),
+    Release(Box<RivalRelease>),
+}
+
+/// The best release of the image under another tag.
+struct RivalRelease {
+    approval: Approval,
+    gathered: GatheredImage,
 }
 
 impl PromotionRun<'_> {
@@ -95,7 +101,9 @@ impl NewerReleaseSearch<'_> {
         match list {
             RepositoryTagList::Read(listed) => {
                 let newest = Box::pin(self.find_newest(listed)).await?;
-                newest.map(|(found_by, gathered)| self.approve_for_tag(found_by, gathered)).transpose()
+                // A newer release of the promoted index needs no other write.
+                let newest = newest.filter(|(_, rival)| rival.approval.digest() != approval.digest());
+                newest.map(|(found_by, rival)| self.approve_for_tag(found_by, *rival)).transpose()
             }
             RepositoryTagList::Unsupported if self.scope == TagSearchScope::HigherVersions => Ok(None),
             RepositoryTagList::Unsupported => Err(unlisted_error()),
@@ -103,14 +111,14 @@ impl NewerReleaseSearch<'_> {
         }
     }
 
-    async fn find_newest(&self, listed: &BTreeSet<Tag>) -> Result<Option<(Tag, GatheredImage)>, Error> {
+    async fn find_newest(&self, listed: &BTreeSet<Tag>) -> Result<Option<(Tag, Box<RivalRelease>)>, Error> {
         let Self { approval, tag, scope, .. } = *self;
         let context = &self.promotion.step_context();
         // Whether each image that was read is unapproved.
         let mut is_unapproved_by_digest: BTreeMap<Digest, bool> = self
             .current_digest
             .into_iter()
-            .chain([approval.digest()])
+            .chain(approval.other_versions().is_empty().then(|| approval.digest()))
             .map(|digest| (digest, false))
             .collect();
         let (mut best, mut newest) = (approval.clone(), None);
@@ -122,12 +130,14 @@ impl NewerReleaseSearch<'_> {
                 RivalImage::Irrelevant => continue,
                 RivalImage::Unapproved => unapproved.push(rival),
                 RivalImage::Release(release) => {
-                    let (release, gathered) = *release;
                     release_count += 1;
-                    if release.is_newer_than(&best, tag) {
-                        rivals =
-                            release.possibly_newer_tags(tag, &rivals.into_iter().collect(), scope).into();
-                        (best, newest) = (release, Some((rival, gathered)));
+                    if release.approval.is_newer_than(&best, tag) {
+                        rivals = release
+                            .approval
+                            .possibly_newer_tags(tag, &rivals.into_iter().collect(), scope)
+                            .into();
+                        best = release.approval.clone();
+                        newest = Some((rival, release));
                     }
                 }
             }
@@ -165,16 +175,22 @@ impl NewerReleaseSearch<'_> {
             if let Some(is_unapproved) = is_unapproved_by_digest.get(&digest) {
                 return Ok(if *is_unapproved { RivalImage::Unapproved } else { RivalImage::Irrelevant });
             }
-            let JudgedImage { gathered, verdict, .. } = context
-                .fetch_and_judge(repository.into(), image, &ReleaseExpectations::for_tagged_release(tag))
-                .await?;
+
+            let expected = ReleaseExpectations::for_tagged_release(tag);
+            let JudgedImage { mut gathered, .. } =
+                context.fetch_and_judge(repository.into(), image, &expected).await?;
+            self.promotion.read_version_tags(&gathered).await?.add_to(&mut gathered.candidate);
+            let verdict = context.decide(&gathered, &expected);
+
             let is_withdrawn =
                 matches!(CurrentTagTarget::from_verdict(&verdict, tag), CurrentTagTarget::Withdrawn { .. });
             // Anyone can push a tag: a release is in the logs that the policy names.
             let source = RegistryLogSource { context, logs: &RunLogCache::default() };
             let image =
                 match check_release_logs(&source, context.policy, None, verdict).await?.verdict.outcome {
-                    VerdictOutcome::Met(approval) => RivalImage::Release(Box::new((approval, gathered))),
+                    VerdictOutcome::Met(approval) => {
+                        RivalImage::Release(Box::new(RivalRelease { approval, gathered }))
+                    }
                     _ if is_withdrawn => RivalImage::Irrelevant,
                     _ => RivalImage::Unapproved,
                 };
@@ -195,14 +211,12 @@ impl NewerReleaseSearch<'_> {
 
     /// Judges the newest release for the tag. The quorum that the caller requires, and `max_age`, apply to every tag that
     /// moves.
-    fn approve_for_tag(
-        &self,
-        found_by: Tag,
-        GatheredImage { candidate, evidence, .. }: GatheredImage,
-    ) -> Result<NewerRelease, Error> {
+    fn approve_for_tag(&self, found_by: Tag, rival: RivalRelease) -> Result<NewerRelease, Error> {
         let Self { promotion, tag, .. } = *self;
+        let GatheredImage { candidate, evidence, .. } = rival.gathered;
+        let commit = Some(rival.approval.commit().clone());
         let purpose = VerdictPurpose::Promote(vec![tag.clone()]);
-        let expected = ReleaseExpectations { commit: None, purpose, ..promotion.expected.clone() };
+        let expected = ReleaseExpectations { commit, purpose, ..promotion.expected.clone() };
         let verdict = decide(promotion.context.policy, &candidate, &evidence, clock::now(), &expected);
         if let Some(approval) = verdict.approval().filter(|newer| newer.is_newer_than(self.approval, tag)) {
             let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate });
@@ -210,7 +224,7 @@ impl NewerReleaseSearch<'_> {
         }
         let why = Some(describe_refusal(&verdict)).filter(|why| !why.is_empty());
         Err(Error::undecided(format!("`{found_by}` is the newest valid release, and `{tag}` could not move to it"))
-            .caused_by(why.unwrap_or_else(|| "only an older commit of its image has enough votes".to_owned()))
+            .caused_by(why.unwrap_or_else(|| "too few votes state its version".to_owned()))
             .hint(format!(
                 "`quorate promote {} --tag {tag}` with the same options shows what it lacks; then run this command again",
                 verdict.repository.at_tag(found_by)

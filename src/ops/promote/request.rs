@@ -7,7 +7,8 @@ use std::time::Duration;
 use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::interrupt::Interrupt;
-use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
+use crate::oci::image_name::ImageName;
+use crate::oci::{Digest, Reference, Repository, Tag};
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::PromotionRecordSigner;
 use crate::policy::moves::ExpectedTagTarget;
@@ -23,6 +24,8 @@ pub(super) type ProgressCallback<'a> = &'a (dyn Fn(&str) + Sync);
 pub(crate) struct PromoteRequest<'a> {
     /// The image; a tag is resolved once.
     pub(crate) image: Reference,
+    /// The tag of an image that is named `IMAGE:TAG@DIGEST`.
+    pub(crate) pinned_tag: Option<Tag>,
     /// Repositories in which votes are read, in addition to the image's repository.
     pub(crate) evidence_from: Vec<Repository>,
     /// The repository to copy the release to and to tag it in, if it is not the image's repository.
@@ -79,11 +82,12 @@ impl PromoteRequest<'_> {
     }
 
     pub(super) fn commit_hints(&self) -> CommitHints {
-        let candidate_tag = match &self.image.target {
-            TagOrDigest::Tag(tag) => Some(tag.clone()),
-            TagOrDigest::Digest(_) => None,
-        };
-        CommitHints { candidate_tag, checked_out_commit: self.checked_out_commit.clone() }
+        let image = ImageName { reference: self.image.clone(), pinned_tag: self.pinned_tag.clone() };
+        CommitHints {
+            checked_out_commit: self.checked_out_commit.clone(),
+            waits_for_votes: self.wait.is_some(),
+            ..CommitHints::for_image(&image)
+        }
     }
 
     /// The tags of the request, and how each may move.

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use super::current_tags::CurrentTags;
 use super::judge::JudgedRelease;
 use super::newer_release::{NewerRelease, NewerReleaseSearch, RepositoryTagList};
-use super::tag_writes::{TagWrite, TagWriteOutcome, TagWriter, tag_write_interrupted_error};
+use super::tag_write::TagWrite;
+use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_platform_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::error::Error;
@@ -18,8 +19,8 @@ use crate::ops::anchor::ensure_release_logged;
 use crate::ops::record::sign_and_attach_record;
 use crate::ops::withdraw::find_tags_on_withdrawn_images;
 use crate::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
-use crate::policy::{TagKind, TagSearchScope};
-use crate::report::promote::PromoteReport;
+use crate::policy::{Refusal, TagKind, TagSearchScope};
+use crate::report::promote::{PromoteReport, PromotionRecordOutcome};
 
 /// A release whose tags have a plan that no rule forbids.
 pub(super) struct PlannedPromotion(PromotionState);
@@ -53,7 +54,7 @@ impl TagWritePlan {
             match search {
                 Ok(None) => results.extend([(tag, NewerReleaseResult::NoNewerRelease)]),
                 Ok(Some(newer)) => {
-                    newer_images.insert(newer.tag.clone(), newer.image);
+                    newer_images.insert(tag.clone(), newer.image);
                     results.insert(tag, NewerReleaseResult::NewerRelease(newer.tag));
                 }
                 Err(error) => failed_search = failed_search.or(Some(error)),
@@ -61,7 +62,12 @@ impl TagWritePlan {
         }
         let plan = plan_tags(&image.approval, &current, &results, options);
         let writes = tags.tags.into_iter().zip(plan.steps);
-        let writes = writes.map(|(tagged, step)| TagWrite::new(tagged, step, image, &newer_images)).collect();
+        let writes = writes
+            .map(|(tagged, step)| {
+                let newer = newer_images.get(&tagged.current.tag);
+                TagWrite::new(tagged, step, image, newer)
+            })
+            .collect();
         let listed_tags = if let Some(RepositoryTagList::Read(listed_tags)) = tags.tag_list {
             Some(listed_tags)
         } else {
@@ -72,7 +78,7 @@ impl TagWritePlan {
 
     /// The tags in the form of the journal.
     fn journal_entries(&self) -> Vec<Value> {
-        self.writes.iter().map(|write| write.report().to_json()).collect()
+        self.writes.iter().map(|write| write.to_progress_report().to_json()).collect()
     }
 }
 
@@ -112,8 +118,10 @@ impl PromotionRun<'_> {
         journal: &mut Journal,
     ) -> Result<RecordedPromotion, PromotionEarlyEnd> {
         let recorded = async {
-            Box::pin(self.sign_record(&mut state.release, journal)).await?;
-            Box::pin(self.add_to_release_logs(&mut state)).await
+            let promoted = state.release.image.clone();
+            state.release.report.record = Box::pin(self.sign_record(&promoted, journal)).await?;
+            Box::pin(self.add_to_release_logs(&mut state)).await?;
+            Box::pin(self.record_newer_releases(&state.plan, journal)).await
         };
         let recorded = recorded.await;
         state.continue_after(recorded).map(RecordedPromotion)
@@ -143,34 +151,59 @@ impl PromotionRun<'_> {
         state.continue_after(confirmed).map(ConfirmedPromotion)
     }
 
-    /// Completes the report, and removes the tags of `--untag` after a success.
+    /// Completes the report, and removes the tags of `--untag` after a success. The release is complete, so an
+    /// interrupt only ends this clean-up.
     pub(super) async fn finish_report(&self, ConfirmedPromotion(state): ConfirmedPromotion) -> PromoteReport {
-        let (image, interrupt) = (state.release.image.clone(), self.request.interrupt);
+        let image = state.release.image.clone();
         let tags_on_withdrawn_release = self.find_tags_of_withdrawn_images(&state.plan).await;
         let mut report = PromoteReport { tags_on_withdrawn_release, ..state.into_report(None) };
-        if report.outcome().is_success() && !interrupt.is_interrupted() {
+        if report.outcome().is_success() {
             remove_platform_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
                 .await;
-        }
-        if interrupt.is_interrupted() && report.unfinished.is_none() {
-            report.unfinished = Some(tag_write_interrupted_error());
         }
         report
     }
 
-    async fn sign_record(&self, release: &mut JudgedRelease, journal: &mut Journal) -> Result<(), Error> {
-        let Some(recording) = self.request.record_signer else { return Ok(()) };
-        let (context, ApprovedImage { approval, candidate }) = (self.step_context(), &*release.image);
+    /// With `--record`: signs and attaches the record of an image.
+    async fn sign_record(
+        &self,
+        image: &ApprovedImage,
+        journal: &mut Journal,
+    ) -> Result<Option<PromotionRecordOutcome>, Error> {
+        let Some(recording) = self.request.record_signer else { return Ok(None) };
         recording.signing.service.restart_time_limit(self.request.step_timeout);
-        let dry_run = self.request.dry_run;
-        let signed =
-            sign_and_attach_record(&context, approval, candidate, recording, dry_run, self.progress).await?;
-        let entry = signed.to_json();
-        release.report.record = Some(signed);
-        journal.append_step("recorded", entry)
+
+        let ApprovedImage { approval, candidate } = image;
+        let context = self.step_context();
+        let signed = sign_and_attach_record(
+            &context,
+            approval,
+            candidate,
+            recording,
+            self.request.dry_run,
+            self.progress,
+        )
+        .await?;
+        journal.append_step("recorded", signed.to_json())?;
+        Ok(Some(signed))
     }
 
-    /// Adds an entry for each commit that gives the image a tag.
+    /// A newer release that gets a tag needs its record, too. Otherwise tools that check records would refuse the tag.
+    async fn record_newer_releases(&self, plan: &TagWritePlan, journal: &mut Journal) -> Result<(), Error> {
+        if plan.is_refused {
+            return Ok(());
+        }
+
+        let mut recorded = BTreeSet::new();
+        for image in plan.writes.iter().filter_map(TagWrite::newer_target) {
+            if recorded.insert((image.approval.digest(), image.approval.quorum())) {
+                self.sign_record(image, journal).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds an entry for each release that the promotion names.
     ///
     /// Promotions wait for each other at a release log, so the tags are planned again afterwards.
     async fn add_to_release_logs(
@@ -256,15 +289,18 @@ impl PromotionRun<'_> {
         newer: &NewerRelease,
         journal: &mut Journal,
     ) -> Result<Option<Digest>, Error> {
+        Box::pin(self.sign_record(&newer.image, journal)).await?;
+
         let tags = self.read_tagged_images(newer.image.manifest(), &[(tag.clone(), TagKind::Newest)]).await?;
         let tags = CurrentTags { tags, tag_list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
         let mut plan = TagWritePlan::new(&newer.image, tags, &TagMoveOptions::default());
         let result = self.tag_writer().write_due_tags(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;
-        let Some(report) = plan.writes.pop().map(|write| write.into_report(false)) else { return Ok(None) };
-        match report.refusal.filter(|(reason, _)| !reason.only_skips_tag()) {
-            None => Ok(report.after),
-            Some((reason, detail)) => {
+
+        let Some(write) = plan.writes.pop() else { return Ok(None) };
+        match write.refusal() {
+            None => Ok(write.current_digest()),
+            Some(Refusal { reason, detail }) => {
                 let why = format!("`{}` is a newer release, and `{tag}` could not move to it", newer.tag);
                 Err(Error::undecided(why)
                     .caused_by(format!("{detail} ({reason})"))

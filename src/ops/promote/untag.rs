@@ -21,7 +21,10 @@ pub(super) async fn remove_platform_tags(
     let removals =
         request.untag.iter().map(|tag| remove_platform_tag(registry, tag, release, request.dry_run));
     let removals = request.interrupt.run_with_grace_period(Duration::ZERO, join_all(removals)).await;
-    for (tag, removal) in request.untag.iter().zip(removals.unwrap_or_default()) {
+    let interrupted =
+        || request.untag.iter().map(|_| Ok(TagRemoval::Kept("the run was interrupted".to_owned()))).collect();
+
+    for (tag, removal) in request.untag.iter().zip(removals.unwrap_or_else(interrupted)) {
         match removal {
             Ok(removal) => report.untagged.push(UntagReport { tag: tag.tag().clone(), removal }),
             Err(error) => report.unfinished = Some(error),

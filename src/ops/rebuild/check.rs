@@ -49,7 +49,7 @@ pub(crate) struct CheckoutCheck<'a> {
 
 impl CheckoutCheck<'_> {
     pub(crate) async fn run(&self) -> Result<CheckReport, Error> {
-        self.machine.check(self.builds, self.progress).await?;
+        self.machine.check(self.progress).await?;
         let folders = [1, 2].map(|number| BuildFolder::new(self.builds, "last", number));
         self.machine.remove_folder(&self.builds.join("last")).await?;
         let interval = tokio::time::sleep(BUILD_INTERVAL);

@@ -14,6 +14,7 @@ use crate::oci::{Digest, NixSystem, Reference, Tag};
 use crate::ops::attest::fetch_platform_manifest;
 use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::policy::AgreementLevel;
+use crate::policy::Glob;
 use crate::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
 };
@@ -62,7 +63,7 @@ impl RebuildRun<'_> {
         let rules =
             self.context.as_ref().map(|context| context.policy.rules_for_repository(&project.repository));
         let is_allowed = |GitRef { name, .. }: &&GitRef| {
-            self.scope.includes_ref(name)
+            project.includes_ref(name)
                 && rules.as_ref().is_none_or(|rules| rules.iter().any(|rule| rule_allows_ref(rule, name)))
         };
         mirror.refs.iter().filter(is_allowed).collect()
@@ -77,7 +78,15 @@ impl RebuildRun<'_> {
     ) -> Vec<&'m GitRef> {
         let mut refs = self.allowed_refs(project, mirror);
         if refs.is_empty() {
-            (self.progress)("warning: no branch or tag matches both `--ref` and `refs` of the policy");
+            let patterns: Vec<&str> = project.refs.iter().map(Glob::as_str).collect();
+            let read_as = if patterns.is_empty() {
+                String::new()
+            } else {
+                format!("; `--ref` means {}", patterns.join(", "))
+            };
+            (self.progress)(&format!(
+                "warning: no branch or tag matches both `--ref` and `refs` of the policy{read_as}"
+            ));
         }
         let tag_time =
             |git_ref: &GitRef| new_tags.get(&git_ref.name).map_or(git_ref.created, |seen| seen.as_second());

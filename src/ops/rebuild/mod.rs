@@ -27,7 +27,7 @@ use crate::rebuild::mirror::GitMirror;
 use crate::rebuild::output::force_remove_folder;
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
-use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, short_ref_name};
+use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus};
 pub(crate) use vote::{SignVoteCallback, VoterSettings};
 
 /// A build that no run has needed for this long is removed, with its images.
@@ -42,6 +42,8 @@ pub(crate) struct RebuildProject {
     pub(crate) url: String,
     /// The name of the git repository in votes.
     pub(crate) source_uri: Option<String>,
+    /// The full patterns of `--ref`. Empty: all branches and tags that the policy allows.
+    pub(crate) refs: Vec<Glob>,
 }
 
 /// The part of the work that this machine does.
@@ -49,8 +51,6 @@ pub(crate) struct RebuildScope {
     pub(crate) projects: Vec<RebuildProject>,
     pub(crate) systems: Vec<NixSystem>,
     pub(crate) target: Option<String>,
-    /// Patterns for branches and tags. Empty: all that the policy allows.
-    pub(crate) refs: Vec<Glob>,
     /// The age of the oldest tag.
     pub(crate) max_tag_age: SignedDuration,
     /// The most tags, and the most branches, of one project.
@@ -61,15 +61,10 @@ pub(crate) struct RebuildScope {
     pub(crate) commit_length: usize,
 }
 
-impl RebuildScope {
-    /// Whether `--ref` allows a branch or tag. A branch can have a name such as `refs/tags/v1`, so a pattern that begins
-    /// with `refs/` is never compared with a short name.
+impl RebuildProject {
+    /// Whether `--ref` allows a branch or tag.
     fn includes_ref(&self, name: &str) -> bool {
-        let matches = |pattern: &Glob| {
-            pattern.matches(name)
-                || !pattern.as_str().starts_with("refs/") && pattern.matches(short_ref_name(name))
-        };
-        self.refs.is_empty() || self.refs.iter().any(matches)
+        self.refs.is_empty() || self.refs.iter().any(|pattern| pattern.matches(name))
     }
 }
 
@@ -132,7 +127,7 @@ impl RebuildRun<'_> {
         folder: &mut StateFolder,
     ) -> Result<(RebuildReport, Vec<RebuildJob>), Error> {
         if let Some(machine) = &self.machine {
-            machine.check(&self.builds_folder, self.progress).await?;
+            machine.check(self.progress).await?;
         }
         self.forget_old_builds(folder).await?;
         self.note_unbuilt_systems();
@@ -182,7 +177,7 @@ impl RebuildRun<'_> {
         let project_jobs = jobs
             .iter()
             .filter(|job| job.repository == project.repository && job.source_uri == project.source_uri)
-            .filter(|job| self.scope.includes_ref(&job.git_ref));
+            .filter(|job| project.includes_ref(&job.git_ref));
         Ok(project_jobs.cloned().map(RebuildTask::Run).collect())
     }
 

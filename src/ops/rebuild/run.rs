@@ -163,10 +163,18 @@ impl RebuildRun<'_> {
             conditions: BuildConditions::Usual,
         };
         let built = async {
-            if must_build {
-                machine.build(&order, &folder, self.progress).await?;
-            }
+            let missing =
+                if must_build { Some(machine.build(&order, &folder, self.progress).await?) } else { None };
             let result = folder.read_result(&self.step_registry(), job.system).await?;
+
+            // Such a result is neither stored nor handed over, so it never becomes a dissent.
+            let is_expected =
+                matches!(result, BuildResult::Image(content) if job.is_expected_result(content));
+            if !is_expected
+                && let Some(error) = missing.and_then(|missing| missing.explain("the image differs"))
+            {
+                return Err(error);
+            }
             folder.mark_complete().map(|()| result)
         };
         let result = built.await.inspect_err(|error| {

@@ -27,26 +27,48 @@ pub(super) struct WorkingTree {
     pub(super) own_copy: Option<PathBuf>,
 }
 
+/// Why submodules of a checkout stay empty.
+#[derive(Default)]
+pub(crate) struct MissingSubmodules(Vec<Error>);
+
+impl MissingSubmodules {
+    /// The error for a `problem` of a build, if a missing submodule may have caused it.
+    pub(crate) fn explain(&self, problem: &str) -> Option<Error> {
+        let cause = self.0.first()?;
+        let hint = cause.hint_text().unwrap_or("let this builder fetch the submodule");
+        Some(
+            Error::undecided(format!("{problem}, and the checkout lacks a submodule"))
+                .caused_by(cause.to_string_with_causes())
+                .hint(hint),
+        )
+    }
+}
+
 /// The settings with which one checkout is completed.
 pub(super) struct CheckoutCompletion<'a> {
     /// The hosts of the source, and those of `--git-host`.
     pub(super) hosts: Vec<GitHost>,
     /// The folder for one bare repository at a time.
     pub(super) staging: PathBuf,
+    /// Whether a submodule that cannot be fetched is an error, instead of a warning.
+    pub(super) needs_all_submodules: bool,
     pub(super) progress: &'a dyn Fn(&str),
 }
 
 impl CheckoutCompletion<'_> {
-    /// Fails if a submodule or an LFS file cannot be fetched.
-    pub(super) async fn complete(&self, project: WorkingTree) -> Result<(), Error> {
-        let (root, mut trees) = (project.folder.clone(), vec![project]);
+    /// Fails if an LFS file or a needed submodule cannot be fetched.
+    pub(super) async fn complete(&self, project: WorkingTree) -> Result<MissingSubmodules, Error> {
+        let root = project.folder.clone();
+        let mut missing = MissingSubmodules::default();
+        let mut trees = vec![project];
         while let Some(tree) = trees.pop() {
             self.add_lfs_files(&tree).await?;
-            trees.extend(self.add_submodules(&tree).await?);
+            trees.extend(self.add_submodules(&tree, &mut missing).await?);
         }
         // A default ACL or a set-group-ID folder overrides the umask.
         run_for_text(command_with_umask("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(root)).await?;
-        force_remove_folder(&self.staging)
+        force_remove_folder(&self.staging)?;
+        Ok(missing)
     }
 
     /// The address that a file of `tree` names for `description`, if this builder may fetch from it.

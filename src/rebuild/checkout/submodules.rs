@@ -1,11 +1,11 @@
 //! Adds the submodules of one working tree, as `git submodule update --init --depth 1` does.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_core::git_address::GitAddress;
 
-use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
+use super::{CheckoutCompletion, MissingSubmodules, WorkingTree, redacted_fetch_error};
 use crate::error::Error;
 use crate::rebuild::git::{
     FETCHED_REFS, find_git_setting, git_command_with_user_settings, isolated_git_command,
@@ -27,7 +27,11 @@ struct Submodule<'a> {
 
 impl CheckoutCompletion<'_> {
     /// Returns the working trees of the submodules.
-    pub(super) async fn add_submodules(&self, tree: &WorkingTree) -> Result<Vec<WorkingTree>, Error> {
+    pub(super) async fn add_submodules(
+        &self,
+        tree: &WorkingTree,
+        missing: &mut MissingSubmodules,
+    ) -> Result<Vec<WorkingTree>, Error> {
         let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
         let entries = read_nul_separated_output(
             isolated_git_command_in(&tree.folder).args(["ls-files", "--stage", "-z"]),
@@ -42,32 +46,47 @@ impl CheckoutCompletion<'_> {
         for (fields, path) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
             let description = format!("the submodule `{}{path}`", tree.prefix);
             let commit = fields.split(' ').nth(1).unwrap_or_default();
-            let submodule = Submodule::find(&settings, path, commit).ok_or_else(|| {
-                Error::invalid_request(format!("{description} has no URL in `.gitmodules`"))
-                    .hint("the project must add the URL, or remove the entry with `git rm --cached`")
-            })?;
-            if find_git_setting(&settings, &format!("{}.update", submodule.section)) == Some("none") {
+            let submodule = Submodule::find(&settings, path, commit);
+            let update = submodule
+                .as_ref()
+                .and_then(|found| find_git_setting(&settings, &format!("{}.update", found.section)));
+            if update == Some("none") {
                 (self.progress)(&format!(
                     "note: {description} stays empty, because `.gitmodules` sets `update = none`"
                 ));
-            } else {
-                added.push(self.add_submodule(tree, &submodule, &description).await?);
+                continue;
+            }
+
+            match self.fetch_submodule(tree, submodule, &description).await {
+                Ok(submodule) => added.push(self.check_out_submodule(tree, &submodule, &description).await?),
+                Err(error) if self.needs_all_submodules => return Err(error),
+                Err(error) => {
+                    let hint = error.hint_text().unwrap_or_default();
+                    (self.progress)(&format!(
+                        "warning: {error}; the build continues without it\nhint: {hint}"
+                    ));
+                    missing.0.push(error);
+                }
             }
         }
         Ok(added)
     }
 
-    async fn add_submodule(
+    /// Fetches the commit of a submodule into the bare repository.
+    async fn fetch_submodule<'s>(
         &self,
         parent: &WorkingTree,
-        submodule: &Submodule<'_>,
+        submodule: Option<Submodule<'s>>,
         description: &str,
-    ) -> Result<WorkingTree, Error> {
-        let Submodule { path, url, commit, .. } = *submodule;
+    ) -> Result<Submodule<'s>, Error> {
+        let submodule = submodule.ok_or_else(|| {
+            Error::invalid_request(format!("{description} has no URL in `.gitmodules`"))
+                .hint("the project must add the URL, or remove the entry with `git rm --cached`")
+        })?;
+
+        let Submodule { url, commit, .. } = submodule;
         let staging = self.reset_staging().await?;
-        let own_copy =
-            parent.own_copy.as_ref().map(|own| own.join(path)).filter(|own| own.join(".git").exists());
-        let is_copied = match &own_copy {
+        let is_copied = match submodule.find_own_copy(parent) {
             Some(own) => fetch_commit(staging, own.as_os_str(), commit, true).await.is_ok(),
             None => false,
         };
@@ -80,8 +99,18 @@ impl CheckoutCompletion<'_> {
             )
             .await?;
         }
+        Ok(submodule)
+    }
+
+    async fn check_out_submodule(
+        &self,
+        parent: &WorkingTree,
+        submodule: &Submodule<'_>,
+        description: &str,
+    ) -> Result<WorkingTree, Error> {
+        let Submodule { path, url, commit, .. } = *submodule;
         submodule
-            .check_out(&parent.folder, staging)
+            .check_out(&parent.folder, &self.staging)
             .await
             .map_err(|error| Error::undecided(format!("cannot check out {description}")).caused_by(error))?;
         Ok(WorkingTree {
@@ -89,7 +118,7 @@ impl CheckoutCompletion<'_> {
             prefix: format!("{}{path}/", parent.prefix),
             commit: commit.to_owned(),
             origin: parent.origin.as_ref().map_or_else(|_| url.parse(), |origin| origin.resolve(url)),
-            own_copy,
+            own_copy: submodule.find_own_copy(parent),
         })
     }
 }
@@ -100,6 +129,11 @@ impl<'a> Submodule<'a> {
             settings.iter().rev().filter(|(key, value)| key.starts_with("submodule.") && value == path);
         let section = with_path.find_map(|(key, _)| key.strip_suffix(".path"))?;
         Some(Self { section, path, url: find_git_setting(settings, &format!("{section}.url"))?, commit })
+    }
+
+    /// The user's own working tree of the submodule.
+    fn find_own_copy(&self, parent: &WorkingTree) -> Option<PathBuf> {
+        parent.own_copy.as_ref().map(|own| own.join(self.path)).filter(|own| own.join(".git").exists())
     }
 
     /// Clones the submodule from `staging`. Without `--init`, git uses no URL of `.gitmodules`.

@@ -3,6 +3,7 @@
 mod json;
 mod notes;
 mod render;
+mod unapproved_image;
 
 use jiff::Timestamp;
 use serde_json::Value;
@@ -13,6 +14,7 @@ pub use self::json::render_promote_json;
 use self::json::{to_record_json, to_tag_json};
 pub use self::notes::RELEASE_LINE_RULES_HINT;
 pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
+pub(crate) use self::unapproved_image::UnapprovedImage;
 use super::anchor::LoggedReleaseReport;
 use super::attachments::{self, AttachmentResult};
 use super::attest::AttachedBundleReport;
@@ -80,6 +82,8 @@ pub struct TagReport {
     pub refusal: Option<(Reason, String)>,
     /// Whether the tag moved from a withdrawn release to a newer release than this one.
     pub(crate) has_left_withdrawn_release: bool,
+    /// The image that the tag named before, if the policy does not approve it.
+    pub(crate) unapproved_before: Option<UnapprovedImage>,
 }
 
 /// What was copied from another repository. Content that was already there is not counted.

@@ -20,12 +20,7 @@ impl PromoteReport {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
         let mut notes = self.remarks.clone();
         notes.extend(attachments::describe_skipped_attachments(&self.attachments));
-        for version in approval.pending_versions() {
-            notes.push(format!(
-                "{version} has the same image, but no quorum, so it got no tag; to wait for its votes, add \
-                 `--wait` and `--expect-commit`"
-            ));
-        }
+        notes.extend(self.describe_left_releases());
         if let Some(line) = approval.suggest_git_tags_setting() {
             notes.push(format!(
                 "the policy reads no version from the git tag of the votes; if the tag is for this image, add: {line}"

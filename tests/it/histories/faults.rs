@@ -51,6 +51,7 @@ pub enum Requests {
     Votes,
     Writes,
     Origin,
+    Mirror,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -76,6 +77,10 @@ impl Fault {
         matches!(self, Self::Failure { failure, .. } if failure != Failure::Denied)
     }
 
+    pub fn only_affects_mirror(self) -> bool {
+        matches!(self, Self::Failure { trigger, .. } if trigger.requests == Requests::Mirror)
+    }
+
     /// Whether the command gets no answer at all.
     pub fn is_total_outage(self) -> bool {
         self.is_outage() && Failure::ALL.map(Self::lasting).contains(&self)
@@ -96,6 +101,7 @@ impl Requests {
         self == Self::All
             || self == class
             || self == Self::Origin && repository == RepositoryRole::Origin.path()
+            || self == Self::Mirror && repository == RepositoryRole::Mirror.path()
     }
 }
 

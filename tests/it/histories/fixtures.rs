@@ -14,7 +14,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use tempfile::TempDir;
 
-use super::steps::{BUILDERS, Content, DISSENT_CONTENT, PLATFORMS, Platform};
+use super::steps::{BUILDERS, Content, DISSENT_CONTENT, PLATFORMS, Platform, SOURCE};
 
 pub struct Fixtures {
     program: PathBuf,
@@ -25,12 +25,22 @@ pub struct Fixtures {
     images: BTreeMap<(Content, Platform), (Image, String)>,
     keys: BTreeMap<&'static str, EcdsaKeyPair>,
     pub tsa: Tsa,
+    /// The `[[image]]` rule that `init` writes, from the line after its `quorum`.
+    pub rule_of_init: String,
 }
 
 impl Fixtures {
     pub fn new(program: PathBuf) -> Self {
         let (folder, images, keys) = (tempfile::tempdir().unwrap(), BTreeMap::new(), BTreeMap::new());
-        let mut fixtures = Self { program, variables: Vec::new(), folder, images, keys, tsa: Tsa::start() };
+        let mut fixtures = Self {
+            program,
+            variables: Vec::new(),
+            folder,
+            images,
+            keys,
+            tsa: Tsa::start(),
+            rule_of_init: String::new(),
+        };
         for content in 'A'..=DISSENT_CONTENT {
             for platform in PLATFORMS {
                 fixtures.add_image(content, platform);
@@ -40,7 +50,25 @@ impl Fixtures {
             fixtures.add_key(signer);
         }
         fixtures.run(&["webhook", "certificate", "webhook"]);
+        fixtures.rule_of_init = fixtures.run_init();
         fixtures
+    }
+
+    fn run_init(&self) -> String {
+        let checkout = self.folder.path().join("checkout");
+        fs::create_dir(&checkout).unwrap();
+        fs::write(checkout.join("Dockerfile"), "FROM scratch\n").unwrap();
+        for arguments in [&["init", "--quiet"][..], &["remote", "add", "origin", SOURCE]] {
+            ProgramOutput::from_command(Command::new("git").args(arguments).current_dir(&checkout)).exits(0);
+        }
+
+        let mut init = self.command(self.folder.path());
+        init.arg("init").current_dir(&checkout).env("PATH", std::env::var_os("PATH").unwrap());
+        ProgramOutput::from_command(&mut init).exits(0);
+
+        let policy = fs::read_to_string(checkout.join("quorate.toml")).unwrap();
+        let lines = policy.lines().skip_while(|line| !line.starts_with("quorum")).skip(1);
+        lines.take_while(|line| *line != "[[builder]]").collect::<Vec<_>>().join("\n")
     }
 
     fn add_image(&mut self, content: Content, platform: Platform) {

@@ -89,17 +89,31 @@ impl<'a> Project<'a> {
         place: RepositoryRole,
         policy: &Policy,
     ) -> std::fmt::Result {
-        let Setup { tag_rules, quorum, platforms, .. } = policy.setup;
+        let Setup { tag_rules, quorum, platforms, required_platforms, has_second_name, .. } = policy.setup;
         let platforms: Vec<String> =
             platforms.iter().map(|(architecture, _)| format!("linux/{architecture}")).collect();
         writeln!(text, "[[image]]\nrepository = {:?}", self.repository(place))?;
-        writeln!(text, "platforms = {platforms:?}\nquorum = {quorum}")?;
-        if place == RepositoryRole::Mirror {
+        let (required, optional) = platforms.split_at(required_platforms.min(platforms.len()));
+        writeln!(text, "platforms = {required:?}\noptional = {optional:?}")?;
+        if tag_rules == TagRules::Environments {
+            writeln!(text, "environments = {{ staging = 1, production = {quorum} }}")?;
+        } else {
+            writeln!(text, "quorum = {quorum}")?;
+        }
+        if has_second_name {
+            writeln!(text, "names = {:?}", RepositoryRole::ALL.map(|place| self.repository(place)))?;
+        } else if place == RepositoryRole::Mirror {
             writeln!(text, "names = [{:?}]", self.repository(RepositoryRole::Origin))?;
+        }
+        if tag_rules == TagRules::Init {
+            writeln!(text, "{}", self.fixtures.rule_of_init)?;
         }
         for (name, rule, refs) in list_tag_rules(tag_rules) {
             writeln!(text, "[[image.tag]]\nname = {name:?}\nrule = {rule:?}")?;
             refs.iter().try_for_each(|refs| writeln!(text, "refs = [{refs:?}]"))?;
+            if name == "staging" {
+                writeln!(text, "environment = {name:?}")?;
+            }
         }
         for withdrawal in &policy.withdrawals {
             writeln!(text, "[[image.withdrawn]]\nconfigs = {:?}\nreason = \"a test\"", withdrawal.configs)?;
@@ -137,8 +151,9 @@ fn list_tag_rules(rules: TagRules) -> Vec<(&'static str, &'static str, Option<&'
     let versions =
         [("{version}", "immutable", None), ("{major}.{minor}", "newest", None), ("{major}", "newest", None)];
     let others: &[_] = match rules {
-        TagRules::Default => return Vec::new(),
-        TagRules::Init => &[("latest", "newest", Some("refs/tags/v*"))],
+        TagRules::Default | TagRules::Init => return Vec::new(),
+        TagRules::Environments => &[("latest", "newest", None), ("staging", "forward", None)],
+        TagRules::OnlyGitTags => &[("latest", "newest", Some("refs/tags/v*"))],
         TagRules::WithEdge => &[("latest", "newest", None), ("edge", "forward", Some("refs/heads/main"))],
     };
     [&versions, others].concat()

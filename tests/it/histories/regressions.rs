@@ -8,13 +8,13 @@ use super::model::TagRules;
 use super::player::play_history;
 use super::promises::Promise;
 use super::steps::{
-    Action, BUILDERS, Build, Checker, Content, History, PLATFORMS, PromoteOption, Promotion, PushMethod,
-    RegistryEdit, RepositoryRole, Setup, Step, Tool,
+    Action, BUILDERS, Build, Checker, Content, History, PLATFORMS, PolicyEdit, PromoteOption, Promotion,
+    PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
 use quorate_bed::StoreKind;
 
 fn build_of(commit: u64, git_ref: &str, content: Content) -> Build {
-    Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content }
+    Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content, has_optional_platforms: false }
 }
 
 /// A project with the tag rules of `init`, in which one builder is enough.
@@ -23,6 +23,9 @@ fn simple_setup() -> Setup {
         tag_rules: TagRules::Init,
         quorum: 1,
         platforms: &PLATFORMS[..1],
+        required_platforms: 1,
+        has_commit_time: false,
+        has_second_name: false,
         registry: StoreKind::WithReferrers,
         has_release_log: false,
         needs_transparency: false,
@@ -68,8 +71,14 @@ fn each_commit_that_gives_a_tag_is_logged() {
     let false_vote = vote_by(2, build_of(0, "refs/tags/v9.9.9", 'A'));
     let steps = [(release, false_vote), (hotfix, promote_candidate(hotfix))]
         .map(|(build, last)| run_jobs(build, [vote_by(0, build), vote_by(1, build), last]));
+    let mut steps = steps.concat();
+    let both = Promotion {
+        tags: ["1.4.3", "1.5.0", "latest"].map(str::to_owned).into(),
+        ..Promotion::of_candidate(hotfix)
+    };
+    steps.push(Step::new(hotfix, Action::Promote(both)));
     let setup = Setup { quorum: 2, has_release_log: true, ..simple_setup() };
-    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+    assert_keeps_all_promises(&History { setup, steps });
 }
 
 /// `verify` refuses `latest` on an image that the log lacks. So a promotion that leaves the tag there must not succeed.
@@ -113,4 +122,39 @@ fn a_denied_read_of_a_vote_tag_is_no_refusal() {
     steps[2].fault = Some(Fault::LateListing);
     steps[3].fault = Some(Fault::Failure { trigger, failure: Failure::Denied, attempts: usize::MAX });
     assert_keeps_all_promises(&History { setup: simple_setup(), steps });
+}
+
+/// Two versions have the same image, and each has its own index. The first is promoted again, and then both are copied.
+#[test]
+fn an_index_only_gets_the_tags_of_its_own_version() {
+    let builds = [build_of(0, "refs/tags/v1.4.2", 'A'), build_of(1, "refs/tags/v1.5.0", 'A')];
+    let mut steps =
+        builds.map(|build| run_jobs(build, [vote_by(0, build), promote_candidate(build)])).concat();
+    steps.push(Step::new(builds[0], promote_candidate(builds[0])));
+    for build in builds {
+        let source = build.git_ref.version().unwrap().to_string();
+        let copy = Promotion { source, target: RepositoryRole::Mirror, ..Promotion::of_candidate(build) };
+        steps.push(Step::new(build, Action::Promote(copy)));
+    }
+
+    assert_keeps_all_promises(&History { setup: Setup { has_commit_time: true, ..simple_setup() }, steps });
+}
+
+/// After a withdrawal, tags of two environments move to one newer release, which also needs its record.
+#[test]
+fn each_tag_moves_to_a_newer_release_with_its_own_approval() {
+    let builds = [
+        build_of(0, "refs/tags/v1.4.2", 'A'),
+        build_of(1, "refs/tags/v1.5.0", 'B'),
+        build_of(2, "refs/tags/v2.0.0", 'C'),
+    ];
+    let mut steps = builds
+        .map(|build| run_jobs(build, [vote_by(0, build), vote_by(1, build), promote_candidate(build)]))
+        .concat();
+    let oldest = Promotion { options: [PromoteOption::Record].into(), ..Promotion::of_candidate(builds[0]) };
+    steps.push(Step::new(builds[2], Action::EditPolicy(PolicyEdit::WithdrawImage)));
+    steps.push(Step::new(builds[0], Action::Promote(oldest)));
+
+    let setup = Setup { tag_rules: TagRules::Environments, quorum: 2, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps });
 }

@@ -10,6 +10,10 @@ use super::model::TagRules;
 
 pub const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
 
+/// The source and the target of all votes.
+pub const SOURCE: &str = "https://codeberg.org/acme/app";
+pub const TARGET: &str = "app";
+
 /// An architecture and its Nix system.
 pub type Platform = (&'static str, &'static str);
 pub const PLATFORMS: [Platform; 2] = [quorate_support::AMD64, quorate_support::ARM64];
@@ -27,10 +31,17 @@ pub struct History {
 
 /// The settings that stay the same during a history.
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub struct Setup {
     pub tag_rules: TagRules,
     pub quorum: usize,
     pub platforms: &'static [Platform],
+    /// How many of the platforms each release must have. The others are optional.
+    pub required_platforms: usize,
+    /// Whether each index has the time of its commit.
+    pub has_commit_time: bool,
+    /// Whether the rule of the origin also lists the mirror in `names`.
+    pub has_second_name: bool,
     pub registry: StoreKind,
     pub has_release_log: bool,
     /// Whether votes need a log entry and a timestamp. Otherwise other tools can sign them.
@@ -43,9 +54,18 @@ pub struct Build {
     pub commit: Commit,
     pub git_ref: GitRef,
     pub content: Content,
+    pub has_optional_platforms: bool,
 }
 
 impl Build {
+    pub fn list_platforms(self, setup: Setup) -> &'static [Platform] {
+        if self.has_optional_platforms {
+            setup.platforms
+        } else {
+            &setup.platforms[..setup.required_platforms.min(setup.platforms.len())]
+        }
+    }
+
     pub fn platform_tag(self, (architecture, _): Platform) -> String {
         format!("{}-{architecture}", self.commit.candidate_tag())
     }
@@ -109,6 +129,11 @@ pub enum Action {
         place: RepositoryRole,
         tag: String,
     },
+    /// Ask whether the candidate is approved as `IMAGE:TAG@DIGEST`.
+    CheckPinned {
+        checker: Checker,
+        tag: String,
+    },
     EditPolicy(PolicyEdit),
     EditRegistry(RegistryEdit),
 }
@@ -160,6 +185,10 @@ pub enum PromoteOption {
     AllowRollback,
     /// `--expect-commit`, with the commit of the build.
     ExpectCommit,
+    /// With `--expect-commit`: name the image by its digest.
+    ByDigest,
+    /// Name the image as `TAG@DIGEST`.
+    Pinned,
     Record,
     /// Run the command with `--dry-run` first.
     DryRunFirst,
@@ -192,6 +221,10 @@ pub enum Checker {
     Node,
     /// A new replica of the webhook with the votes that earlier replicas kept, by digest.
     Webhook,
+}
+
+impl Checker {
+    pub const ALL: [Self; 5] = [Self::Verify, Self::Audit, Self::Pack, Self::Node, Self::Webhook];
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

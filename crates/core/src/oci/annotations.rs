@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 use super::Platform;
 use super::platform::PlatformError;
 
+/// The annotation of an index that contains the time of its commit.
+#[doc(hidden)]
+pub const CREATED_ANNOTATION: &str = "org.opencontainers.image.created";
+
 /// The annotations of a new index.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Annotations {

@@ -16,6 +16,8 @@ pub mod digest;
 pub mod handover;
 #[doc(hidden)]
 pub mod hashing;
+#[doc(hidden)]
+pub mod image_name;
 pub mod index;
 pub mod json;
 pub mod layer;

@@ -6,46 +6,44 @@ use std::num::NonZeroU32;
 
 use jiff::Timestamp;
 
-use super::commits::{CommitSet, ReleasePosition};
+use super::release::{Release, ReleasePosition};
 use super::tag::ReleaseOrder;
 use super::tag::{BuildFilter, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule};
 use super::version::{GitTagTemplate, ReleaseVersion};
-use super::vote::VoteGroup;
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
 use crate::oci::{Digest, Repository, Tag};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](super::decide()) creates it.
 ///
-/// An image can have several approved commits. Methods that take a tag consider all of them. The other methods describe
-/// the commit that the verdict reports.
+/// It covers the release that the request means, and no other commit with the same image.
 #[derive(Debug, Clone)]
 pub struct Approval {
     pub(super) repository: Repository,
     pub(super) digest: Digest,
     pub(super) policy_digest: Digest,
     pub(super) required_quorum: RequiredQuorum,
-    pub(super) reported_commit: ReportedCommit,
-    /// All commits that have a quorum. It has no tag rules if only some platforms were judged.
-    pub(super) approved_commits: CommitSet,
-    /// For a promotion: the commits and versions that have votes, but no quorum.
-    pub(super) pending_commits: CommitSet,
+    /// The release that the verdict reports.
+    pub(super) release: Release,
+    /// Further releases that a promotion names, as in `--tag 1.4.2,1.5.0`.
+    pub(super) also_named: Vec<Release>,
+    /// The git ref that the quorum states. If there are several, it is the ref with the highest version.
+    pub(super) git_ref: Option<String>,
+    /// A git tag that the quorum states, but that the policy reads no version from.
+    pub(super) unparsed_git_tag: Option<String>,
+    pub(super) counted_statements: BTreeSet<InputAttestation>,
+    pub(super) other_versions: Vec<OtherVersion>,
 }
 
-/// The approved commit whose votes a verdict shows.
+/// An approved or waiting release of the same images, which an approval does not cover.
+#[doc(hidden)]
 #[derive(Debug, Clone)]
-pub(super) struct ReportedCommit {
-    pub group: VoteGroup,
-    /// Whether the quorum states the sequence, for every platform.
-    pub is_sequence_confirmed: bool,
-    /// The highest version that the quorum states, for every platform.
-    pub version: Option<ReleaseVersion>,
-    /// The git ref that the quorum states. If there are several, it is the ref with the highest version.
-    pub git_ref: Option<String>,
-    /// A git tag that the quorum states, but that the policy reads no version from.
-    pub unparsed_git_tag: Option<String>,
-    /// The statements that were counted.
-    pub counted_statements: BTreeSet<InputAttestation>,
+pub struct OtherVersion {
+    pub version: ReleaseVersion,
+    pub commit: CommitHash,
+    pub is_approved: bool,
+    /// The tags that would have this version in their names.
+    pub tags: Vec<Tag>,
 }
 
 impl Approval {
@@ -66,45 +64,54 @@ impl Approval {
 
     /// The commit that was built.
     pub fn commit(&self) -> &CommitHash {
-        &self.reported_commit.group.commit
+        &self.release.group.commit
     }
 
     /// The release order of the build.
     pub fn sequence(&self) -> u64 {
-        self.reported_commit.group.sequence
+        self.release.group.sequence
     }
 
     /// Whether the quorum confirms the sequence. Provenances state none.
     pub fn is_sequence_confirmed(&self) -> bool {
-        self.reported_commit.is_sequence_confirmed
+        self.release.is_sequence_confirmed
     }
 
     /// The git ref that the quorum states, for every platform. If there are several, it is the one with the
     /// highest version.
     pub fn git_ref(&self) -> Option<&str> {
-        self.reported_commit.git_ref.as_deref()
+        self.git_ref.as_deref()
     }
 
     /// The version of the release: the highest one that the quorum states in its git tags.
     pub fn version(&self) -> Option<&ReleaseVersion> {
-        self.reported_commit.version.as_ref()
+        self.release.version()
     }
 
-    /// The versions of all approved commits.
+    /// The versions that the quorum states.
     pub(crate) fn approved_versions(&self) -> impl Iterator<Item = &ReleaseVersion> {
-        self.approved_commits.commits.iter().flat_map(|commit| &commit.versions)
+        self.release.confirmed.versions.iter()
     }
 
-    /// The versions of this image that have votes, but no quorum.
     #[doc(hidden)]
-    pub fn pending_versions(&self) -> BTreeSet<&ReleaseVersion> {
-        let stated = self.pending_commits.expected_commits().flat_map(|commit| &commit.versions);
-        stated.filter(|version| self.approved_versions().all(|confirmed| confirmed != *version)).collect()
+    pub fn other_versions(&self) -> &[OtherVersion] {
+        &self.other_versions
+    }
+
+    /// The same approval for only some platforms, which permits no tag.
+    pub(super) fn without_tags(mut self) -> Self {
+        self.release.confirmed.by_rule.clear();
+        self.also_named.clear();
+        self
+    }
+
+    fn rule_for_tag(&self, tag: &Tag) -> Option<&TagRule> {
+        Some(&self.release.confirmed.facts_for_tag(tag)?.rule)
     }
 
     /// The requirements of the tags that such a release can have.
     pub fn tag_quorums(&self) -> BTreeSet<&RequiredQuorum> {
-        self.approved_commits.rules.iter().map(|rule| &rule.bar).collect()
+        self.release.confirmed.by_rule.iter().map(|facts| &facts.rule.bar).collect()
     }
 
     /// How many operators had to agree.
@@ -126,22 +133,31 @@ impl Approval {
             time,
             policy: self.policy_digest,
             quorum: self.required_quorum.quorum.get(),
-            inputs: self.reported_commit.counted_statements.clone(),
+            inputs: self.counted_statements.clone(),
         }
     }
 
-    /// Where the image stands among the releases that `tag` accepts.
-    pub(super) fn position_for_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
-        self.approved_commits.position_for_tag(tag)
+    /// The release that gets `tag`. If a promotion names several, it is the best one that the tag accepts.
+    pub(super) fn release_for_tag(&self, tag: &Tag) -> &Release {
+        let releases = self.also_named.iter().chain([&self.release]);
+        let best = releases.max_by_key(|release| {
+            release.confirmed.position_for_tag(tag).ok().map(|position| position.sort_key())
+        });
+        best.unwrap_or(&self.release)
     }
 
-    /// The position of the reported commit, for a tag without a rule.
-    pub(super) fn reported_position(&self, kind: TagKind) -> ReleasePosition<'_> {
+    /// The position of the release among the releases that `tag` accepts.
+    pub(super) fn position_for_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
+        self.release_for_tag(tag).confirmed.position_for_tag(tag)
+    }
+
+    /// The position of the release for a tag without a rule.
+    pub(super) fn position_by_sequence(&self, tag_kind: TagKind) -> ReleasePosition<'_> {
         ReleasePosition {
-            group: &self.reported_commit.group,
             version: None,
-            is_sequence_confirmed: self.reported_commit.is_sequence_confirmed,
-            tag_kind: kind,
+            sequence: self.sequence(),
+            is_sequence_confirmed: self.is_sequence_confirmed(),
+            tag_kind,
         }
     }
 
@@ -167,31 +183,27 @@ impl Approval {
     /// How `tag` may move. `None` if the policy does not allow the release to have it, or requires a higher
     /// quorum.
     pub fn permitted_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
-        let rule = self.approved_commits.rule_for_tag(tag)?;
+        let rule = self.rule_for_tag(tag)?;
         let is_accepted = matches!(self.position_for_tag(tag), Ok(_) | Err(TagMismatch::Prerelease));
         (is_accepted && rule.bar.quorum <= self.required_quorum.quorum).then_some(rule.kind)
     }
 
     /// The builds that `tag` takes, if this release is none of them.
     pub fn find_excluding_filter(&self, tag: &Tag) -> Option<&BuildFilter> {
-        let rule = self.approved_commits.rule_for_tag(tag)?;
+        let rule = self.rule_for_tag(tag)?;
         matches!(self.position_for_tag(tag), Err(TagMismatch::BuildFilter)).then_some(&rule.feed)
     }
 
     /// The tags that the policy gives this release without being asked: those with a fixed name, and those
-    /// named by a version of an approved commit.
+    /// named by one of its versions.
     pub fn release_tags(&self) -> Vec<Tag> {
         // Another rule may own a name, and not take this release.
-        self.approved_commits
+        self.release
+            .confirmed
             .derived_tags()
             .into_iter()
             .filter(|tag| self.permitted_tag_kind(tag).is_some())
             .collect()
-    }
-
-    /// The tags that the policy gives the highest version of the reported commit.
-    pub(super) fn highest_version_tags(&self) -> BTreeSet<Tag> {
-        self.approved_commits.highest_version_tags(&self.reported_commit.group)
     }
 
     /// The commits by which the image gets these tags, each with its tags. The reported commit is left out.
@@ -202,9 +214,7 @@ impl Approval {
     ) -> BTreeMap<&CommitHash, Vec<Tag>> {
         let mut commits: BTreeMap<&CommitHash, Vec<Tag>> = BTreeMap::new();
         for tag in tags {
-            if let Ok(position) = self.approved_commits.best_expected_position(tag) {
-                commits.entry(&position.group.commit).or_default().push(tag.clone());
-            }
+            commits.entry(&self.release_for_tag(tag).group.commit).or_default().push(tag.clone());
         }
         commits.remove(self.commit());
         commits
@@ -219,11 +229,11 @@ impl Approval {
     /// The `listed` tags that may name a newer release that `tag` takes. The highest version comes first.
     #[doc(hidden)]
     pub fn possibly_newer_tags(&self, tag: &Tag, listed: &BTreeSet<Tag>, scope: TagSearchScope) -> Vec<Tag> {
-        let Some(rule) = self.approved_commits.rule_for_tag(tag) else { return Vec::new() };
+        let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
         let own_version = self.version_for(tag).filter(|_| rule.kind == TagKind::Newest);
         let mut candidates: Vec<(Option<ReleaseVersion>, &Tag)> = Vec::new();
         for other in listed.iter().filter(|other| *other != tag) {
-            let Some(other_rule) = self.approved_commits.rule_for_tag(other) else { continue };
+            let Some(other_rule) = self.rule_for_tag(other) else { continue };
             let version = other_rule.guess_version_in_tag(other);
             let may_be_newer = match &version {
                 _ if other_rule.feed.has_disjoint_targets(&rule.feed) => false,
@@ -232,10 +242,10 @@ impl Approval {
                 // `2` takes releases of another line than `1`.
                 Some(version) if rule.derive_tag(Some(version)).is_some_and(|own| own != *tag) => false,
                 // A tag that is not named by a template may have any release.
-                Some(_) if scope == TagSearchScope::AllTags && !is_template_rule(other_rule) => true,
+                Some(_) if scope == TagSearchScope::AllTags && !other_rule.is_template() => true,
                 // Build numbers such as `1532` are not versions, unless the policy uses them as versions.
                 Some(_)
-                    if !is_template_rule(other_rule)
+                    if !other_rule.is_template()
                         && ReleaseVersion::from_tag(other)
                             .is_none_or(|version| version.is_single_number()) =>
                 {
@@ -252,18 +262,41 @@ impl Approval {
         candidates.into_iter().map(|(_, tag)| tag.clone()).collect()
     }
 
+    /// The `listed` tags whose names have a higher version than this release, of the versions that `tag` accepts. The
+    /// highest comes first. If the votes state no version, the `requested` tags show it.
+    #[doc(hidden)]
+    pub fn list_higher_version_tags(&self, tag: &Tag, requested: &[Tag], listed: &BTreeSet<Tag>) -> Vec<Tag> {
+        let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
+        let version_in = |tag: &Tag| {
+            self.rule_for_tag(tag)?.guess_version_in_tag(tag).filter(|version| !version.is_single_number())
+        };
+
+        let own_version = self.version().cloned().or_else(|| requested.iter().filter_map(version_in).max());
+        if own_version.is_none() && rule.kind != TagKind::Newest {
+            return Vec::new();
+        }
+
+        let mut higher: Vec<_> =
+            listed.iter().filter_map(|other| Some((version_in(other)?, other))).collect();
+        higher.retain(|(version, _)| {
+            let accepted = rule.accepted_version(tag, true, std::slice::from_ref(version));
+            accepted.is_ok_and(|accepted| accepted > own_version.as_ref())
+        });
+        higher.sort();
+        higher.into_iter().rev().map(|(_, other)| other.clone()).collect()
+    }
+
     /// Whether `tag` is the line of a release, such as `1.4` or `1`, and never moves because the policy has
     /// no tag rules.
     pub fn is_frozen_line_tag(&self, tag: &Tag) -> bool {
-        let is_default =
-            self.approved_commits.rule_for_tag(tag).is_some_and(|rule| rule.tags == TagPattern::Version);
+        let is_default = self.rule_for_tag(tag).is_some_and(|rule| rule.tags == TagPattern::Version);
         is_default && ReleaseVersion::from_tag(tag).is_some_and(|version| version.is_release_line())
     }
 
     /// The `git_tags` line that the policy needs, if the quorum states a git tag that no version is read
     /// from.
     pub fn suggest_git_tags_setting(&self) -> Option<String> {
-        let git_tag = self.reported_commit.unparsed_git_tag.as_deref();
+        let git_tag = self.unparsed_git_tag.as_deref();
         git_tag.filter(|_| self.version().is_none()).and_then(GitTagTemplate::suggest_setting)
     }
 }
@@ -276,8 +309,4 @@ pub enum TagSearchScope {
     HigherVersions,
     /// Also tags whose names do not show the version of their release.
     AllTags,
-}
-
-fn is_template_rule(rule: &TagRule) -> bool {
-    matches!(rule.tags, TagPattern::Named(_))
 }

@@ -1,10 +1,15 @@
 //! The image that is judged: an index with the manifests and configurations of its children. If the rule has
 //! `single = true`, it can also be one manifest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
 
 use super::model::ImageRule;
-use crate::oci::{Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, Repository, media_type};
+use crate::oci::annotations::CREATED_ANNOTATION;
+use crate::oci::{
+    Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, Repository, Tag, media_type,
+};
 use crate::reason::Reason;
 use crate::text::truncate_explanation;
 
@@ -29,6 +34,8 @@ pub struct Candidate {
     children: BTreeMap<Digest, FetchedChild>,
     /// Whether images that the registry does not have refuse nothing.
     ignores_deleted_children: bool,
+    /// The digests that the tags of the image's versions name. `None` if the tags were not read.
+    version_tags: Option<BTreeMap<Tag, BTreeSet<Digest>>>,
 }
 
 /// An index, or one image without an index.
@@ -105,6 +112,7 @@ impl Candidate {
             root,
             children: BTreeMap::new(),
             ignores_deleted_children: false,
+            version_tags: None,
         }
     }
 
@@ -112,6 +120,24 @@ impl Candidate {
     /// must not move a tag.
     pub(super) fn ignoring_deleted_children(&self) -> Self {
         Self { ignores_deleted_children: true, ..self.clone() }
+    }
+
+    /// Sets the digests that the tags of the image's versions name, at the source and the destination of a promotion.
+    #[doc(hidden)]
+    pub fn set_version_tags(&mut self, tags: BTreeMap<Tag, BTreeSet<Digest>>) {
+        self.version_tags = Some(tags);
+    }
+
+    pub(super) fn version_tags(&self) -> Option<&BTreeMap<Tag, BTreeSet<Digest>>> {
+        self.version_tags.as_ref()
+    }
+
+    /// The time that `assemble --commit-time` wrote into the index, in seconds since 1970.
+    #[doc(hidden)]
+    pub fn commit_time(&self) -> Option<u64> {
+        let Ok(CandidateRoot::Index(index)) = &self.root else { return None };
+        let time: Timestamp = index.annotations.get(CREATED_ANNOTATION)?.parse().ok()?;
+        time.as_second().try_into().ok()
     }
 
     /// The repository of the image.

@@ -27,7 +27,7 @@ pub(super) struct CollectedVotes<'a> {
     policy: &'a Policy,
     pub(super) rule: &'a ImageRule,
     candidate: &'a Candidate,
-    images: &'a BTreeMap<Platform, PlatformImage>,
+    pub(super) images: &'a BTreeMap<Platform, PlatformImage>,
     /// The version that a vote must name to count, if there is one.
     required_version: Option<&'a ReleaseVersion>,
     pub(super) votes: Vec<Vote<'a>>,
@@ -77,7 +77,7 @@ impl<'a> CollectedVotes<'a> {
     /// Why a vote with this git ref does not count, if votes must name a version.
     fn find_version_mismatch(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
         let version = self.required_version?;
-        let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref));
+        let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version_name(git_ref));
         let detail = || format!("it names {}, but the release is {version}", git_ref.unwrap_or("no git ref"));
         (stated_version.as_ref() != Some(version))
             .then(|| (Reason::VersionMissing, truncate_explanation(detail())))
@@ -85,6 +85,16 @@ impl<'a> CollectedVotes<'a> {
 
     fn is_in_index(&self, manifest: Digest) -> bool {
         self.images.values().any(|image| image.digest == manifest)
+    }
+
+    /// The commits for which a builder has voted for an image of the index, even if the vote does not count.
+    pub(super) fn list_voted_commits(&self) -> BTreeSet<&CommitHash> {
+        (self.votes.iter().map(|vote| vote.statement))
+            .filter(|statement| {
+                statement.claim == StatementClaim::Build && self.is_in_index(statement.subject)
+            })
+            .map(|statement| &statement.build.commit)
+            .collect()
     }
 
     pub(super) fn add_attestation(

@@ -1,26 +1,27 @@
 //! The decision: does the image have a quorum under the policy?
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU32;
 
 use jiff::Timestamp;
 
-use super::approval::{Approval, ReportedCommit};
+use super::approval::{Approval, OtherVersion};
 use super::builder::IndependenceDomains;
 use super::candidate::{Candidate, PlatformImage, Refusal};
 use super::collected_votes::{CollectedVotes, RowInput};
-use super::commits::{CommitSet, refusal_for_tag_mismatch};
 use super::model::{ImageDigests, ImageRule, Policy, ReleaseIdentity};
+use super::ownership::derive_version_tags;
 use super::platforms::PlatformRules;
-use super::question::{ImageEvidence, ReleaseExpectations, VerdictPurpose};
-use super::stated_facts::{CommitFactFinder, JudgedCommit, find_unparsed_git_tag, main_git_ref};
+use super::question::{CommitHints, ImageEvidence, ReleaseExpectations};
+use super::release::Release;
+use super::selection::{AwaitedVersion, ReleaseSelector, Selection};
+use super::stated_facts::{JudgedCommits, ReleaseFinder, find_unparsed_git_tag, main_git_ref};
 use super::tag::RequiredQuorum;
 use super::tally::{GroupOutcome, JudgedGroup, judge_group};
-use super::verdict::{PlatformRow, Verdict, VerdictOutcome};
+use super::verdict::{OtherDissent, PlatformRow, Verdict, VerdictOutcome};
 use super::version::ReleaseVersion;
 use super::vote::{ProvenanceVote, Vote, VoteGroup};
 use crate::attestation::CommitHash;
-use crate::oci::{Digest, Platform, Tag};
+use crate::oci::{Digest, Platform};
 use crate::reason::Reason;
 
 /// Judges `candidate` under `policy`.
@@ -34,7 +35,9 @@ pub fn decide(
     now: Timestamp,
     expected: &ReleaseExpectations,
 ) -> Verdict {
-    DecisionInput { policy, candidate, evidence, now, expected }.decide(ExtraRequirements::default())
+    DecisionInput { policy, candidate, evidence, now, expected }
+        .decide(&CommitHints::default(), ExtraRequirements::default())
+        .verdict
 }
 
 /// The arguments of [`decide`].
@@ -55,105 +58,115 @@ pub(super) struct ExtraRequirements<'a> {
     pub quorum: Option<&'a RequiredQuorum>,
     /// The version that a vote must name to count.
     pub version: Option<&'a ReleaseVersion>,
-    /// The commit that must have the quorum, or its first digits.
-    pub commit: Option<&'a str>,
-    /// The commit to report if it has the quorum, or its first digits.
-    pub preferred_commit: Option<&'a str>,
+    /// The release that an earlier decision has selected.
+    pub group: Option<&'a VoteGroup>,
+}
+
+/// A verdict, and the version that a promotion must still wait for.
+pub(super) struct Decision {
+    pub verdict: Verdict,
+    pub awaited: Option<AwaitedVersion>,
 }
 
 impl DecisionInput<'_> {
-    pub(super) fn decide(&self, extra: ExtraRequirements<'_>) -> Verdict {
+    pub(super) fn decide(&self, hints: &CommitHints, extra: ExtraRequirements<'_>) -> Decision {
         let Self { policy, candidate, expected, .. } = *self;
         let rules = policy.rules_for_tags(candidate.repository(), expected.named_tags());
-        let verdicts = rules.into_iter().map(|rule| self.decide_by_rule(rule, extra));
+        let decisions = rules.into_iter().map(|rule| self.decide_by_rule(rule, hints, extra));
+
         // `max_by_key` returns the last of several equal verdicts. Reversed, that is the first rule.
-        verdicts.rev().max_by_key(Verdict::rule_match_score).unwrap_or_else(|| {
+        decisions.rev().max_by_key(|decision| decision.verdict.rule_match_score()).unwrap_or_else(|| {
             let (_, mut refusals) = candidate.check_platform_images(None);
             let detail = format!("the policy has no rule for `{}`", candidate.repository());
             refusals.insert(0, Refusal { reason: Reason::NoRule, detail });
-            new_verdict(policy, candidate, VerdictOutcome::Refused, refusals)
+            Decision {
+                verdict: new_verdict(policy, candidate, VerdictOutcome::Refused, refusals),
+                awaited: None,
+            }
         })
     }
 
-    fn decide_by_rule(&self, rule: &ImageRule, extra: ExtraRequirements<'_>) -> Verdict {
+    fn decide_by_rule(
+        &self,
+        rule: &ImageRule,
+        hints: &CommitHints,
+        extra: ExtraRequirements<'_>,
+    ) -> Decision {
         let Self { policy, candidate, expected, .. } = *self;
         let (images, mut refusals) = candidate.check_platform_images(Some(rule));
         let platforms = PlatformRules::new(rule, candidate, &images, expected);
         refusals.extend(platforms.find_refusals(&images));
 
         let required = highest_required_quorum(rule, expected, extra.quorum);
-        let required_operators = required.quorum.get() as usize;
         let mut collected = self.collect_votes(rule, &images, extra.version);
-        let is_expected = |commit: &CommitHash| {
-            expected.commit.as_ref().is_none_or(|expected| expected == commit)
-                && extra.commit.is_none_or(|digits| commit.as_str().starts_with(digits))
-        };
         let commits =
-            judge_commits(&collected, &images, &platforms, required_operators, expected, &is_expected);
+            judge_commits(&collected, &images, &platforms, required.quorum.get() as usize, expected);
 
-        // `--environment` may name the environment that the policy requires anyway.
-        let is_raised =
-            |raised: &NonZeroU32| expected.purpose != VerdictPurpose::Verify || *raised > rule.run.quorum;
-        let raised_quorum = expected.quorum.filter(is_raised);
-        let facts = CommitFactFinder {
-            rule,
-            images: &images,
-            release_quorum: required_operators,
-            raised_quorum,
-            raised_quorum_for_refs: raised_quorum,
-        };
-        let mut approved = facts.approved_commits(&commits);
-        let tag_check =
-            expected.tag.as_ref().map(|tag| VerifiedTagCheck::new(tag, facts, &commits, expected));
-        let reported =
-            select_reported_commit(&commits, &facts, &approved, tag_check.as_ref(), expected, extra);
-
-        let has_quorum = reported.is_some_and(|commit| commit.votes.outcome == GroupOutcome::Met);
-        let release = identify_release(candidate.digest(), &images, if has_quorum { &commits } else { &[] });
-        let withdrawals = policy.explain_withdrawal(&[rule], &release);
+        let identity = identify_release(candidate.digest(), &images, &collected);
+        let withdrawals = policy.explain_withdrawal(&[rule], &identity);
         refusals.extend(withdrawals.into_iter().map(|detail| Refusal { reason: Reason::Withdrawn, detail }));
 
-        let outcome = match reported.map(|commit| (commit, commit.votes.outcome)) {
-            None | Some((_, GroupOutcome::Short)) => VerdictOutcome::Short,
-            Some((_, GroupOutcome::Dissent)) => VerdictOutcome::Dissent,
-            Some((_, GroupOutcome::Equivocation)) => VerdictOutcome::Equivocation,
-            Some((commit, GroupOutcome::PlatformMissing)) => {
-                refusals.extend(platforms.refusals_for_sequence(commit.group.sequence));
-                VerdictOutcome::Refused
-            }
-            Some((commit, GroupOutcome::Met)) => {
-                refusals.extend(tag_check.and_then(|check| check.find_refusal(&commit.group)));
-                if !platforms.covers_all_platforms() {
-                    approved.rules.clear();
+        let mut requested_images = images.clone();
+        requested_images.retain(|platform, _| expected.includes_platform(platform));
+        let finder = ReleaseFinder::new(rule, &requested_images, expected, required.quorum);
+        let releases = finder.list_releases(&commits);
+        let selector = ReleaseSelector::new(rule, candidate, &releases, expected, hints);
+        let Selection { release, also_named, refusal, awaited } = selector.select_release(extra.group);
+        refusals.extend(refusal);
+
+        let judged = release.as_ref().and_then(|release| commits.get_key_value(&release.group));
+        let version = extra.version.or_else(|| release.as_ref()?.version()).cloned();
+        let outcome = match release.zip(judged) {
+            None => VerdictOutcome::Short,
+            Some((release, (group, votes))) => match release.outcome {
+                GroupOutcome::Short => VerdictOutcome::Short,
+                GroupOutcome::Dissent => VerdictOutcome::Dissent,
+                GroupOutcome::Equivocation => VerdictOutcome::Equivocation,
+                GroupOutcome::PlatformMissing => {
+                    refusals.extend(platforms.refusals_for_sequence(group.sequence));
+                    VerdictOutcome::Refused
                 }
-                let is_promotion = matches!(expected.purpose, VerdictPurpose::Promote(_));
-                VerdictOutcome::Met(Approval {
-                    repository: candidate.repository().clone(),
-                    digest: candidate.digest(),
-                    policy_digest: policy.digest(),
-                    required_quorum: required.clone(),
-                    reported_commit: to_reported_commit(commit, &facts),
-                    approved_commits: approved,
-                    pending_commits: if is_promotion {
-                        facts.pending_commits(&commits)
+                GroupOutcome::Met => {
+                    let counted = finder.counted_votes(votes);
+                    let mut refs = counted.confirmed_refs(finder.release_quorum);
+                    refs.retain(|(version, _)| {
+                        version.iter().all(|version| release.confirmed.versions.contains(version))
+                    });
+                    let approval = Approval {
+                        repository: candidate.repository().clone(),
+                        digest: candidate.digest(),
+                        policy_digest: policy.digest(),
+                        required_quorum: required.clone(),
+                        git_ref: main_git_ref(&refs),
+                        unparsed_git_tag: find_unparsed_git_tag(&refs),
+                        counted_statements: counted.iter().map(|vote| vote.summary_input.clone()).collect(),
+                        other_versions: list_other_versions(rule, &releases, &release, &also_named),
+                        release,
+                        also_named,
+                    };
+                    VerdictOutcome::Met(if platforms.covers_all_platforms() {
+                        approval
                     } else {
-                        CommitSet::default()
-                    },
-                })
-            }
+                        approval.without_tags()
+                    })
+                }
+            },
         };
         let outcome = if refusals.is_empty() { outcome } else { VerdictOutcome::Refused };
 
         let mut verdict = new_verdict(policy, candidate, outcome, refusals);
         verdict.environment = required.environment;
         verdict.distinct_by = rule.distinct_by.clone();
-        verdict.group = reported.map(|commit| commit.group.clone());
-        verdict.git_ref = reported.and_then(|commit| main_git_ref(&facts.stated_refs(&commit.votes)));
-        let judged = reported.map(|commit| (&commit.group, &commit.votes));
-        verdict.platforms = build_platform_rows(policy, &collected, &facts, &platforms, judged, &is_expected);
+        verdict.version = version;
+        verdict.group = judged.map(|(group, _)| group.clone());
+        verdict.git_ref =
+            judged.and_then(|(_, votes)| main_git_ref(&finder.counted_votes(votes).stated_refs()));
+        verdict.other_dissents = list_other_dissents(&commits, &releases, verdict.group.as_ref());
+        verdict.platforms =
+            build_platform_rows(policy, &collected, finder.release_quorum, &platforms, judged, &selector);
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
-        verdict
+        Decision { verdict, awaited }
     }
 
     /// Sorts the statements into votes, and statements that are rejected, waived or ignored.
@@ -191,7 +204,7 @@ fn highest_required_quorum(
     // The environment of the caller is only reported if it determines the quorum.
     let caller_environment = expected.environment.as_ref();
     let caller_environment =
-        caller_environment.filter(|_| quorum > required.quorum || expected.purpose == VerdictPurpose::Verify);
+        caller_environment.filter(|_| quorum > required.quorum || expected.purpose.is_check());
     RequiredQuorum { quorum, environment: caller_environment.or(required.environment.as_ref()).cloned() }
 }
 
@@ -199,12 +212,12 @@ fn highest_required_quorum(
 fn build_platform_rows(
     policy: &Policy,
     collected: &CollectedVotes<'_>,
-    facts: &CommitFactFinder<'_>,
+    need: usize,
     platforms: &PlatformRules<'_>,
     judged: Option<(&VoteGroup, &JudgedGroup<'_>)>,
-    is_expected: &dyn Fn(&CommitHash) -> bool,
+    selector: &ReleaseSelector<'_>,
 ) -> Vec<PlatformRow> {
-    let CommitFactFinder { images, release_quorum: need, .. } = *facts;
+    let images = collected.images;
     let no_tallies = BTreeMap::new();
     let tallies = judged.map_or(&no_tallies, |(_, judged)| &judged.tallies);
     let sequence = judged.map(|(group, _)| group.sequence);
@@ -220,7 +233,9 @@ fn build_platform_rows(
                 let must_still_vote = judged.zip(system).is_some_and(|((group, judged), system)| {
                     collected.must_still_vote(builder, system, group, judged)
                 });
-                collected.build_verdict_cell(builder, row, must_still_vote, is_expected)
+                collected.build_verdict_cell(builder, row, must_still_vote, &|commit| {
+                    selector.expects_commit(commit)
+                })
             })
             .collect();
         rows.push(PlatformRow {
@@ -235,15 +250,14 @@ fn build_platform_rows(
     rows
 }
 
-/// Judges the votes for each commit by themselves. The commits are sorted by sequence.
+/// Judges the votes for each commit by themselves.
 fn judge_commits<'a>(
     collected: &'a CollectedVotes<'_>,
     images: &BTreeMap<Platform, PlatformImage>,
     platforms: &PlatformRules<'_>,
     required_operators: usize,
     expected: &ReleaseExpectations,
-    is_expected: &dyn Fn(&CommitHash) -> bool,
-) -> Vec<JudgedCommit<'a>> {
+) -> JudgedCommits<'a> {
     let mut groups: BTreeMap<VoteGroup, Vec<&Vote<'_>>> = BTreeMap::new();
     for vote in &collected.votes {
         groups.entry(vote.group()).or_default().push(vote);
@@ -252,7 +266,7 @@ fn judge_commits<'a>(
     for provenance in &collected.provenances {
         provenances.entry(&provenance.statement.commit).or_default().push(provenance);
     }
-    let mut commits = Vec::new();
+    let mut commits = JudgedCommits::new();
     for (group, votes) in groups {
         let provenances = provenances.get(&group.commit).into_iter().flatten().copied();
         let provenances: Vec<&ProvenanceVote<'_>> =
@@ -262,137 +276,94 @@ fn judge_commits<'a>(
             judge_group(&votes, &provenances, images, required_operators, collected.rule, &is_requested);
         let has_all_builders = collected.have_all_builders_voted(&group, &votes, expected);
         let has_all_platforms = platforms.missing_for_sequence(group.sequence).next().is_none();
-        let is_undisputed = matches!(votes.outcome, GroupOutcome::Met | GroupOutcome::Short)
-            && has_all_builders
-            && has_all_platforms;
         votes.outcome = match votes.outcome {
             GroupOutcome::Met if !has_all_builders => GroupOutcome::Short,
             // Only a quorum proves the sequence. A single builder could state any.
             GroupOutcome::Met if !has_all_platforms => GroupOutcome::PlatformMissing,
             rank => rank,
         };
-        commits.push(JudgedCommit { is_expected: is_expected(&group.commit), group, votes, is_undisputed });
+        commits.insert(group, votes);
     }
     commits
 }
 
-/// The key by which the commits with a quorum are sorted. Earlier fields take precedence.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct CommitPriority {
-    fits_verified_tag: bool,
-    is_preferred: bool,
-    /// The number of tags for which this is the best commit.
-    decided_tags: usize,
-    is_sequence_confirmed: bool,
-}
-
-/// The commit whose votes the verdict reports.
-///
-/// If several commits have the quorum, it is the preferred commit, or else the commit that decides most of the tags, or
-/// else the newest. Commits that only need full votes come before commits that also need provenances. Without a quorum,
-/// the commit that comes closest is reported.
-fn select_reported_commit<'c, 'v>(
-    commits: &'c [JudgedCommit<'v>],
-    facts: &CommitFactFinder<'_>,
-    approved: &CommitSet,
-    tag_check: Option<&VerifiedTagCheck<'_>>,
-    expected: &ReleaseExpectations,
-    extra: ExtraRequirements<'_>,
-) -> Option<&'c JudgedCommit<'v>> {
-    let tags: Vec<Tag> = match &expected.purpose {
-        VerdictPurpose::Verify => Vec::new(),
-        VerdictPurpose::Promote(tags) if tags.is_empty() => {
-            let is_within_quorum = |tag: &Tag| {
-                approved
-                    .rule_for_tag(tag)
-                    .is_some_and(|rule| rule.bar.quorum.get() as usize <= facts.release_quorum)
-            };
-            approved.derived_tags().into_iter().filter(is_within_quorum).collect()
+/// The highest version of each release that the request does not mean.
+fn list_other_versions(
+    rule: &ImageRule,
+    releases: &[Release],
+    selected: &Release,
+    also_named: &[Release],
+) -> Vec<OtherVersion> {
+    let mut others = Vec::new();
+    for release in releases {
+        let Some(version) = release.version() else { continue };
+        if also_named.iter().chain([selected]).any(|own| own.version_names.contains(version)) {
+            continue;
         }
-        VerdictPurpose::Promote(_) | VerdictPurpose::Leave(_) => expected.named_tags().to_vec(),
-    };
-    let deciding_groups: Vec<&VoteGroup> =
-        tags.iter().filter_map(|tag| Some(approved.best_expected_position(tag).ok()?.group)).collect();
-    let priority = |JudgedCommit { group, votes, .. }: &JudgedCommit<'_>| CommitPriority {
-        fits_verified_tag: tag_check.is_none_or(|check| check.find_refusal(group).is_none()),
-        is_preferred: extra.preferred_commit.is_some_and(|digits| group.commit.as_str().starts_with(digits)),
-        decided_tags: deciding_groups.iter().filter(|deciding| **deciding == group).count(),
-        is_sequence_confirmed: facts
-            .is_stated_by_quorum(votes, facts.release_quorum, |vote| vote.states_sequence),
-    };
-    // `max_by_key` returns the last of several equal commits, which is the newest.
-    commits.iter().filter(|commit| commit.is_expected).max_by_key(|commit| {
-        let rank = commit.votes.outcome;
-        (
-            rank,
-            (rank == GroupOutcome::Met).then(|| priority(commit)),
-            commit.votes.agreeing_operators_if_short(),
-        )
-    })
-}
 
-fn to_reported_commit(commit: &JudgedCommit<'_>, facts: &CommitFactFinder<'_>) -> ReportedCommit {
-    let JudgedCommit { group, votes, .. } = commit;
-    let refs = facts.confirmed_refs(votes);
-    ReportedCommit {
-        group: group.clone(),
-        is_sequence_confirmed: facts
-            .is_stated_by_quorum(votes, facts.release_quorum, |vote| vote.states_sequence),
-        version: facts.confirmed_versions(votes, facts.release_quorum).pop(),
-        git_ref: main_git_ref(&refs),
-        unparsed_git_tag: find_unparsed_git_tag(&refs),
-        counted_statements: votes
-            .counted_votes(facts.images)
-            .map(|vote| vote.summary_input.clone())
-            .collect(),
+        if matches!(release.outcome, GroupOutcome::Met | GroupOutcome::Short) {
+            others.push(OtherVersion {
+                version: version.clone(),
+                commit: release.group.commit.clone(),
+                is_approved: release.is_approved(),
+                tags: derive_version_tags(rule, release.group.target.as_deref(), version),
+            });
+        }
     }
+    others
 }
 
-/// Checks whether the policy allows the tag in a verified reference to name the image.
-struct VerifiedTagCheck<'a> {
-    tag: &'a Tag,
-    commits: CommitSet,
-}
+/// The dissents and conflicting votes about the releases that the verdict does not report.
+fn list_other_dissents(
+    commits: &JudgedCommits<'_>,
+    releases: &[Release],
+    reported: Option<&VoteGroup>,
+) -> Vec<OtherDissent> {
+    let mut dissents = Vec::new();
+    for (release, votes) in releases.iter().zip(commits.values()) {
+        if Some(&release.group) == reported {
+            continue;
+        }
 
-impl<'a> VerifiedTagCheck<'a> {
-    fn new(
-        tag: &'a Tag,
-        facts: CommitFactFinder<'_>,
-        commits: &[JudgedCommit<'_>],
-        expected: &ReleaseExpectations,
-    ) -> Self {
-        let mut images = facts.images.clone();
-        images.retain(|platform, _| expected.includes_platform(platform));
-        // For git refs, the quorum that applied when the tag was moved is enough.
-        let facts = CommitFactFinder { images: &images, raised_quorum_for_refs: None, ..facts };
-        Self { tag, commits: facts.approved_commits(commits) }
+        for (platform, tally) in &votes.tallies {
+            for (builder, result) in
+                tally.results.iter().filter(|(_, result)| result.is_dissent_or_conflict())
+            {
+                dissents.push(OtherDissent {
+                    version: release.version().cloned(),
+                    commit: release.group.commit.clone(),
+                    platform: platform.clone(),
+                    builder: (*builder).to_owned(),
+                    reason: result.reason.unwrap_or(Reason::SignedDissent),
+                    statements: tally
+                        .statements
+                        .get(builder)
+                        .into_iter()
+                        .flat_map(BTreeMap::keys)
+                        .copied()
+                        .collect(),
+                });
+            }
+        }
     }
-
-    /// Why the tag cannot name this commit. A pre-release is not refused: `latest` may have been moved to it by hand.
-    fn find_refusal(&self, group: &VoteGroup) -> Option<Refusal> {
-        self.commits
-            .position_of_group(group, self.tag)
-            .err()
-            .and_then(|why| refusal_for_tag_mismatch(why, self.tag, &self.commits))
-    }
+    dissents
 }
 
-/// The digests of a release, and those of its commits that have a quorum.
+/// The digests of an image, and all its commits. A withdrawn commit needs no quorum to withdraw the image.
 fn identify_release<'a>(
     index: Digest,
     images: &BTreeMap<Platform, PlatformImage>,
-    commits: &'a [JudgedCommit<'_>],
+    collected: &'a CollectedVotes<'_>,
 ) -> ReleaseIdentity<'a> {
     let images = images.iter().map(|(platform, image)| ImageDigests {
         platform: platform.to_string(),
         manifest: image.digest,
         config: image.config_digest,
     });
-    let approved = commits.iter().filter(|commit| commit.votes.outcome == GroupOutcome::Met);
     ReleaseIdentity {
         index,
         images: images.collect(),
-        commits: approved.map(|commit| &commit.group.commit).collect(),
+        commits: Vec::from_iter(collected.list_voted_commits()),
     }
 }
 
@@ -415,5 +386,7 @@ fn new_verdict(
         waived: Vec::new(),
         platforms: Vec::new(),
         ignored: Vec::new(),
+        version: None,
+        other_dissents: Vec::new(),
     }
 }

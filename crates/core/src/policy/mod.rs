@@ -14,7 +14,9 @@
 //!    │                 votes are grouped by build: commit, sequence, source, target
 //! PlatformTally        how many operators agree, for each platform            (tally, distinct_builders)
 //!    │
-//! CommitSet            the commits with a quorum, and their position for a tag (stated_facts, commits)
+//! Release              one commit, with the versions that its votes state     (stated_facts, release)
+//!    │
+//! Selection            the release that the request means                     (selection, release_names, ownership)
 //!    │
 //! Verdict              `met` contains an Approval, which permits tags to move (verdict, approval)
 //!    │
@@ -26,12 +28,17 @@ pub mod builder;
 pub mod candidate;
 #[doc(hidden)]
 pub mod collected_votes;
-mod commits;
 pub mod consent;
 pub(crate) mod decision;
 mod distinct_builders;
+#[doc(hidden)]
+pub mod former_release;
+#[doc(hidden)]
+pub mod git_refs;
 pub(crate) mod model;
 pub mod moves;
+#[doc(hidden)]
+pub mod ownership;
 pub(crate) mod parser;
 #[doc(hidden)]
 pub mod plan;
@@ -43,8 +50,11 @@ pub mod question;
 pub mod rebuild;
 #[doc(hidden)]
 pub mod rejected_votes;
+mod release;
+mod release_names;
 #[doc(hidden)]
 pub mod requested_quorum;
+mod selection;
 mod stated_facts;
 pub mod tag;
 mod tally;
@@ -61,6 +71,8 @@ pub(crate) mod samples;
 #[cfg(test)]
 mod second_model;
 #[cfg(test)]
+mod small_world;
+#[cfg(test)]
 mod vectors;
 
 pub use builder::{Builder, IndependenceDomain, IndependenceDomains};
@@ -75,7 +87,7 @@ pub use tag::{BuildFilter, Glob, RequiredQuorum, TagKind, TagRule};
 pub use verdict::{Approval, BuilderCell, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 pub use weak::{WeakSpot, find_weak_spots};
 #[doc(hidden)]
-pub use {approval::TagSearchScope, decision::DecisionInput};
+pub use {approval::OtherVersion, approval::TagSearchScope, decision::DecisionInput};
 
 pub use crate::compat::policy::*;
 pub use crate::compat::renamed::policy::root::*;

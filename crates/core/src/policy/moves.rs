@@ -3,10 +3,11 @@
 use jiff::Timestamp;
 
 use super::candidate::Candidate;
-use super::commits::{ReleasePosition, refusal_for_tag_mismatch};
 use super::decision::decide;
+use super::former_release::find_former_release;
 use super::model::Policy;
 use super::question::{ImageEvidence, ReleaseExpectations};
+use super::release::ReleasePosition;
 use super::tag::{TagKind, TagMismatch};
 use super::verdict::{Approval, Verdict};
 use super::version::ReleaseVersion;
@@ -54,6 +55,9 @@ pub enum CurrentTagTarget {
         /// The digest that the tag names.
         digest: Digest,
     },
+    /// The tag names a release that is no longer approved. Its position is the newest that a verified statement shows.
+    #[doc(hidden)]
+    Former { digest: Digest, sequence: u64, commit: CommitHash, version: Option<ReleaseVersion> },
 }
 
 /// Moves that the caller permits in addition to the rules.
@@ -128,7 +132,22 @@ impl CurrentTagTarget {
                 tag,
             )
         };
+
+        if matches!(found, Self::Other { .. }) && verdict.approval().is_none() {
+            return (find_former_release(policy, candidate, evidence, tag).unwrap_or(found), verdict);
+        }
         (found, verdict)
+    }
+
+    /// The same release, after a check in addition to the votes has refused it.
+    #[doc(hidden)]
+    pub fn into_former(self) -> Self {
+        match self {
+            Self::Release { digest, sequence, commit, version } => {
+                Self::Former { digest, sequence, commit, version }
+            }
+            other => other,
+        }
     }
 
     /// What `tag` names, given the verdict on the image that it names now.
@@ -138,16 +157,14 @@ impl CurrentTagTarget {
             return Self::Withdrawn { digest };
         }
         let Some(approval) = verdict.approval() else { return Self::Other { digest } };
-        let (group, version) = match approval.position_for_tag(tag) {
-            Ok(position) if position.is_comparable() => (position.group, position.version.cloned()),
-            Err(TagMismatch::BuildFilter | TagMismatch::Version) => return Self::Misplaced { digest },
-            // `verify` accepts a pre-release that was tagged by hand. It counts as a build without a version.
-            Err(TagMismatch::Prerelease | TagMismatch::NoRule) if approval.is_sequence_confirmed() => {
-                (&approval.reported_commit.group, None)
-            }
-            _ => return Self::Other { digest },
+
+        let version = match approval.release.confirmed.position_under_tag(tag) {
+            Ok(position) if position.is_comparable() => position.version.cloned(),
+            Err(TagMismatch::NoRule) if approval.is_sequence_confirmed() => None,
+            Ok(_) | Err(TagMismatch::NoRule) => return Self::Other { digest },
+            Err(_) => return Self::Misplaced { digest },
         };
-        Self::Release { digest, sequence: group.sequence, commit: group.commit.clone(), version }
+        Self::Release { digest, sequence: approval.sequence(), commit: approval.commit().clone(), version }
     }
 
     /// The digest that the tag names, if it is not the approved one.
@@ -156,6 +173,7 @@ impl CurrentTagTarget {
         match self {
             Self::Absent | Self::Same => None,
             Self::Release { digest, .. }
+            | Self::Former { digest, .. }
             | Self::Withdrawn { digest }
             | Self::Misplaced { digest }
             | Self::Deleted { digest }
@@ -184,10 +202,13 @@ pub fn plan_tag_move(
         ExpectedTagTarget::Absent => None,
         ExpectedTagTarget::Is(digest) => Some(digest),
     };
-    let position = approval.position_for_tag(tag);
+
+    let release = approval.release_for_tag(tag);
+    let facts = &release.confirmed;
     // This also applies if the tag already names the release. `verify` would refuse that tag.
-    if let Some(refusal) =
-        position.err().and_then(|why| refusal_for_tag_mismatch(why, tag, &approval.approved_commits))
+    if let Err(mismatch) = facts.position_under_tag(tag)
+        && (mismatch != TagMismatch::Prerelease || *current == CurrentTagTarget::Same)
+        && let Some(refusal) = facts.explain_mismatch(tag, mismatch)
     {
         return Err((refusal.reason, refusal.detail));
     }
@@ -202,9 +223,10 @@ pub fn plan_tag_move(
             format!("`{tag}` names {now}, but was expected to name {expected}"),
         ));
     }
-    let new_release = match position {
+
+    let new_release = match facts.position_for_tag(tag) {
         Ok(position) => position,
-        Err(TagMismatch::NoRule) => approval.reported_position(kind),
+        Err(TagMismatch::NoRule) => approval.position_by_sequence(kind),
         Err(_) => {
             let version = approval.version().map(ToString::to_string).unwrap_or_default();
             return Err((Reason::TagPrerelease, format!("this release is {version}")));
@@ -213,18 +235,34 @@ pub fn plan_tag_move(
     let Some(digest) = current.other_digest() else { return Ok(TagMove::Create) };
     match current {
         _ if kind == TagKind::Immutable => Err((Reason::TagImmutable, format!("`{tag}` names {digest}"))),
-        CurrentTagTarget::Other { .. } if allowances.adopt == Some(digest) => Ok(TagMove::Adopt),
+        CurrentTagTarget::Other { .. } | CurrentTagTarget::Former { .. }
+            if allowances.adopt == Some(digest) =>
+        {
+            Ok(TagMove::Adopt)
+        }
         CurrentTagTarget::Other { .. } => Err((Reason::TagUnverified, format!("`{tag}` names {digest}"))),
-        CurrentTagTarget::Release { sequence, commit, version, .. } => {
-            let tagged_release =
-                CurrentlyTaggedRelease { digest, sequence: *sequence, commit, version: version.as_ref() };
+        CurrentTagTarget::Release { sequence, commit, version, .. }
+        | CurrentTagTarget::Former { sequence, commit, version, .. } => {
+            let tagged_release = CurrentlyTaggedRelease {
+                digest,
+                sequence: *sequence,
+                is_same_commit: *commit == release.group.commit,
+                version: version.as_ref(),
+            };
             let order = match kind {
                 TagKind::Newest => check_is_newest(tag, &new_release, &tagged_release),
                 _ => check_moves_forward(tag, &new_release, &tagged_release),
             };
-            order
-                .map(|()| TagMove::Replace)
-                .or_else(|why| if allowances.rollback { Ok(TagMove::Rollback) } else { Err(why) })
+
+            match order {
+                Ok(()) => Ok(TagMove::Replace),
+                Err(_) if allowances.rollback => Ok(TagMove::Rollback),
+                // The tag can neither move back, nor stay on an image that `verify` refuses.
+                Err((_, detail)) if matches!(current, CurrentTagTarget::Former { .. }) => {
+                    Err((Reason::TagUnverified, format!("{detail}; the newer release is no longer approved")))
+                }
+                Err(refusal) => Err(refusal),
+            }
         }
         _ => Ok(TagMove::Replace),
     }
@@ -234,7 +272,8 @@ pub fn plan_tag_move(
 struct CurrentlyTaggedRelease<'a> {
     digest: Digest,
     sequence: u64,
-    commit: &'a CommitHash,
+    /// Whether it has the commit of the promoted release.
+    is_same_commit: bool,
     version: Option<&'a ReleaseVersion>,
 }
 
@@ -246,7 +285,7 @@ fn check_is_newest(
 ) -> Result<(), (Reason, String)> {
     if new_release.version == tagged_release.version
         && !new_release.is_sequence_confirmed
-        && new_release.group.commit != *tagged_release.commit
+        && !tagged_release.is_same_commit
     {
         // Neither release is known to be newer.
         let detail = format!(
@@ -255,10 +294,8 @@ fn check_is_newest(
         );
         return Err((Reason::TagUnordered, detail));
     }
-    let (ours, theirs) = (
-        (new_release.version, new_release.group.sequence),
-        (tagged_release.version, tagged_release.sequence),
-    );
+    let (ours, theirs) =
+        ((new_release.version, new_release.sequence), (tagged_release.version, tagged_release.sequence));
     if ours >= theirs {
         return Ok(());
     }
@@ -275,15 +312,13 @@ fn check_moves_forward(
     new_release: &ReleasePosition<'_>,
     tagged_release: &CurrentlyTaggedRelease<'_>,
 ) -> Result<(), (Reason, String)> {
-    let CurrentlyTaggedRelease { digest, sequence, commit, .. } = *tagged_release;
-    if new_release.is_sequence_confirmed && new_release.group.sequence > sequence
-        || new_release.group.commit == *commit
-    {
+    let CurrentlyTaggedRelease { digest, sequence, is_same_commit, .. } = *tagged_release;
+    if new_release.is_sequence_confirmed && new_release.sequence > sequence || is_same_commit {
         return Ok(());
     }
     let current = format!("`{tag}` names {digest} of sequence {sequence}");
     Err(if new_release.is_sequence_confirmed {
-        (Reason::TagBackwards, format!("{current}; this release has {}", new_release.group.sequence))
+        (Reason::TagBackwards, format!("{current}; this release has {}", new_release.sequence))
     } else {
         (Reason::TagUnordered, format!("{current}; too few votes state the sequence of this release"))
     })
@@ -293,9 +328,9 @@ fn check_moves_forward(
 mod tests {
     use super::*;
     use crate::policy::RequiredQuorum;
-    use crate::policy::approval::ReportedCommit;
-    use crate::policy::commits::{CommitFactsFromVotes, CommitSet, TagRuleFacts};
+    use crate::policy::release::{Maturity, Release, ReleaseFacts, TagRuleFacts};
     use crate::policy::tag::default_tag_rules;
+    use crate::policy::tally::GroupOutcome;
     use crate::policy::version::GitTagTemplate;
     use crate::policy::vote::VoteGroup;
 
@@ -307,34 +342,35 @@ mod tests {
         let bar = RequiredQuorum { quorum: std::num::NonZeroU32::MIN, environment: None };
         let versions: Vec<ReleaseVersion> = ReleaseVersion::parse(version).into_iter().collect();
         let rules = default_tag_rules(&bar, &GitTagTemplate::default());
-        let facts = TagRuleFacts {
+        let by_rule = rules.into_iter().map(|rule| TagRuleFacts {
+            rule: rule.into(),
+            has_quorum: true,
             passes_build_filter: true,
             is_sequence_confirmed,
             versions: versions.clone(),
+            maturity: Maturity::Regular,
             nameable_versions: None,
-        };
-        let by_rule = vec![Some(facts); rules.len()];
-        let commits = vec![CommitFactsFromVotes {
-            group: group.clone(),
-            is_expected: true,
-            versions,
-            facts_by_rule: by_rule,
-        }];
+        });
+        let facts = ReleaseFacts { by_rule: by_rule.collect(), versions: versions.clone(), sequence };
         Approval {
             repository,
             digest: Digest::of(format!("{version} {sequence}").as_bytes()),
             policy_digest: Digest::of(b"policy"),
             required_quorum: bar,
-            reported_commit: ReportedCommit {
+            release: Release {
                 group,
+                outcome: GroupOutcome::Met,
+                agreeing_operators: 0,
                 is_sequence_confirmed,
-                version: ReleaseVersion::parse(version),
-                git_ref: None,
-                unparsed_git_tag: None,
-                counted_statements: std::collections::BTreeSet::new(),
+                version_names: versions,
+                confirmed: facts.clone(),
+                stated: facts,
             },
-            approved_commits: CommitSet { rules, commits },
-            pending_commits: CommitSet::default(),
+            also_named: Vec::new(),
+            git_ref: None,
+            unparsed_git_tag: None,
+            counted_statements: std::collections::BTreeSet::new(),
+            other_versions: Vec::new(),
         }
     }
 

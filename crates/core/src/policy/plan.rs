@@ -28,6 +28,8 @@ pub struct CurrentTag {
     pub tag: Tag,
     pub kind: TagKind,
     pub target: CurrentTagTarget,
+    /// A tag with a higher version that names the same unapproved image. Such an image may have lost its votes.
+    pub higher_version_tag: Option<Tag>,
 }
 
 /// The result of the search for a newer release than the promoted one.
@@ -85,6 +87,17 @@ pub fn stays_on_newer_release(approval: &Approval, current: &CurrentTag, options
     matches!(step, TagStep::Skip(Refusal { reason: Reason::TagNotNewest, .. }))
 }
 
+/// Whether the plan needs the [`CurrentTag::higher_version_tag`] of a tag.
+pub fn needs_higher_version_tag(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> bool {
+    let is_unapproved =
+        matches!(current.target, CurrentTagTarget::Former { .. } | CurrentTagTarget::Other { .. });
+    let depends_on_order = matches!(
+        plan_step_by_rules(approval, current, options),
+        TagStep::Write(TagMove::Replace) | TagStep::Refuse(Refusal { reason: Reason::TagUnverified, .. })
+    );
+    is_unapproved && depends_on_order && !options.allow_rollback
+}
+
 /// Plans all tags of a promotion. If `searches` lacks one of the [`list_needed_searches`], that tag is unsettled.
 pub fn plan_tags(
     approval: &Approval,
@@ -116,29 +129,25 @@ pub fn plan_tags(
 
 /// The step for a tag if no newer release exists.
 fn plan_step_by_rules(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> TagStep {
-    let CurrentTag { tag, kind, target: before } = current;
+    let CurrentTag { tag, kind, target: before, higher_version_tag } = current;
     let expected = options.expected_targets.get(tag).copied().unwrap_or_default();
     let adopt = before.other_digest().filter(|digest| options.adopted_digests.contains(digest));
     let allowances = MoveAllowances { rollback: options.allow_rollback, adopt };
-    match moves::plan_tag_move(approval, tag, *kind, before, expected, &allowances) {
+    let tag_move = moves::plan_tag_move(approval, tag, *kind, before, expected, &allowances);
+
+    if let Some(higher) = higher_version_tag
+        && matches!(tag_move, Ok(TagMove::Replace) | Err((Reason::TagUnverified, _)))
+    {
+        let detail = format!("`{tag}` names the image of `{higher}`, which is newer, but not approved");
+        return TagStep::Refuse(Refusal { reason: Reason::TagUnverified, detail });
+    }
+
+    match tag_move {
         Ok(TagMove::Keep) => TagStep::Keep,
         Ok(tag_move) => TagStep::Write(tag_move),
-        Err((reason, detail)) if is_tag_refusal_tolerated(reason, approval, tag, options) => {
-            TagStep::Skip(Refusal { reason, detail })
-        }
+        Err((reason, detail)) if reason.only_skips_tag() => TagStep::Skip(Refusal { reason, detail }),
         Err((reason, detail)) => TagStep::Refuse(Refusal { reason, detail }),
     }
-}
-
-/// Whether the promotion goes on although this tag cannot move. The tag of another version of the same image never blocks
-/// a release, unless the caller names it.
-fn is_tag_refusal_tolerated(
-    reason: Reason,
-    approval: &Approval,
-    tag: &Tag,
-    options: &TagMoveOptions,
-) -> bool {
-    reason.only_skips_tag() || !options.are_tags_named && !approval.highest_version_tags().contains(tag)
 }
 
 /// Where to search for a newer release before a tag is written. `None` if no search is needed.

@@ -42,7 +42,9 @@ impl<'a> PlatformRules<'a> {
             (true, ..) | (false, false, VerdictPurpose::Promote(_) | VerdictPurpose::Leave(_)) => {
                 VerdictScope::Release
             }
-            (false, false, VerdictPurpose::Verify) => VerdictScope::SingleImage,
+            (false, false, VerdictPurpose::Verify | VerdictPurpose::VerifyPinned(_)) => {
+                VerdictScope::SingleImage
+            }
             (false, true, _) => VerdictScope::Unreadable,
         };
         Self { rule, expected, present_platforms: present, scope }

@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 
 use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance};
 pub use crate::compat::renamed::policy::question::*;
+use crate::oci::image_name::ImageName;
 use crate::oci::{Platform, Tag};
 
 /// All signed statements that were found for an image, verified or not.
@@ -45,12 +46,29 @@ impl ReleaseExpectations {
         Self { purpose: VerdictPurpose::Leave(tag.clone()), ..Self::default() }
     }
 
+    /// Adds the tag in the name of an image to the expectations of a check.
+    #[doc(hidden)]
+    pub fn with_tag_of(self, image: &ImageName) -> Self {
+        match &image.pinned_tag {
+            Some(tag) => Self { purpose: VerdictPurpose::VerifyPinned(tag.clone()), ..self },
+            None => Self { tag: image.resolved_tag().cloned(), ..self },
+        }
+    }
+
+    /// The tag in the name of a checked image.
+    pub(super) fn checked_tag(&self) -> Option<&Tag> {
+        match &self.purpose {
+            VerdictPurpose::VerifyPinned(tag) => Some(tag),
+            _ => self.tag.as_ref(),
+        }
+    }
+
     /// The tags that the release has or will have, as far as the caller names them.
     pub(super) fn named_tags(&self) -> &[Tag] {
         match &self.purpose {
             VerdictPurpose::Verify => self.tag.as_slice(),
             VerdictPurpose::Promote(tags) => tags,
-            VerdictPurpose::Leave(tag) => std::slice::from_ref(tag),
+            VerdictPurpose::VerifyPinned(tag) | VerdictPurpose::Leave(tag) => std::slice::from_ref(tag),
         }
     }
 
@@ -71,4 +89,33 @@ pub enum VerdictPurpose {
     /// This tag will move away from the image, and its release order is needed. No age limit applies, because
     /// an old release is still a release.
     Leave(Tag),
+    /// As `Verify`, for an image that is named `IMAGE:TAG@DIGEST`. Only a version or line in the tag is compared.
+    #[doc(hidden)]
+    VerifyPinned(Tag),
+}
+
+impl VerdictPurpose {
+    /// Whether the verdict decides if the image may run.
+    pub(super) fn is_check(&self) -> bool {
+        matches!(self, Self::Verify | Self::VerifyPinned(_))
+    }
+}
+
+/// The parts of a promotion that select a release, in addition to `--expect-commit` and `--tag`.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default)]
+pub struct CommitHints {
+    /// The tag by which the request names the image, such as `git-5f1c2d9` or `1.4.2`.
+    pub source_tag: Option<Tag>,
+    /// With `--wait`: the commit that is checked out in the current folder.
+    pub checked_out_commit: Option<CommitHash>,
+    /// Whether the promotion has `--wait`.
+    pub waits_for_votes: bool,
+}
+
+impl CommitHints {
+    /// The hints of a request that does not wait.
+    pub fn for_image(image: &ImageName) -> Self {
+        Self { source_tag: image.tag().cloned(), ..Self::default() }
+    }
 }

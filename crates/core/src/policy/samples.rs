@@ -10,6 +10,7 @@ use super::{Candidate, DecisionInput, ImageEvidence, Policy, ReleaseExpectations
 use crate::attestation::{
     Attestation, BuildContent, BuildPredicate, BuildRemarks, Statement, StatementClaim,
 };
+use crate::oci::annotations::CREATED_ANNOTATION;
 use crate::oci::{Digest, media_type};
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
@@ -38,15 +39,26 @@ pub(crate) struct SampleImage {
 
 impl SampleImage {
     /// Each commit is written as a hex digit, followed by the git ref of each builder's vote: `a v1.5.0 main`. The digit
-    /// is repeated to give the commit, and is also its sequence. Refs that begin with `v` are git tags.
+    /// is repeated to give the commit, and is also its sequence. Refs that begin with `v` are git tags. `!` before a
+    /// ref makes it a dissent, and `-` leaves a builder out.
     pub(crate) fn new(name: &str, commits: &[impl AsRef<str>]) -> Self {
+        Self::with_commit_time(name, None, commits)
+    }
+
+    /// The same, in an index that may have the time of a commit.
+    pub(crate) fn with_commit_time(name: &str, time: Option<u64>, commits: &[impl AsRef<str>]) -> Self {
         let image = SamplePlatformImage::new(name, 1, "linux/amd64");
         let mut entry = descriptor_json(media_type::MANIFEST, &image.manifest);
         entry["platform"] = platform_json("linux/amd64");
+        let mut index: serde_json::Value = serde_json::from_slice(&index_bytes(&[entry])).unwrap();
+        if let Some(time) = time {
+            index["annotations"][CREATED_ANNOTATION] =
+                Timestamp::from_second(time.try_into().unwrap()).unwrap().to_string().into();
+        }
         let mut candidate = Candidate::from_manifest_bytes(
             REPOSITORY.parse().unwrap(),
             media_type::INDEX,
-            index_bytes(&[entry]),
+            index.to_string().into_bytes(),
         );
         let child = candidate.manifest_descriptors()[0].clone();
         candidate.add_manifest(&child, Some(image.manifest.clone()));
@@ -55,14 +67,21 @@ impl SampleImage {
         for line in commits {
             let (digit, refs) = line.as_ref().split_once(' ').unwrap();
             for (builder, git_ref) in BUILDERS.into_iter().zip(refs.split(' ')) {
+                if git_ref == "-" {
+                    continue;
+                }
+                let (claim, subject, config_digest) = if git_ref.starts_with('!') {
+                    let other_config = Digest::of(b"another result");
+                    (StatementClaim::Dissent { disputes: image.digest() }, other_config, other_config)
+                } else {
+                    (StatementClaim::Build, image.digest(), image.config_digest())
+                };
+                let git_ref = git_ref.trim_start_matches('!');
                 let kind = if git_ref.starts_with('v') { "tags" } else { "heads" };
                 let build = BuildPredicate {
                     commit: sample_commit(digit.parse().unwrap()),
                     system: "x86_64-linux".parse().unwrap(),
-                    content: BuildContent {
-                        nar_hash: sample_nar_hash(name),
-                        config_digest: image.config_digest(),
-                    },
+                    content: BuildContent { nar_hash: sample_nar_hash(name), config_digest },
                     builder: builder.to_owned(),
                     sequence: u64::from_str_radix(digit, 16).unwrap(),
                     source_uri: None,
@@ -71,8 +90,7 @@ impl SampleImage {
                     remarks: BuildRemarks::default(),
                 };
                 let name = REPOSITORY.parse().unwrap();
-                let statement =
-                    Statement { name, subject: image.digest(), claim: StatementClaim::Build, build };
+                let statement = Statement { name, subject, claim, build };
                 let bundle = Digest::of(format!("{statement:?}").as_bytes());
                 let vote =
                     Attestation::unsigned(statement, sample_key(builder).into(), vec![sample_time()], bundle);

@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 
 use semver::VersionReq;
 
+use super::git_refs::matches_ref;
 use super::version::{GitTagTemplate, ReleaseVersion, TagTemplate};
 pub use crate::compat::renamed::policy::tag::*;
 pub use crate::glob::Glob;
@@ -68,8 +69,8 @@ pub struct BuildFilter {
     pub prereleases: bool,
 }
 
-/// Why a tag cannot name a release. A later variant comes closer to a match.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// Why a tag cannot name a release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TagMismatch {
     /// The policy has no rule for the tag.
     NoRule,
@@ -133,7 +134,12 @@ impl TagRule {
         (!version.is_prerelease() || self.accepts_prereleases()) && self.feed.accepts_version(version)
     }
 
-    fn accepts_prereleases(&self) -> bool {
+    /// Whether the names of the tags follow from a version, as in `{major}.{minor}`.
+    pub(super) fn is_template(&self) -> bool {
+        matches!(self.tags, TagPattern::Named(_))
+    }
+
+    pub(super) fn accepts_prereleases(&self) -> bool {
         self.kind != TagKind::Newest || self.feed.prereleases
     }
 
@@ -189,7 +195,8 @@ impl BuildFilter {
     pub fn accepts_ref(&self, git_ref: Option<&str>) -> bool {
         let Some(git_ref) = git_ref else { return self.accepts_any_ref() };
         let version = || self.git_tags.parse_version(git_ref);
-        (self.refs.is_empty() || self.refs.iter().any(|glob| glob.matches(git_ref)))
+        (self.refs.is_empty()
+            || self.refs.iter().any(|glob| matches_ref(glob.as_str(), git_ref, &self.git_tags)))
             && (self.versions.is_none() || version().is_some_and(|version| self.accepts_version(&version)))
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::builder::{Builder, IndependenceDomains};
+use super::builder::Builder;
 use super::candidate::PlatformImage;
 use super::distinct_builders::count_distinct_builders;
 use super::model::{AgreementLevel, ImageRule};
@@ -48,6 +48,10 @@ pub(super) struct PlatformTally<'a> {
     pub statements: BTreeMap<&'a str, BTreeMap<Digest, Option<BuildContent>>>,
     /// The statements that count.
     pub counted_votes: Vec<CountedVote<'a>>,
+    /// The votes for the image, including those that a dissent or their age keeps from counting.
+    pub cast_votes: Vec<CountedVote<'a>>,
+    /// The git refs in the signed dissents about the image.
+    dissent_refs: Vec<&'a str>,
     /// How many distinct operators agree.
     pub agreeing_operators: usize,
 }
@@ -72,6 +76,28 @@ impl<'a> CountedVote<'a> {
 }
 
 impl<'a> PlatformTally<'a> {
+    /// Records what the builders have stated about an image, whatever the result of the count is.
+    fn record_statements(
+        &mut self,
+        votes: &[&Vote<'a>],
+        provenances: &[&ProvenanceVote<'a>],
+        image: &PlatformImage,
+    ) {
+        for vote in votes.iter().filter(|vote| vote.statement.manifest_digest() == image.digest) {
+            if vote.statement.claim != StatementClaim::Build {
+                self.dissent_refs.extend(vote.statement.build.git_ref.as_deref());
+            } else if vote.was_validly_cast() {
+                self.cast_votes.push(CountedVote::from_vote(vote));
+            }
+        }
+
+        for provenance in provenances {
+            if provenance.statement.manifest == image.digest && provenance.was_validly_cast() {
+                self.cast_votes.push(CountedVote::from_provenance(provenance));
+            }
+        }
+    }
+
     /// Adds a statement, and keeps the most severe result of the builder.
     fn add_result(&mut self, builder: &'a Builder, statement: Digest, result: BuilderVoteResult) {
         self.statements.entry(&builder.name).or_default().insert(statement, result.content);
@@ -79,17 +105,6 @@ impl<'a> PlatformTally<'a> {
         if kept.is_none_or(|kept| result_severity(kept) < result_severity(&result)) {
             self.results.insert(&builder.name, result);
         }
-    }
-
-    /// How many distinct operators agree, if only the selected votes count.
-    pub(super) fn count_distinct_operators(
-        &self,
-        distinct_by: &IndependenceDomains,
-        select: &dyn Fn(&CountedVote<'_>) -> bool,
-    ) -> usize {
-        // The policy is only valid if every builder has a value for each domain.
-        let selected = self.counted_votes.iter().filter(|vote| select(vote)).map(|vote| vote.builder);
-        count_distinct_builders(selected, distinct_by)
     }
 }
 
@@ -101,31 +116,14 @@ pub(super) struct JudgedGroup<'a> {
 }
 
 impl JudgedGroup<'_> {
-    /// The votes that count for platforms of the index.
-    pub(super) fn counted_votes(
-        &self,
-        images: &BTreeMap<Platform, PlatformImage>,
-    ) -> impl Iterator<Item = &CountedVote<'_>> {
-        let in_index = |platform: &&Platform| images.contains_key(*platform);
-        self.tallies
-            .iter()
-            .filter(move |(platform, _)| in_index(platform))
-            .flat_map(|(_, tally)| &tally.counted_votes)
-    }
-
-    /// Whether the selected votes are a quorum of `required_operators` operators, for every platform of the index.
-    pub(super) fn has_quorum(
-        &self,
-        images: &BTreeMap<Platform, PlatformImage>,
-        required_operators: usize,
-        distinct_by: &IndependenceDomains,
-        select: &dyn Fn(&CountedVote<'_>) -> bool,
-    ) -> bool {
-        images.keys().all(|platform| {
-            self.tallies.get(platform).is_some_and(|tally| {
-                tally.count_distinct_operators(distinct_by, select) >= required_operators
-            })
-        })
+    /// The git refs that the votes and dissents about the images state.
+    pub(super) fn stated_refs(&self) -> BTreeSet<&str> {
+        let mut refs = BTreeSet::new();
+        for tally in self.tallies.values() {
+            refs.extend(tally.cast_votes.iter().filter_map(|vote| vote.git_ref));
+            refs.extend(&tally.dissent_refs);
+        }
+        refs
     }
 
     /// How many operators agree, added up over all platforms. It is 0 for a group with a quorum, so that it
@@ -167,10 +165,13 @@ pub(super) fn judge_group<'a>(
     let mut outcome = if images.is_empty() { GroupOutcome::Short } else { GroupOutcome::Met };
     for platform in platforms {
         let image = images.get(&platform);
-        let tally = match NixSystem::for_platform(&platform) {
+        let mut tally = match NixSystem::for_platform(&platform) {
             Some(system) => tally_platform(votes, provenances, system, images, rule),
             None => PlatformTally::default(),
         };
+        if let Some(image) = image {
+            tally.record_statements(votes, provenances, image);
+        }
         let has_status = |status| tally.results.values().any(|result| result.status == status);
         let platform_outcome = if has_status(VoteStatus::Equivocation) {
             GroupOutcome::Equivocation
@@ -301,7 +302,8 @@ fn tally_platform<'a>(
         .map(|vote| CountedVote::from_vote(vote))
         .chain(supporting_provenances.map(|one| CountedVote::from_provenance(one)))
         .collect();
-    tally.agreeing_operators = tally.count_distinct_operators(&rule.distinct_by, &|_| true);
+    tally.agreeing_operators =
+        count_distinct_builders(tally.counted_votes.iter().map(|vote| vote.builder), &rule.distinct_by);
     tally
 }
 

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::attestation::BuildContent;
+use super::version::ReleaseVersion;
+use crate::attestation::{BuildContent, CommitHash};
 use crate::oci::{Digest, NixSystem, Platform, Repository};
 use crate::reason::Reason;
 
@@ -40,6 +41,25 @@ pub struct Verdict {
     pub waived: Vec<WaivedStatement>,
     /// Statements that are not votes for this image.
     pub ignored: Vec<IgnoredStatement>,
+    /// The version of the release. If the release is not approved, it may rest on a single statement.
+    #[doc(hidden)]
+    pub version: Option<ReleaseVersion>,
+    /// The dissents about other releases of the image.
+    #[doc(hidden)]
+    pub other_dissents: Vec<OtherDissent>,
+}
+
+/// A builder that disagrees about another release of the image. It does not block the judged release.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct OtherDissent {
+    pub version: Option<ReleaseVersion>,
+    pub commit: CommitHash,
+    pub platform: Platform,
+    pub builder: String,
+    pub reason: Reason,
+    /// The SHA-256 of each statement of the builder, which a waiver would name.
+    pub statements: Vec<Digest>,
 }
 
 /// A statement that a `[[waive]]` entry of the policy excludes.
@@ -205,8 +225,9 @@ impl Verdict {
     /// Whether the image is refused only because its tag needs another commit, which more votes could approve.
     #[doc(hidden)]
     pub fn is_refused_for_its_tag(&self) -> bool {
-        let is_about_the_tag =
-            |refusal: &Refusal| matches!(refusal.reason, Reason::TagFeed | Reason::TagVersion);
+        let is_about_the_tag = |refusal: &Refusal| {
+            matches!(refusal.reason, Reason::TagFeed | Reason::TagVersion | Reason::TagPrerelease)
+        };
         !self.refusals.is_empty() && self.refusals.iter().all(is_about_the_tag)
     }
 

@@ -91,6 +91,11 @@ impl ReleaseVersion {
         self == other || (self.is_release_line() && other.numbers.starts_with(&self.numbers))
     }
 
+    /// Whether a tag of this version names exactly the `stated` one. `1.4` names the version 1.4, but is only the line of 1.4.0.
+    pub(super) fn is_whole_name_of(&self, stated: &Self) -> bool {
+        self == stated && (!self.is_release_line() || self.numbers.len() >= stated.numbers.len())
+    }
+
     /// The first three numbers, for version ranges.
     pub(super) fn to_semver(&self) -> semver::Version {
         let number = |at: usize| self.numbers.get(at).map_or(0, |(number, _)| *number);
@@ -150,8 +155,7 @@ const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
 /// numbers name no version, and fit any commit.
 pub(super) fn fits_version_tag(tag: &Tag, versions: &[ReleaseVersion]) -> bool {
     let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
-    let end_of_numbers = name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len());
-    let (numbers, rest) = name.split_at(end_of_numbers);
+    let (numbers, rest) = name.split_at(find_end_of_numbers(name));
     if !numbers.contains('.') && name.len() == tag.as_str().len() {
         let major_digits = versions.iter().filter_map(|version| version.number_text(0)).map(str::len);
         let is_longer_than_a_major = numbers.len() > major_digits.max().unwrap_or(0).max(2);
@@ -159,16 +163,31 @@ pub(super) fn fits_version_tag(tag: &Tag, versions: &[ReleaseVersion]) -> bool {
             return true;
         }
     }
-    let suffix_starts = name.match_indices(['-', '_']).map(|(at, _)| at);
-    suffix_starts.chain([end_of_numbers, name.len()]).any(|at| {
-        let (named, suffix) = name.split_at(at);
-        let word = suffix.trim_start_matches(['-', '_']).split(|c: char| !c.is_ascii_alphabetic()).next();
-        let is_prerelease =
-            PRERELEASE_WORDS.iter().any(|known| word.is_some_and(|word| word.eq_ignore_ascii_case(known)));
-        !is_prerelease
-            && ReleaseVersion::parse(named)
-                .is_some_and(|named| versions.iter().any(|version| named.equals_or_is_line_of(version)))
-    })
+
+    list_versions_in_tag(tag)
+        .iter()
+        .any(|named| versions.iter().any(|version| named.equals_or_is_line_of(version)))
+}
+
+/// The ways to read a tag as a version with an optional `v` and suffix, the longest first: `1.4.2-2` and `1.4.2`.
+pub(super) fn list_versions_in_tag(tag: &Tag) -> Vec<ReleaseVersion> {
+    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
+    let suffix_starts = name.rmatch_indices(['-', '_']).map(|(at, _)| at);
+
+    let mut versions = Vec::new();
+    for end in [name.len()].into_iter().chain(suffix_starts).chain([find_end_of_numbers(name)]) {
+        let (version, suffix) = name.split_at(end);
+        let mut words = suffix.trim_start_matches(['-', '_']).split(|c: char| !c.is_ascii_alphabetic());
+        let word = words.next().unwrap_or_default();
+        if !PRERELEASE_WORDS.iter().any(|known| word.eq_ignore_ascii_case(known)) {
+            versions.extend(ReleaseVersion::parse(version));
+        }
+    }
+    versions
+}
+
+fn find_end_of_numbers(name: &str) -> usize {
+    name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len())
 }
 
 /// How an image's git tags contain the version.
@@ -197,6 +216,26 @@ impl GitTagTemplate {
             }
             None => ReleaseVersion::parse_semver(tag.strip_prefix('v').unwrap_or(tag)),
         }
+    }
+
+    /// The version that restricts the version tags of a release. By default, `v1.4` and `v2026.03.16` have one too,
+    /// although they give the release no tag and no position.
+    pub(super) fn parse_version_name(&self, git_ref: &str) -> Option<ReleaseVersion> {
+        if self.0.is_some() {
+            return self.parse_version(git_ref);
+        }
+
+        let tag = git_ref.strip_prefix("refs/tags/")?;
+        ReleaseVersion::parse(tag.strip_prefix('v').unwrap_or(tag))
+            .filter(|version| version.numbers.len() > 1)
+    }
+
+    /// Whether a short name or pattern means git tags of the form that the policy sets.
+    pub(super) fn is_meant_by(&self, name: &str) -> bool {
+        let Some((before, after)) = &self.0 else { return false };
+
+        let is_tag = self.parse_version(&format!("refs/tags/{}", name.replace('*', "1"))).is_some();
+        is_tag && !name.starts_with('*') || Glob::new(name).matches(&format!("{before}1.0.0{after}"))
     }
 
     /// The `git_tags` line that would read a version from this ref.

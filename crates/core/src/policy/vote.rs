@@ -5,6 +5,7 @@ use std::fmt;
 use jiff::{SignedDuration, Timestamp};
 
 use super::builder::{Builder, BuilderCredential, CommitClaimSource, Revocation};
+use super::git_refs::expand_short_ref;
 use super::model::{ImageRule, OptionalVoteField, Policy};
 use super::question::VerdictPurpose;
 use crate::attestation::source::normalize_source;
@@ -219,6 +220,14 @@ pub(super) struct NotAVote<'a> {
     pub builder: Option<&'a Builder>,
     pub reason: Reason,
     pub detail: String,
+}
+
+impl<S> BuilderStatement<'_, S> {
+    /// Whether the statement is valid, or only fails because of its age or of other statements.
+    pub(super) fn was_validly_cast(&self) -> bool {
+        use Reason::{BeforeEpoch, SequenceTooLow, TooOld, UnboundAmbiguous};
+        matches!(self.rejection, None | Some((BeforeEpoch | TooOld | SequenceTooLow | UnboundAmbiguous, _)))
+    }
 }
 
 impl Vote<'_> {
@@ -464,7 +473,9 @@ fn check_ref_and_required_fields(fields: &StatedFields<'_>, rule: &ImageRule) ->
     if !rule.allows_ref(fields.git_ref) {
         let stated_ref = fields.git_ref.map_or("absent".to_owned(), |text| format!("{text:?}"));
         let allowed: Vec<&str> = rule.refs.iter().map(String::as_str).collect();
-        let detail = format!("`ref` is {stated_ref}, and the policy allows {}", allowed.join(", "));
+        let unclear = allowed.iter().find_map(|pattern| expand_short_ref(pattern, &rule.git_tags).err());
+        let advice = unclear.map(|unclear| format!("; {unclear}")).unwrap_or_default();
+        let detail = format!("`ref` is {stated_ref}, and the policy allows {}{advice}", allowed.join(", "));
         return Err((Reason::RefNotAllowed, detail));
     }
     // Statements of other types have none of these fields.
@@ -497,7 +508,7 @@ fn check_age_and_sequence(
     purpose: Option<&VerdictPurpose>,
 ) -> VoteCheckResult {
     let max_age = match purpose {
-        Some(VerdictPurpose::Verify) => rule.verify_max_age,
+        Some(VerdictPurpose::Verify | VerdictPurpose::VerifyPinned(_)) => rule.verify_max_age,
         Some(VerdictPurpose::Promote(_)) => rule.max_age,
         Some(VerdictPurpose::Leave(_)) | None => return Ok(()),
     };

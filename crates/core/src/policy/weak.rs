@@ -6,6 +6,7 @@ use sigstore_crypto::KeyAlgorithm;
 use unicode_security::skeleton;
 
 use super::builder::{Builder, CommitClaimSource, IndependenceDomain};
+use super::git_refs::expand_short_ref;
 use super::model::{ImageRule, Policy};
 use crate::attestation::{AcceptedSigner, CertificateClaim, CertificateMatcher, TransparencyRequirement};
 pub use crate::compat::renamed::policy::weak::*;
@@ -196,17 +197,22 @@ fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
     });
     let refs =
         rule.refs.iter().map(String::as_str).chain(filters().flat_map(|feed| &feed.refs).map(Glob::as_str));
-    // A short form is checked by its full name.
-    let refs = refs.filter(|name| name.starts_with("refs/") || name.starts_with('*')).map(|name| {
-        let misspelled = ["refs/head/", "refs/tag/", "refs/branches/", "refs/remotes/", "refs/heads/origin/"];
-        let why = if name.contains(['[', '?', '^', '~', ':', '\\', ' ']) || name.ends_with('/') {
-            Some("git does not allow this name, and only `*` is a pattern")
-        } else {
-            let is_misspelled = misspelled.iter().any(|start| name.starts_with(start));
-            is_misspelled.then_some("a branch is `refs/heads/NAME`, and a git tag is `refs/tags/NAME`")
-        };
-        ("refs", name, why)
-    });
+    // A clear short form is checked by its full name.
+    let is_unclear = |name: &str| expand_short_ref(name, &rule.git_tags).is_err();
+    let refs = refs
+        .filter(|name| name.starts_with("refs/") || name.starts_with("*/") || is_unclear(name))
+        .map(|name| {
+            let misspelled =
+                ["refs/head/", "refs/tag/", "refs/branches/", "refs/remotes/", "refs/heads/origin/"];
+            let why = if name.contains(['[', '?', '^', '~', ':', '\\', ' ']) || name.ends_with('/') {
+                Some("git does not allow this name, and only `*` is a pattern")
+            } else {
+                let is_misspelled = misspelled.iter().any(|start| name.starts_with(start));
+                (is_misspelled || is_unclear(name))
+                    .then_some("a branch is `refs/heads/NAME`, and a git tag is `refs/tags/NAME`")
+            };
+            ("refs", name, why)
+        });
     let found = sources.chain(targets).chain(refs);
     let details: BTreeSet<String> = found
         .filter_map(|(field, value, why)| Some(format!("no vote matches {value:?} in `{field}`: {}", why?)))

@@ -283,8 +283,8 @@ codes! {
                 fix: "release a newer commit";
             CommitUnexpected = "commit-unexpected",
                 meaning: "The statement is about another commit than the expected one.",
-                cause: "`--expect-commit` names another release",
-                fix: "check which of the two commits is right";
+                cause: "`--expect-commit` or a candidate tag such as `git-5f1c2d9` names another commit",
+                fix: "wait for the votes for that commit; if the hash in the tag is no commit, add `--expect-commit`";
             SequenceAhead = "sequence-ahead",
                 meaning: "The sequence is more than ten minutes later than the verified time.",
                 cause: "a wrong clock on the machine of the commit, or milliseconds instead of seconds",
@@ -371,9 +371,11 @@ codes! {
                 see: "policy.md#other-types";
             TagUnverified = "tag-unverified",
                 meaning: "The tag names an image that the policy does not approve.",
-                cause: "a release from before `quorate`, a tag that was moved by hand, or a clean-up job that deleted its \
-                    votes",
-                fix: "check that image; if the tag may leave it, add `--adopt DIGEST`";
+                cause: "an image from before `quorate`, or a newer release that has a dissent, has lost its votes, or no \
+                    longer meets the policy",
+                fix: "leave the tag out with `--tag`, or restore or withdraw the newer release; for an image from before \
+                    `quorate`, add `--adopt DIGEST`",
+                see: "promote.md#a-tag-names-an-unapproved-image";
             TagFeed = "tag-feed",
                 meaning: "The tag does not accept releases with this target, git ref or version.",
                 cause: "a build of a branch or another target, or votes without a git ref",
@@ -394,10 +396,15 @@ codes! {
                 fix: "delete those tags, or use a login that can list tags, and promote again; if this is the newest \
                     release, add `--allow-rollback`";
             TagPrerelease = "tag-prerelease",
-                meaning: "The tag follows the newest release and does not accept pre-releases. The tag stays.",
+                meaning: "The tag follows the newest release and does not accept pre-releases.",
                 cause: "a release such as `1.5.0-rc.1`",
-                fix: "none needed; or set `prereleases = true` in the tag rule",
+                fix: "promote a final release to this tag, or set `prereleases = true` in the tag rule",
                 see: "policy.md#tags";
+            SeveralReleases = "several-releases",
+                meaning: "The request names several commits, but the index has the time of one commit.",
+                cause: "two versions have the same images, and each has its own index",
+                fix: "promote each release by its own candidate tag, and only with its own version in `--tag`",
+                see: "concepts.md#one-image-for-several-commits";
             TagVersion = "tag-version",
                 meaning: "The votes do not state the version in the name of the tag.",
                 cause: "another release, votes without a git tag, or another form of git tags",
@@ -874,9 +881,9 @@ codes! {
                 meaning: "a release log could not be read, and the policy allows images without it",
                 fix: "verify again when the log can be read";
             OriginUnread = "origin-unread",
-                meaning: "only the votes in this mirror were checked: its origin cannot be reached, and may have a \
-                    dissent",
-                fix: "verify again when the origin can be reached";
+                meaning: "another repository in `names` cannot be read, and may have a dissent; if a builder stores its \
+                    votes there, require it with `--evidence-from`",
+                fix: "verify again when that repository can be read";
         }
     }
 

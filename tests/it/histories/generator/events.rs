@@ -5,6 +5,7 @@
 use super::{Feature, Generator, order_builders};
 use crate::histories::faults::{Failure, Fault, LASTING, Requests, Trigger};
 use crate::histories::git::{Commit, GitRef, Version};
+use crate::histories::model::TagRules;
 use crate::histories::steps::{
     Action, BUILDERS, Build, Checker, ConcurrentEvent, PolicyEdit, PromoteOption, Promotion, PushMethod,
     RegistryEdit, RepositoryRole, Step,
@@ -32,12 +33,35 @@ const EVENTS: [(Feature, Event); 11] = [
 
 impl Generator {
     pub(super) fn add_event(&mut self) {
-        let mut events: Vec<Event> = vec![Self::check];
+        let mut events: Vec<Event> = vec![Self::check, Self::check_pinned];
+        if self.setup.has_second_name {
+            events.extend([Self::close_mirror as Event; 3]);
+        }
         for (feature, event) in EVENTS {
             events.extend(std::iter::repeat_n(event, self.weigh(feature)));
         }
         let build = self.pick_build();
         self.random.pick(&events)(self, build);
+    }
+
+    fn check_pinned(&mut self, build: Build) {
+        let other = self.pick_other_build(build);
+        let tagged = self.random.pick(&[build, other]);
+        let action =
+            Action::CheckPinned { checker: self.random.pick(&Checker::ALL), tag: self.pick_tag(tagged) };
+        self.add(build, action);
+    }
+
+    /// Asks about an image in the origin, while the other repository in `names` cannot be read.
+    fn close_mirror(&mut self, build: Build) {
+        let trigger = Trigger { requests: Requests::Mirror, skip: 0 };
+        let fault = Fault::Failure { trigger, failure: self.random.pick(&Failure::ALL), attempts: LASTING };
+        let check = Action::Check {
+            checker: self.random.pick(&Checker::ALL),
+            place: RepositoryRole::Origin,
+            tag: build.commit.candidate_tag(),
+        };
+        self.add_with_fault(build, check, Some(fault));
     }
 
     /// Runs the jobs of another build again. Usually that is an earlier one.
@@ -133,7 +157,7 @@ impl Generator {
 
     /// Only one builder is dishonest, so that false votes have no quorum.
     fn vote_falsely(&mut self, build: Build) {
-        if self.setup.quorum > 1 {
+        if self.setup.quorum > 1 && self.setup.tag_rules != TagRules::Environments {
             let git_ref = GitRef::Tag(Version::parse(FALSE_VERSION).unwrap());
             let commit = self.random.pick(&[build.commit, FALSE_COMMIT]);
             self.vote(build, BUILDERS[0], Build { commit, git_ref, ..build });

@@ -42,10 +42,21 @@ enum Feature {
 
 pub fn generate_history(seed: u64) -> History {
     let mut random = Random::new(seed);
-    let setup = Setup {
-        tag_rules: random.pick(&[TagRules::Default, TagRules::Init, TagRules::WithEdge]),
-        quorum: random.pick(&[1, 2]),
-        platforms: &PLATFORMS[..random.pick(&[1, 1, 1, 2])],
+    let tag_rules = random.pick(&[
+        TagRules::Default,
+        TagRules::OnlyGitTags,
+        TagRules::Init,
+        TagRules::WithEdge,
+        TagRules::Environments,
+    ]);
+    let platforms = &PLATFORMS[..random.pick(&[1, 1, 2])];
+    let mut setup = Setup {
+        tag_rules,
+        quorum: if tag_rules == TagRules::Environments { 2 } else { random.pick(&[1, 2]) },
+        platforms,
+        required_platforms: random.pick(&[1, platforms.len()]),
+        has_commit_time: random.has_chance(50),
+        has_second_name: random.has_chance(20),
         registry: random.pick(&[
             StoreKind::WithReferrers,
             StoreKind::WithReferrers,
@@ -55,6 +66,16 @@ pub fn generate_history(seed: u64) -> History {
         has_release_log: random.has_chance(20),
         needs_transparency: random.has_chance(5),
     };
+    if tag_rules == TagRules::Init {
+        setup = Setup {
+            required_platforms: platforms.len(),
+            has_commit_time: true,
+            has_second_name: false,
+            has_release_log: false,
+            ..setup
+        };
+    }
+
     let mut generator = Generator {
         random,
         setup,
@@ -116,12 +137,17 @@ impl Generator {
     }
 
     fn choose_build(&mut self, new_content: char) -> Build {
-        let git_ref = if self.uses(Feature::Branches, 15) {
+        let git_ref = if self.setup.tag_rules != TagRules::Init && self.uses(Feature::Branches, 15) {
             GitRef::Main
         } else {
             GitRef::Tag(self.random.take(&mut self.unused_versions))
         };
-        let build = Build { commit: Commit(self.builds.len() as u64), git_ref, content: new_content };
+        let build = Build {
+            commit: Commit(self.builds.len() as u64),
+            git_ref,
+            content: new_content,
+            has_optional_platforms: self.random.has_chance(50),
+        };
         if self.builds.is_empty() {
             return build;
         }
@@ -187,9 +213,12 @@ impl Generator {
 
     fn promote(&mut self, build: Build) {
         let mut promotion = Promotion::of_candidate(build);
-        if let Some(version) = build.git_ref.version().filter(|_| self.random.has_chance(5)) {
+        if let Some(version) = build.git_ref.version().filter(|_| self.random.has_chance(10)) {
             promotion.source = version.to_string();
+        } else if self.setup.tag_rules == TagRules::Init {
+            return self.run_release_job(build);
         }
+
         if self.uses(Feature::Options, 15) {
             let tags: BTreeSet<String> =
                 (0..=self.random.draw_below(2)).map(|_| self.pick_tag(build)).collect();
@@ -199,16 +228,32 @@ impl Generator {
             (PromoteOption::Adopt, 10),
             (PromoteOption::AllowRollback, 4),
             (PromoteOption::ExpectCommit, 10),
+            (PromoteOption::Pinned, 5),
             (PromoteOption::Record, 5),
             (PromoteOption::DryRunFirst, 8),
             (PromoteOption::Abandon, 20),
         ] {
             promotion.options.extend(self.uses(Feature::Options, percent).then_some(option));
         }
-        if self.uses(Feature::Mirrors, 5) {
+        if self.uses(Feature::Mirrors, if promotion.source == build.commit.candidate_tag() { 5 } else { 30 })
+        {
             promotion.target = RepositoryRole::Mirror;
         }
         self.add(build, Action::Promote(promotion));
+    }
+
+    /// Promotes with the options of the workflows of `init`. On GitHub, they name the image by its digest.
+    fn run_release_job(&mut self, build: Build) {
+        let mut promotion = Promotion::of_candidate(build);
+        promotion.options.insert(PromoteOption::ExpectCommit);
+        promotion.options.extend(self.random.has_chance(50).then_some(PromoteOption::ByDigest));
+
+        // With `--wait`, a lasting fault would only end with the time limit.
+        let fault = self.choose_fault(&Action::Promote(promotion.clone()));
+        if fault.is_none() {
+            promotion.meanwhile = ConcurrentEvent::LateSteps { steps: Vec::new(), are_slow: false };
+        }
+        self.add_with_fault(build, Action::Promote(promotion), fault);
     }
 
     fn check(&mut self, build: Build) {

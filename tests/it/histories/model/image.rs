@@ -1,9 +1,9 @@
 //! An image and its set of approved commits (invariants 2 and 33).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::{Fit, Model, Position, TagRules, Vote};
+use super::{Fit, Model, TagRules, Vote};
 use crate::histories::git::{Commit, GitRef, Version};
 use crate::histories::steps::RepositoryRole;
 
@@ -17,6 +17,16 @@ pub struct Image {
     /// Whether the release log has another image for one of its commits.
     pub is_contradicted: bool,
     pub commits: Vec<ApprovedCommit>,
+    /// The commits that are approved for the lowest environment.
+    pub staged_commits: Vec<ApprovedCommit>,
+    /// The commits that would be approved without the dissents.
+    pub commits_with_quorum: Vec<ApprovedCommit>,
+    /// The commit whose time the index has.
+    pub time: Option<Commit>,
+    /// For each stated version that has a tag: whether the tag names this index.
+    pub version_tags: BTreeMap<Version, bool>,
+    /// All votes and dissents about the image.
+    pub statements: Vec<Vote>,
     /// The votes and dissents that are neither revoked nor waived.
     pub votes: Vec<Vote>,
     pub tag_rules: TagRules,
@@ -59,17 +69,22 @@ impl Model {
         let (repository, policy) = (self.repository(place), &self.policy);
         let index = repository.find(reference)?;
         let platforms: Vec<&str> = index.children().collect();
-        let is_valid = |vote: &&Vote| {
-            platforms.contains(&vote.subject.as_str())
-                && !policy.revoked.contains(vote.builder.as_str())
-                && !policy.waived.contains(&vote.statement)
-        };
-        let votes: Vec<Vote> = votes.into_iter().filter(is_valid).cloned().collect();
+        let statements: Vec<Vote> =
+            votes.into_iter().filter(|vote| platforms.contains(&vote.subject.as_str())).cloned().collect();
+        let mut votes = statements.clone();
+        votes.retain(|vote| {
+            !policy.revoked.contains(vote.builder.as_str()) && !policy.waived.contains(&vote.statement)
+        });
+        let supporting: Vec<Vote> = votes.iter().filter(|vote| !vote.is_dissent).cloned().collect();
+
         let tally = Tally { votes: &votes, platforms: &platforms, quorum: policy.setup.quorum };
-        let stated: BTreeSet<Commit> = votes.iter().map(|vote| vote.commit).collect();
-        let commits: Vec<ApprovedCommit> =
-            stated.into_iter().filter_map(|commit| tally.approve(commit)).collect();
-        let is_approved = |commit: Commit| commits.iter().any(|approved| approved.commit == commit);
+        let lowest_quorum = if policy.setup.tag_rules == TagRules::Environments { 1 } else { tally.quorum };
+        let commits = tally.approve_all();
+        let staged_commits = Tally { quorum: lowest_quorum, ..tally }.approve_all();
+        let commits_with_quorum = Tally { votes: &supporting, ..tally }.approve_all();
+        let created = index.json["annotations"]["org.opencontainers.image.created"].as_str();
+        let seconds = created.map(|text| text.parse::<jiff::Timestamp>().unwrap().as_second().unsigned_abs());
+        let is_approved = |commit: Commit| staged_commits.iter().any(|approved| approved.commit == commit);
 
         let configs: Vec<&str> =
             platforms.iter().filter_map(|digest| repository.find(digest)?.config()).collect();
@@ -84,16 +99,41 @@ impl Model {
             },
             is_withdrawn: policy.withdrawals.iter().any(|withdrawal| {
                 withdrawal.configs.iter().any(|config| configs.contains(&config.as_str()))
-                    || withdrawal.commit.is_some_and(is_approved)
+                    || supporting.iter().any(|vote| Some(vote.commit) == withdrawal.commit)
             }),
             is_logged: !policy.setup.has_release_log || !own_entries.is_empty(),
             is_contradicted: other_entries.iter().any(|other| {
                 is_approved(other.commit) || own_entries.iter().any(|own| own.commit == other.commit)
             }),
             commits,
+            staged_commits,
+            commits_with_quorum,
+            time: seconds.map(Commit::from_sequence),
+            version_tags: self.find_version_tags(place, &index.digest, &statements),
+            statements,
             votes,
             tag_rules: policy.setup.tag_rules,
         })
+    }
+
+    /// The version tags in a place and in the origin: see [`Image::version_tags`].
+    pub fn find_version_tags(
+        &self,
+        place: RepositoryRole,
+        digest: &str,
+        statements: &[Vote],
+    ) -> BTreeMap<Version, bool> {
+        let mut found = BTreeMap::new();
+        for version in statements.iter().filter_map(|vote| vote.git_ref.version()) {
+            for place in [place, RepositoryRole::Origin] {
+                for tag in [version.to_string(), format!("v{version}")] {
+                    if let Some(named) = self.repository(place).tags.get(&tag) {
+                        *found.entry(version).or_default() |= named == digest;
+                    }
+                }
+            }
+        }
+        found
     }
 }
 
@@ -105,6 +145,11 @@ struct Tally<'a> {
 }
 
 impl Tally<'_> {
+    fn approve_all(&self) -> Vec<ApprovedCommit> {
+        let stated: BTreeSet<Commit> = self.votes.iter().map(|vote| vote.commit).collect();
+        stated.into_iter().filter_map(|commit| self.approve(commit)).collect()
+    }
+
     fn approve(&self, commit: Commit) -> Option<ApprovedCommit> {
         let votes = || self.votes.iter().filter(move |vote| vote.commit == commit);
         let has_quorum = |counts: &dyn Fn(GitRef) -> bool| {
@@ -129,17 +174,23 @@ impl Tally<'_> {
 }
 
 impl Image {
+    /// Whether the image is complete, and not withdrawn.
+    pub fn is_intact(&self) -> bool {
+        self.completeness == Completeness::All && !self.is_withdrawn
+    }
+
     /// Whether the votes approve the image, whatever the release log contains.
     pub fn is_approved(&self) -> bool {
-        self.completeness == Completeness::All && !self.is_withdrawn && !self.commits.is_empty()
+        self.is_intact() && !self.commits.is_empty()
     }
 
     pub fn is_valid_release(&self) -> bool {
         self.is_approved() && self.is_logged && !self.is_contradicted
     }
 
-    pub fn has_approved_commit(&self, commit: Commit) -> bool {
-        self.commits.iter().any(|approved| approved.commit == commit)
+    /// The commits that have the quorum of a tag.
+    pub fn commits_for(&self, tag: &str) -> &[ApprovedCommit] {
+        if tag == "staging" { &self.staged_commits } else { &self.commits }
     }
 
     pub fn has_pending_version(&self) -> bool {
@@ -150,32 +201,43 @@ impl Image {
         self.commits.iter().flat_map(ApprovedCommit::list_versions)
     }
 
-    /// The approved commits. With `only`, at most that one.
-    pub fn select_commits(&self, only: Option<Commit>) -> impl Iterator<Item = &ApprovedCommit> {
-        self.commits.iter().filter(move |approved| only.is_none_or(|only| only == approved.commit))
+    pub fn list_stated_versions(&self, commit: Commit) -> impl Iterator<Item = Version> {
+        self.votes.iter().filter(move |vote| vote.commit == commit).filter_map(|vote| vote.git_ref.version())
     }
 
-    /// How a tag fits the image: the best commit decides.
-    pub fn fit_tag(&self, tag: &str) -> Fit {
-        self.fit_tag_by(tag, None)
+    /// The commit and the version that a tag names, if a vote or dissent states that version.
+    pub fn find_named_release(&self, tag: &str) -> Option<(Commit, Version)> {
+        let version = Version::parse(tag.trim_start_matches('v').trim_end_matches("-alpine"))?;
+        self.votes.iter().find(|vote| vote.git_ref == GitRef::Tag(version)).map(|vote| (vote.commit, version))
     }
 
-    /// How new the image is for a tag that names it. A pre-release counts as a build without a version.
-    pub fn fit_as_holder(&self, tag: &str) -> Fit {
-        match (self.fit_tag(tag), self.commits.last()) {
-            (Fit::Prerelease, Some(newest)) => {
-                Fit::Accepted(Position { version: None, commit: newest.commit })
-            }
-            (fit, _) => fit,
+    /// The commit without the versions whose tags name other indexes, unless they are `requested`, or all its versions.
+    pub fn without_other_indexes(&self, approved: &ApprovedCommit, requested: &[Version]) -> ApprovedCommit {
+        let is_kept = |version: Version| {
+            requested.contains(&version) || self.version_tags.get(&version) != Some(&false)
+        };
+        let mut narrowed = approved.clone();
+        if approved.list_versions().any(is_kept) {
+            narrowed.refs.retain(|git_ref| git_ref.version().is_none_or(is_kept));
         }
+        narrowed
     }
 
-    /// How a tag fits the selected commits.
-    pub fn fit_tag_by(&self, tag: &str, only: Option<Commit>) -> Fit {
-        self.select_commits(only)
+    /// How a tag that is to be written fits the image: the best commit decides.
+    pub fn fit_tag(&self, tag: &str) -> Fit {
+        self.commits_for(tag)
+            .iter()
             .map(|commit| self.fit_tag_to_commit(tag, commit))
             .max()
             .unwrap_or(Fit::Refused)
+    }
+
+    /// How the tag of a check fits the image. If the tag names a release, only that release counts.
+    pub fn fit_checked_tag(&self, tag: &str) -> Fit {
+        let named = self.find_named_release(tag);
+        let commits =
+            self.commits.iter().filter(|approved| named.is_none_or(|(commit, _)| commit == approved.commit));
+        commits.map(|commit| self.fit_existing_tag(tag, commit)).max().unwrap_or(Fit::Refused)
     }
 }
 

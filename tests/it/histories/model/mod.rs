@@ -2,6 +2,7 @@
 //!
 //! The model reads its facts from the store of the registry. So it needs no guess about a command that was killed.
 
+mod holder;
 mod image;
 mod stored;
 mod tags;
@@ -13,6 +14,7 @@ use quorate_bed::{Store, StoredRepository};
 use super::git::{Commit, Version};
 use super::steps::{RepositoryRole, Setup};
 
+pub use holder::Holder;
 pub use image::{Completeness, Image};
 pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote};
 pub use tags::{Fit, Position, TagKind, TagRules};
@@ -58,11 +60,14 @@ impl Model {
         self.store.repository(place.path())
     }
 
-    /// The stored votes that count for images in a place. A mirror also has the votes of its origin.
+    /// The stored votes that count for images in a place. A mirror also has the votes of its origin, and with a
+    /// second name, the origin has those of the mirror.
     pub fn list_votes(&self, place: RepositoryRole) -> impl Iterator<Item = &StoredVote> {
-        self.votes
-            .iter()
-            .filter(move |stored| stored.place == place || stored.place == RepositoryRole::Origin)
+        self.votes.iter().filter(move |stored| {
+            stored.place == place
+                || stored.place == RepositoryRole::Origin
+                || self.policy.setup.has_second_name
+        })
     }
 
     /// The image with this tag or digest, judged by all its votes.

@@ -8,10 +8,14 @@ use crate::histories::git::{Commit, GitRef, Version};
 pub enum TagRules {
     /// No `[[image.tag]]`: `latest` is the newest release, and versions and lines are immutable.
     Default,
-    /// The rules of `init`: versions are immutable. Lines and `latest` are the newest release with a git tag.
+    /// Versions are immutable. Lines and `latest` are the newest release with a git tag.
+    OnlyGitTags,
+    /// The image rule that `init` writes. It has these tag rules too, and its jobs only build git tags.
     Init,
-    /// As `Init`, but `latest` also accepts branches, and `edge` follows `main`.
+    /// As `OnlyGitTags`, but `latest` also accepts branches, and `edge` follows `main`.
     WithEdge,
+    /// As `WithEdge`, but instead of `edge`, the tag `staging` follows all builds, and needs only one vote.
+    Environments,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -27,7 +31,7 @@ pub enum TagKind {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fit {
     Refused,
-    /// `promote` leaves the tag where it is. The manual does not state whether `verify` refuses it.
+    /// `promote` leaves the tag where it is, and `verify` refuses it.
     Prerelease,
     /// The manual is silent.
     Unspecified,
@@ -52,7 +56,7 @@ impl TagRules {
     pub fn classify(self, tag: &str) -> TagKind {
         match tag {
             "latest" => TagKind::Newest,
-            "edge" => TagKind::Forward,
+            "edge" | "staging" => TagKind::Forward,
             _ if tag.starts_with("git-") || tag.starts_with("sha256-") => TagKind::Unruled,
             _ if self == Self::Default || Version::parse(tag).is_some() => TagKind::Immutable,
             _ => TagKind::Newest,
@@ -61,16 +65,40 @@ impl TagRules {
 
     /// The tags that follow from a git ref, without `latest`.
     pub fn list_tags(self, git_ref: GitRef) -> Vec<String> {
-        match git_ref {
+        let mut tags = match git_ref {
             GitRef::Main if self == Self::WithEdge => vec!["edge".to_owned()],
             GitRef::Main => Vec::new(),
             GitRef::Tag(version) if self == Self::Default || !version.is_final => vec![version.to_string()],
             GitRef::Tag(version) => [version.to_string()].into_iter().chain(version.lines()).collect(),
+        };
+        tags.extend((self == Self::Environments).then(|| "staging".to_owned()));
+        tags
+    }
+
+    /// Whether a mutable tag accepts a build of this git ref.
+    pub fn accepts_ref(self, tag: &str, git_ref: GitRef) -> bool {
+        match (tag, git_ref) {
+            ("staging", _) => true,
+            ("edge", _) => git_ref == GitRef::Main,
+            (_, GitRef::Main) => tag == "latest" && !matches!(self, Self::OnlyGitTags | Self::Init),
+            (_, GitRef::Tag(version)) => version.is_final && (tag == "latest" || version.is_in_line(tag)),
         }
     }
 }
 
 impl Image {
+    /// A build of `main` keeps its tag if its commit later becomes a pre-release.
+    pub(super) fn fit_existing_tag(&self, tag: &str, approved: &ApprovedCommit) -> Fit {
+        let is_branch_build =
+            approved.refs.contains(&GitRef::Main) && self.tag_rules.accepts_ref(tag, GitRef::Main);
+        match self.fit_tag_to_commit(tag, approved) {
+            Fit::Prerelease if is_branch_build => {
+                Fit::Accepted(Position { version: None, commit: approved.commit })
+            }
+            fit => fit,
+        }
+    }
+
     pub(super) fn fit_tag_to_commit(&self, tag: &str, approved: &ApprovedCommit) -> Fit {
         let accept_if = |is_accepted: bool| {
             if is_accepted {
@@ -82,7 +110,7 @@ impl Image {
         let mut versions = approved.list_versions();
         match self.tag_rules.classify(tag) {
             TagKind::Unruled => accept_if(true),
-            TagKind::Forward => accept_if(approved.refs.contains(&GitRef::Main)),
+            TagKind::Forward => accept_if(tag == "staging" || approved.refs.contains(&GitRef::Main)),
             TagKind::Immutable if self.tag_rules == TagRules::Default => {
                 self.fit_default_version_tag(tag, approved)
             }
@@ -95,7 +123,7 @@ impl Image {
                 })
                 .max()
                 .unwrap_or(accept_if(
-                    tag == "latest" && (self.tag_rules != TagRules::Init || approved.is_tagged),
+                    tag == "latest" && (self.tag_rules.accepts_ref(tag, GitRef::Main) || approved.is_tagged),
                 )),
         }
     }
@@ -103,8 +131,10 @@ impl Image {
     /// Without tag rules, a version tag names a version or its line, with an optional `v` and an optional suffix.
     fn fit_default_version_tag(&self, tag: &str, approved: &ApprovedCommit) -> Fit {
         let accepted = Fit::Accepted(Position { version: None, commit: approved.commit });
-        if self.list_versions().next().is_none() {
-            return if self.has_pending_version() { Fit::Unspecified } else { accepted };
+        if self.commits_with_quorum.iter().all(|commit| commit.list_versions().next().is_none()) {
+            let has_pending_version =
+                self.commits_with_quorum.iter().any(|commit| !commit.pending_versions.is_empty());
+            return if has_pending_version { Fit::Unspecified } else { accepted };
         }
         let name = tag.trim_start_matches('v').trim_end_matches("-alpine");
         let fit = |version: Version| match version.to_string() {

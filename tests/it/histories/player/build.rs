@@ -2,12 +2,14 @@
 
 use super::{Player, split_arguments};
 use crate::histories::promises::build::{Attestation, check_assemble, check_attest, check_push};
-use crate::histories::steps::{Build, DISSENT_CONTENT, Platform, PushMethod, RepositoryRole, Step};
+use crate::histories::steps::{
+    Build, DISSENT_CONTENT, Platform, PushMethod, RepositoryRole, SOURCE, Step, TARGET,
+};
 
 impl Player<'_> {
     pub(super) fn push(&mut self, step: &Step, method: PushMethod) {
         let (fixtures, content) = (self.project.fixtures, step.build.content);
-        for &platform in self.policy.setup.platforms {
+        for &platform in step.build.list_platforms(self.policy.setup) {
             let (tag, image) = (step.build.platform_tag(platform), fixtures.image(content, platform));
             let options = if method == PushMethod::Uncompressed { "--compress none" } else { "" };
             let operands =
@@ -32,9 +34,23 @@ impl Player<'_> {
 
     pub(super) fn assemble(&mut self, step: &Step) {
         let tag = step.build.commit.candidate_tag();
-        let platforms = self.policy.setup.platforms.iter();
+        let platforms = step.build.list_platforms(self.policy.setup).iter();
         let sources: Vec<String> = platforms.map(|platform| step.build.platform_tag(*platform)).collect();
-        let arguments = split_arguments("assemble", &[&self.project.reference(RepositoryRole::Origin, &tag)]);
+        let image = self.project.reference(RepositoryRole::Origin, &tag);
+        let mut arguments = split_arguments("assemble", &[&image]);
+
+        let setup = self.policy.setup;
+        if setup.has_commit_time {
+            arguments.extend(["--commit-time".to_owned(), step.build.commit.sequence().to_string()]);
+        }
+        // The ready workflows name the architectures. Without them, `assemble` leaves optional platforms out.
+        if setup.has_commit_time || sources.len() > setup.required_platforms {
+            let architectures: Vec<&str> =
+                step.build.list_platforms(setup).iter().map(|platform| platform.0).collect();
+            arguments
+                .extend(split_arguments("", &["--from-tags", &image, "--arch", &architectures.join(",")]));
+        }
+
         self.run_to_completion(step, |player, fault| {
             let outcome = player.run(&arguments, fault);
             let after = player.read_model();
@@ -44,7 +60,7 @@ impl Player<'_> {
     }
 
     pub(super) fn vote(&mut self, step: &Step, builder: &str, stated: Build) {
-        self.attest(step, builder, stated, self.policy.setup.platforms);
+        self.attest(step, builder, stated, step.build.list_platforms(self.policy.setup));
     }
 
     /// A dissent about one platform is enough to block a release.
@@ -58,7 +74,7 @@ impl Player<'_> {
     }
 
     fn attest(&mut self, step: &Step, builder: &str, stated: Build, platforms: &[Platform]) {
-        let (fixtures, Build { commit, git_ref, content }) = (self.project.fixtures, stated);
+        let (fixtures, Build { commit, git_ref, content, .. }) = (self.project.fixtures, stated);
         let attestation = Attestation {
             tag: step.build.commit.candidate_tag(),
             builder,
@@ -70,7 +86,7 @@ impl Player<'_> {
             is_dissent: content == DISSENT_CONTENT,
         };
         let line = format!(
-            "attest {} --builder {builder} --ref {} --commit {} --sequence {} --no-infer {}",
+            "attest {} --builder {builder} --ref {} --commit {} --sequence {} --source-uri git+{SOURCE} --target {TARGET} --no-infer {}",
             self.project.reference(RepositoryRole::Origin, &attestation.tag),
             git_ref.full_name(),
             commit.hash(),

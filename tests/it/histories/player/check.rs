@@ -8,36 +8,71 @@ use super::{Player, split_arguments};
 use crate::histories::faults::Fault;
 use crate::histories::process::Outcome;
 use crate::histories::promises::check::{Question, check_admission, check_missing_image, check_verification};
-use crate::histories::steps::{Checker, RepositoryRole};
+use crate::histories::steps::{Build, Checker, RepositoryRole};
 
 impl Player<'_> {
     pub(super) fn check(&mut self, checker: Checker, place: RepositoryRole, tag: &str, fault: Option<Fault>) {
-        let image = self.project.reference(place, tag);
+        let model = self.read_model();
+        let digest = model.repository(place).tags.get(tag);
+
+        if matches!(checker, Checker::Node | Checker::Webhook) {
+            if let Some(digest) = digest {
+                self.admit(checker, &Question { place, digest, tag: None, pinned_tag: None }, fault);
+            }
+            return;
+        }
+
+        let outcome = self.run_check(checker, &self.project.reference(place, tag), fault);
+        self.record_violation(match digest {
+            Some(digest) => check_verification(
+                &model,
+                &Question { place, digest, tag: Some(tag), pinned_tag: None },
+                &outcome,
+            ),
+            None => check_missing_image(&outcome),
+        });
+    }
+
+    pub(super) fn check_pinned(&mut self, checker: Checker, build: Build, tag: &str) {
+        let place = RepositoryRole::Origin;
+        let model = self.read_model();
+        let Some(digest) = model.repository(place).tags.get(&build.commit.candidate_tag()) else { return };
+        let question = Question { place, digest, tag: None, pinned_tag: Some(tag) };
+
+        if matches!(checker, Checker::Node | Checker::Webhook) {
+            return self.admit(checker, &question, None);
+        }
+        let outcome = self.run_check(checker, &self.name_by_digest(&question), None);
+        self.record_violation(check_verification(&model, &question, &outcome));
+    }
+
+    fn name_by_digest(&self, question: &Question<'_>) -> String {
+        let tag = question.pinned_tag.map(|tag| format!(":{tag}")).unwrap_or_default();
+        format!("{}{tag}@{}", self.project.repository(question.place), question.digest)
+    }
+
+    fn run_check(&mut self, checker: Checker, image: &str, fault: Option<Fault>) -> Outcome {
         let line = match checker {
             Checker::Verify => format!("verify {image}"),
             Checker::Pack => format!("pack {image} --out pack.json"),
             Checker::Audit => {
                 self.log(&format!("pod.json: {image}"));
-                self.project.write("pod.json", &pod_with_image(&image).to_string());
+                self.project.write("pod.json", &pod_with_image(image).to_string());
                 "audit pod.json".to_owned()
             }
-            Checker::Node | Checker::Webhook => return self.admit(checker, place, tag, fault),
+            Checker::Node | Checker::Webhook => unreachable!("they keep votes"),
         };
-        let model = self.read_model();
-        let outcome = self.run(&split_arguments(&line, &[]), fault);
-        self.record_violation(match model.repository(place).tags.get(tag) {
-            Some(digest) => check_verification(&model, &Question { place, digest, tag: Some(tag) }, &outcome),
-            None => check_missing_image(&outcome),
-        });
+        self.run(&split_arguments(&line, &[]), fault)
     }
 
-    /// Asks a node or the webhook about the digest that a tag names.
-    fn admit(&mut self, checker: Checker, place: RepositoryRole, tag: &str, fault: Option<Fault>) {
+    /// Asks a node or the webhook about a digest.
+    fn admit(&mut self, checker: Checker, question: &Question<'_>, fault: Option<Fault>) {
+        let Question { place, digest, .. } = *question;
         let model = self.read_model();
-        let Some(digest) = model.repository(place).tags.get(tag) else { return };
-        let image = format!("{}@{digest}", self.project.repository(place));
+        let image = self.name_by_digest(question);
         let (outcome, is_admitted) = if checker == Checker::Node {
-            let line = format!("node verify {image} --settings . --keep node --log no-system-log");
+            // containerd appends the digest that it has resolved.
+            let line = format!("node verify {image}@{digest} --settings . --keep node --log no-system-log");
             let outcome = self.run(&split_arguments(&line, &[]), fault);
             let is_admitted = outcome.is_success();
             (outcome, is_admitted)
@@ -47,10 +82,10 @@ impl Player<'_> {
             (outcome, response["allowed"] == true)
         };
         self.log(if is_admitted { "    # admitted" } else { "    # not admitted" });
-        let question = Question { place, digest, tag: None };
-        let kept = self.kept_votes.entry((checker, place, digest.clone())).or_default();
-        let checked = check_admission(&model, &question, kept, outcome.fault, is_admitted);
-        kept.learn(&model, &question, outcome.fault, is_admitted);
+
+        let kept = self.kept_votes.entry((checker, place, digest.to_owned())).or_default();
+        let checked = check_admission(&model, question, kept, outcome.fault, is_admitted);
+        kept.learn(&model, question, outcome.fault, is_admitted);
         self.record_violation(checked);
     }
 

@@ -121,6 +121,7 @@ impl<'a> Player<'a> {
             Action::Dissent { builder } => self.dissent(step, builder),
             Action::Promote(promotion) => self.promote(step, promotion),
             Action::Check { checker, place, tag } => self.check(*checker, *place, tag, step.fault),
+            Action::CheckPinned { checker, tag } => self.check_pinned(*checker, step.build, tag),
             Action::EditPolicy(edit) => self.edit_policy(step.build, *edit),
             Action::EditRegistry(edit) => self.edit_registry(step.build, edit),
         }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::Player;
 use crate::histories::model::{BUNDLE, VOTE_PREDICATE};
-use crate::histories::steps::{Build, Platform, RepositoryRole};
+use crate::histories::steps::{Build, Platform, RepositoryRole, SOURCE, TARGET};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const STATEMENT: &str = "application/vnd.in-toto+json";
@@ -18,7 +18,7 @@ const STATEMENT: &str = "application/vnd.in-toto+json";
 impl Player<'_> {
     pub(super) fn push_with_other_tool(&mut self, build: Build) {
         self.log(&format!("other tool: push image {} for {}", build.content, build.commit.candidate_tag()));
-        for &platform in self.policy.setup.platforms {
+        for &platform in build.list_platforms(self.policy.setup) {
             let image = self.project.fixtures.image(build.content, platform);
             self.store
                 .repository_mut(RepositoryRole::Origin.path())
@@ -31,7 +31,7 @@ impl Player<'_> {
         let tag = build.commit.candidate_tag();
         self.log(&format!("other tool: assemble {tag}"));
         let origin = self.store.repository_mut(RepositoryRole::Origin.path());
-        let entries = self.policy.setup.platforms.iter().map(|&platform @ (architecture, _)| {
+        let entries = build.list_platforms(self.policy.setup).iter().map(|&platform @ (architecture, _)| {
             let manifest = origin.find(&build.platform_tag(platform))?;
             let (digest, size) = (&manifest.digest, manifest.bytes.len());
             let platform = json!({"architecture": architecture, "os": "linux"});
@@ -40,8 +40,16 @@ impl Player<'_> {
             ))
         });
         let Some(entries) = entries.collect::<Option<Vec<String>>>() else { return };
-        let index =
-            format!(r#"{{"schemaVersion":2,"mediaType":"{INDEX}","manifests":[{}]}}"#, entries.join(","));
+        let time = jiff::Timestamp::from_second(build.commit.sequence().try_into().unwrap()).unwrap();
+        let annotations = if self.policy.setup.has_commit_time {
+            format!(r#","annotations":{{"org.opencontainers.image.created":"{time}"}}"#)
+        } else {
+            String::new()
+        };
+        let index = format!(
+            r#"{{"schemaVersion":2,"mediaType":"{INDEX}","manifests":[{}]{annotations}}}"#,
+            entries.join(",")
+        );
         origin.put_manifest(&tag, StoredManifest::new(INDEX, index));
     }
 
@@ -55,7 +63,7 @@ impl Player<'_> {
         let Some(index) = self.store.repository(RepositoryRole::Origin.path()).find(&tag).cloned() else {
             return;
         };
-        for (child, &platform) in index.children().zip(self.policy.setup.platforms) {
+        for (child, &platform) in index.children().zip(build.list_platforms(self.policy.setup)) {
             let config = self.project.fixtures.image(stated.content, platform).config_digest.as_str();
             let image = self.store.repository(RepositoryRole::Origin.path()).find(child).cloned();
             if let Some(image) = image.filter(|image| image.config() == Some(config)) {
@@ -79,6 +87,8 @@ impl Player<'_> {
             "builder": {"id": builder},
             "configDigest": image.config(),
             "sequence": stated.commit.sequence(),
+            "sourceUri": format!("git+{SOURCE}"),
+            "target": TARGET,
             "ref": stated.git_ref.full_name(),
         });
         let statement = json!({

@@ -131,10 +131,15 @@ impl Player<'_> {
 
     pub(super) fn list_arguments(&self, request: &Request<'_>, more_options: &str) -> Vec<String> {
         let Promotion { source, target, tags, .. } = request.promotion;
-        let mut arguments = split_arguments(
-            &format!("promote {} {more_options}", self.project.reference(RepositoryRole::Origin, source)),
-            &[],
-        );
+        let by_tag = self.project.reference(RepositoryRole::Origin, source);
+        let image = match self.store.repository(RepositoryRole::Origin.path()).tags.get(source) {
+            Some(digest) if request.has(PromoteOption::Pinned) => format!("{by_tag}@{digest}"),
+            Some(digest) if request.has(PromoteOption::ByDigest) && request.expected_commit().is_some() => {
+                format!("{}@{digest}", self.project.repository(RepositoryRole::Origin))
+            }
+            _ => by_tag,
+        };
+        let mut arguments = split_arguments(&format!("promote {image} {more_options}"), &[]);
         let mut add = |words: &[&str]| arguments.extend(split_arguments("", words));
         for tag in tags {
             add(&["--tag", tag]);

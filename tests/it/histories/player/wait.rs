@@ -38,13 +38,12 @@ impl Player<'_> {
         let mut promotion = self.start_waiting(request, fault.filter(|_| must_wait), are_slow);
         let WaitingPromotion { process, start, timeout, .. } = &mut promotion;
         let index = before.repository(RepositoryRole::Origin).find(&request.promotion.source);
-        // The votes of other images are also read several times, by the searches for newer releases.
-        let is_about_release = |path: &str| {
-            let mut images = index.iter().flat_map(|index| index.children());
-            images.any(|digest| path.contains(digest.trim_start_matches("sha256:")))
-        };
+        let mut is_planning = false;
         let is_waiting = process.serve_until(&mut self.store, |process, request| {
-            (index.is_none() || Requests::Votes.includes(request) && is_about_release(&request.path))
+            // Votes are also read several times for the indexes under other tags, which may have the same images.
+            is_planning |= Requests::TagLists.includes(request);
+            !is_planning
+                && (index.is_none() || Requests::Votes.includes(request))
                 && process.count_earlier(request) >= READS_BEFORE_WAITING
                 && !process.injector.is_active()
                 && (!are_slow || start.elapsed() > *timeout)

@@ -17,6 +17,8 @@ pub struct Question<'a> {
     pub digest: &'a str,
     /// The tag in the request, if the request names the image by its tag.
     pub tag: Option<&'a str>,
+    /// The tag in `IMAGE:TAG@DIGEST`.
+    pub pinned_tag: Option<&'a str>,
 }
 
 /// What a node or the webhook knows about an image from earlier requests.
@@ -46,6 +48,11 @@ pub fn check_verification(model: &Model, question: &Question<'_>, outcome: &Outc
     let answer = question.expect_answer(model, &KeptVotes::default(), outcome.fault);
     let subject = question.describe(model);
     require!(answer != Answer::Refused || !outcome.is_success(), NoWrongApproval, "{subject} was approved");
+    require!(
+        answer != Answer::Approved || !question.must_ignore(model, outcome.fault) || outcome.is_success(),
+        RightExitCode,
+        "{subject} depends on its mirror"
+    );
     // A release log can have a newer release whose votes are gone.
     let may_be_undecided = model.policy.setup.has_release_log
         && question.tag.is_some_and(|tag| model.classify(tag).is_mutable());
@@ -74,8 +81,10 @@ pub fn check_admission(
             "{subject} was admitted, with the fault {fault:?}"
         );
     } else {
-        require!(answer != Answer::Approved || fault.is_some(), KeptVotesCount, "{subject} was refused");
-        let was_admitted = kept.admitted_under.as_ref() == Some(&model.policy);
+        let is_disturbed = fault.is_some() && !question.must_ignore(model, fault);
+        require!(answer != Answer::Approved || is_disturbed, KeptVotesCount, "{subject} was refused");
+        let was_admitted =
+            kept.admitted_under.as_ref() == Some(&model.policy) && question.pinned_tag.is_none();
         require!(
             !was_admitted || !fault.is_some_and(Fault::is_total_outage),
             KeptVotesCount,
@@ -100,6 +109,14 @@ impl KeptVotes {
 }
 
 impl Question<'_> {
+    /// Whether the fault only hides the mirror from an origin whose own votes approve the image.
+    fn must_ignore(&self, model: &Model, fault: Option<Fault>) -> bool {
+        let own_votes = self.select_votes(model, |stored| stored.place == self.place);
+        self.place == RepositoryRole::Origin
+            && fault.is_some_and(Fault::only_affects_mirror)
+            && self.judge(model, own_votes.iter()) == Answer::Approved
+    }
+
     /// The answer, if it is the same for all sets of votes that the command may use.
     fn expect_answer(&self, model: &Model, kept: &KeptVotes, fault: Option<Fault>) -> Answer {
         if !kept.possible.is_empty() && self.find_image(model).completeness != Completeness::All {
@@ -113,10 +130,15 @@ impl Question<'_> {
         }
         // Only `promote` must look for unlisted votes if the listed ones have a quorum.
         let mut readable = vec![self.select_votes(model, |stored| !stored.is_unlisted), stored];
-        if fault.is_some_and(Fault::is_outage) {
-            // A mirror with a quorum of its own does not need its origin, and a cluster does not need the registry.
+        let is_outage = fault.is_some_and(Fault::is_outage);
+        if is_outage || fault.is_some() && self.place == RepositoryRole::Origin {
+            // An origin does not need its mirror. During an outage, a mirror with a quorum does not need its origin.
             readable
                 .push(self.select_votes(model, |stored| stored.place == self.place && !stored.is_unlisted));
+            readable.push(self.select_votes(model, |stored| stored.place == self.place));
+        }
+        if is_outage {
+            // A cluster does not need the registry.
             readable.push(BTreeSet::new());
         }
         let may_be_approved = readable.iter().any(|read| {
@@ -133,10 +155,19 @@ impl Question<'_> {
         if !image.is_approved() || !image.is_logged {
             return Answer::Refused;
         }
-        match self.tag.map(|tag| (tag, image.fit_tag(tag))) {
-            Some((_, Fit::Refused)) => Answer::Refused,
+
+        // In a pinned tag, only a version or line is compared.
+        let pinned_version = self.pinned_tag.filter(|tag| !["latest", "edge", "staging"].contains(tag));
+        match pinned_version.map(|tag| image.fit_checked_tag(tag)) {
+            Some(Fit::Refused) => return Answer::Refused,
+            Some(Fit::Unspecified) => return Answer::Unspecified,
+            _ => {}
+        }
+
+        match self.tag.map(|tag| (tag, image.fit_checked_tag(tag))) {
+            Some((_, Fit::Refused | Fit::Prerelease)) => Answer::Refused,
             _ if image.is_contradicted => Answer::Unspecified,
-            Some((_, Fit::Prerelease | Fit::Unspecified)) => Answer::Unspecified,
+            Some((_, Fit::Unspecified)) => Answer::Unspecified,
             Some((tag, Fit::Accepted(position))) => self.judge_by_release_log(model, &image, tag, position),
             None => Answer::Approved,
         }
@@ -191,6 +222,11 @@ impl Question<'_> {
     }
 
     fn describe(&self, model: &Model) -> String {
-        format!("{} as {}:{}", self.find_image(model), self.place.path(), self.tag.unwrap_or("DIGEST"))
+        format!(
+            "{} as {}:{}",
+            self.find_image(model),
+            self.place.path(),
+            self.tag.or(self.pinned_tag).unwrap_or("DIGEST")
+        )
     }
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{ANY_RESULT, CheckResult, check_exit_code};
-use crate::histories::git::{Commit, GitRef};
-use crate::histories::model::{Completeness, Fit, Image, Model, Position, TagKind};
+use crate::histories::git::{Commit, GitRef, Version};
+use crate::histories::model::{Completeness, Fit, Holder, Image, Model, Position, TagKind, TagRules};
 use crate::histories::process::Outcome;
-use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole};
+use crate::histories::steps::{PromoteOption, Promotion, RepositoryRole};
 
 /// A promotion with the values of its options.
 pub struct Request<'a> {
@@ -22,7 +22,7 @@ pub struct Request<'a> {
 enum ExpectedTagChange {
     NamesTheRelease,
     StaysOnNewer,
-    /// Another tag names a newer release. The tag moves there, or the exit code is 3.
+    /// Another tag names a newer release. The tag moves there.
     Yields,
     Blocked,
     Unspecified,
@@ -46,76 +46,158 @@ impl<'a> Request<'a> {
     }
 
     /// The image to promote, judged by the votes that count in the target.
-    pub fn find_release(&self, model: &Model) -> Option<Image> {
+    fn find_image(&self, model: &Model) -> Option<Image> {
         let votes = model.list_votes(self.promotion.target).map(|stored| &stored.vote);
-        model.judge_image(RepositoryRole::Origin, &self.promotion.source, votes)
+        let mut image = model.judge_image(RepositoryRole::Origin, &self.promotion.source, votes)?;
+        image.version_tags = model.find_version_tags(self.promotion.target, &image.digest, &image.statements);
+        Some(image)
     }
 
-    fn approves(&self, release: &Image) -> bool {
-        release.is_approved() && release.select_commits(self.expected_commit()).next().is_some()
+    /// The image to promote, with only the commits that get tags. It has none if a named commit is not approved.
+    pub fn find_release(&self, model: &Model) -> Option<Image> {
+        let image = self.find_image(model)?;
+        let Promotion { source, tags, .. } = self.promotion;
+        let (mut named, versions): (BTreeSet<Commit>, Vec<Version>) =
+            tags.iter().chain([source]).filter_map(|tag| image.find_named_release(tag)).unzip();
+        if source.starts_with("git-") || self.expected_commit().is_some() {
+            named.insert(self.commit);
+        }
+
+        let mut release = image.clone();
+        for commits in [&mut release.commits, &mut release.staged_commits] {
+            commits.retain(|approved| named.is_empty() || named.contains(&approved.commit));
+            if commits.len() < named.len() || named.len() > 1 && image.time.is_some() {
+                commits.clear();
+            }
+            commits
+                .retain(|approved| self.expected_commit().is_none_or(|expected| expected == approved.commit));
+
+            for approved in commits {
+                let highest = approved.list_versions().max();
+                *approved = image.without_other_indexes(
+                    approved,
+                    if versions.is_empty() { highest.as_slice() } else { &versions },
+                );
+            }
+        }
+
+        // A version without the votes for production only reaches staging.
+        if image.tag_rules == TagRules::Environments && tags.is_empty() {
+            release.commits.retain(|approved| match versions.first() {
+                Some(named) => !approved.pending_versions.contains(named),
+                None => approved.pending_versions.last().copied() <= approved.list_versions().max(),
+            });
+        }
+        Some(release)
     }
 
-    /// The tags that the promotion must handle. Of several versions of one commit, only the highest needs tags.
-    fn list_required_tags(&self, release: &Image) -> BTreeSet<String> {
-        let commits = release.select_commits(self.expected_commit());
-        let refs = commits.flat_map(|commit| {
-            [GitRef::Main].into_iter().chain(commit.list_versions().max().map(GitRef::Tag))
-        });
-        self.list_tags(release, refs)
+    pub fn approves(&self, release: &Image) -> bool {
+        let Promotion { source, tags, .. } = self.promotion;
+        let needs_production = tags.iter().any(|tag| tag != "staging");
+        let commits = if needs_production { &release.commits } else { &release.staged_commits };
+        let at_quorum = Image { commits: commits.clone(), ..release.clone() };
+
+        let must_fit_source = Version::parse(source).is_some_and(|version| version.is_final);
+        at_quorum.is_approved() && !(must_fit_source && at_quorum.fit_tag(source) == Fit::Refused)
     }
 
-    /// The tags that the promotion may handle.
-    fn list_possible_tags(&self, release: &Image) -> BTreeSet<String> {
-        self.list_tags(release, release.commits.iter().flat_map(|commit| commit.refs.iter().copied()))
+    /// Whether the request names its release. It does not if its version tag was moved to another image by hand.
+    fn names_release(&self, release: &Image) -> bool {
+        let source = &self.promotion.source;
+        source.starts_with("git-")
+            || self.expected_commit().is_some()
+            || release.find_named_release(source).is_some()
     }
 
-    fn list_tags(&self, release: &Image, refs: impl Iterator<Item = GitRef>) -> BTreeSet<String> {
+    /// The tags that the promotion must handle. A pre-release gets none if its commit has a higher version.
+    fn list_tags(&self, release: &Image) -> BTreeSet<String> {
         if !self.promotion.tags.is_empty() {
             return self.promotion.tags.iter().cloned().collect();
         }
+
+        let highest = release.list_versions().max();
+        let versions =
+            release.list_versions().filter(|version| version.is_final || Some(*version) == highest);
+        let refs = versions.map(GitRef::Tag).chain([GitRef::Main]);
         let tags = refs.flat_map(|git_ref| release.tag_rules.list_tags(git_ref)).chain(["latest".to_owned()]);
-        tags.filter(|tag| matches!(release.fit_tag_by(tag, self.expected_commit()), Fit::Accepted(_)))
-            .collect()
+        tags.filter(|tag| matches!(release.fit_tag(tag), Fit::Accepted(_))).collect()
     }
 
     fn predict_tag(&self, model: &Model, release: &Image, tag: &str) -> ExpectedTagChange {
-        match release.fit_tag_by(tag, self.expected_commit()) {
+        let fit = release.fit_tag(tag);
+        match fit {
             Fit::Accepted(_) => {}
             Fit::Refused => return ExpectedTagChange::Blocked,
             Fit::Prerelease | Fit::Unspecified => return ExpectedTagChange::Unspecified,
         }
-        let (place, kind) = (self.promotion.target, model.classify(tag));
+
+        let place = self.promotion.target;
         let current = model.find_image(place, tag);
-        let is_newer = |image: &Image| {
-            let has_tag = current.as_ref().is_some_and(|current| current.digest == image.digest);
-            let fit = if has_tag { image.fit_as_holder(tag) } else { image.fit_tag(tag) };
-            !self.has(PromoteOption::AllowRollback) && image.is_approved() && fit > release.fit_tag(tag)
+        let change = current.as_ref().map_or(ExpectedTagChange::NamesTheRelease, |current| {
+            self.predict_move(model, release, tag, current)
+        });
+        let is_in_place = current.is_some_and(|current| current.digest == release.digest);
+        if change != ExpectedTagChange::NamesTheRelease
+            || is_in_place
+            || self.has(PromoteOption::AllowRollback)
+        {
+            return change;
+        }
+
+        let mut others =
+            model.list_release_tags(place).filter_map(|(_, digest)| model.find_image(place, digest));
+        let is_behind = model.classify(tag).is_mutable()
+            && others.any(|image| image.digest != release.digest && image.fit_as_holder(tag) > fit);
+        if is_behind { ExpectedTagChange::Yields } else { change }
+    }
+
+    /// Whether a tag leaves its `current` image.
+    fn predict_move(&self, model: &Model, release: &Image, tag: &str, current: &Image) -> ExpectedTagChange {
+        use ExpectedTagChange::{Blocked, NamesTheRelease, StaysOnNewer, Unspecified};
+        let kind = model.classify(tag);
+        let fit = release.fit_tag(tag);
+        let is_adopted = self.adopted.contains(&current.digest);
+        let may_move_back = self.has(PromoteOption::AllowRollback);
+
+        match current.as_holder(tag) {
+            _ if current.digest == release.digest => NamesTheRelease,
+            _ if kind == TagKind::Immutable => Blocked,
+            _ if current.completeness == Completeness::Some => Unspecified,
+            _ if !current.is_intact() => NamesTheRelease,
+            Holder::Stranger | Holder::Former(_) if is_adopted => NamesTheRelease,
+            Holder::Former(_) | Holder::Release(_) if may_move_back => NamesTheRelease,
+            Holder::Former(held)
+                if Fit::Accepted(held) <= fit && !self.has_higher_tag(model, release, tag, current) =>
+            {
+                NamesTheRelease
+            }
+            Holder::Stranger | Holder::Former(_) => Blocked,
+            Holder::Release(held) if held <= fit => NamesTheRelease,
+            Holder::Release(_) if kind == TagKind::Forward || !current.is_logged && !is_adopted => Blocked,
+            Holder::Release(_) if current.is_valid_release() => StaysOnNewer,
+            Holder::Release(_) => Unspecified,
+        }
+    }
+
+    /// Whether a tag with a higher version than the release names the `current` image.
+    fn has_higher_tag(&self, model: &Model, release: &Image, tag: &str, current: &Image) -> bool {
+        let parse = |tag: &String| {
+            Version::parse(tag.trim_start_matches('v')).or_else(|| Version::parse(&format!("{tag}.0")))
         };
-        let prospect = match &current {
-            Some(image) if image.digest == release.digest => ExpectedTagChange::NamesTheRelease,
-            Some(_) if kind == TagKind::Immutable => return ExpectedTagChange::Blocked,
-            Some(image) if image.completeness == Completeness::Some => return ExpectedTagChange::Unspecified,
-            Some(image) if image.is_withdrawn || image.completeness == Completeness::None => {
-                ExpectedTagChange::NamesTheRelease
-            }
-            Some(image) if !image.is_approved() && !self.adopted.contains(&image.digest) => {
-                return ExpectedTagChange::Blocked;
-            }
-            Some(image) if is_newer(image) && !image.is_logged && !self.adopted.contains(&image.digest) => {
-                return ExpectedTagChange::Blocked;
-            }
-            Some(image) if image.is_approved() && !image.is_valid_release() => {
-                return ExpectedTagChange::Unspecified;
-            }
-            Some(image) if is_newer(image) && kind == TagKind::Forward => return ExpectedTagChange::Blocked,
-            Some(image) if is_newer(image) => ExpectedTagChange::StaysOnNewer,
-            _ => ExpectedTagChange::NamesTheRelease,
-        };
-        let others = model.list_release_tags(place).map(|(_, digest)| digest);
-        let others = others.filter(|digest| current.as_ref().is_none_or(|image| image.digest != **digest));
-        let is_behind = kind.is_mutable()
-            && others.filter_map(|digest| model.find_image(place, digest)).any(|image| is_newer(&image));
-        if is_behind { ExpectedTagChange::Yields } else { prospect }
+        let versions = release
+            .commits_for(tag)
+            .iter()
+            .flat_map(|commit| commit.refs.iter().filter_map(|git_ref| git_ref.version()));
+        let own = versions.max().or_else(|| self.promotion.tags.iter().filter_map(parse).max());
+
+        let same_image =
+            model.list_release_tags(self.promotion.target).filter(|(_, digest)| **digest == current.digest);
+        let mut higher =
+            same_image.filter_map(|(other, _)| parse(other)).filter(|version| Some(*version) > own);
+        if model.classify(tag) == TagKind::Forward {
+            return own.is_some() && higher.next().is_some();
+        }
+        higher.any(|version| release.tag_rules.accepts_ref(tag, GitRef::Tag(version)))
     }
 
     /// The exit codes of an undisturbed promotion.
@@ -126,28 +208,23 @@ impl<'a> Request<'a> {
         if !self.approves(release) {
             return &[1];
         }
-        let is_disputed = release.votes.iter().any(|vote| vote.is_dissent && vote.commit == self.commit);
-        if is_disputed && matches!(self.promotion.meanwhile, ConcurrentEvent::LateSteps { .. }) {
-            // With `--wait`, the commit that the request names can decide, although other commits are approved.
-            return ANY_RESULT;
+        if release.has_pending_version() || !self.names_release(release) {
+            return &[0, 1];
         }
-        let tags = self.list_possible_tags(release);
-        let prospects: Vec<ExpectedTagChange> =
-            tags.iter().map(|tag| self.predict_tag(model, release, tag)).collect();
-        let has = |prospect| prospects.contains(&prospect);
+
+        let changes: Vec<ExpectedTagChange> =
+            self.list_tags(release).iter().map(|tag| self.predict_tag(model, release, tag)).collect();
+        let has = |change| changes.contains(&change);
         let gets_no_named_tag = !self.promotion.tags.is_empty() && !has(ExpectedTagChange::NamesTheRelease);
-        if release.has_pending_version()
-            || has(ExpectedTagChange::Unspecified)
-            || has(ExpectedTagChange::Blocked)
-        {
+        if has(ExpectedTagChange::Blocked) {
+            &[1]
+        } else if has(ExpectedTagChange::Unspecified) || gets_no_named_tag && has(ExpectedTagChange::Yields) {
             // `check_success` finds an exit code 0 that is wrong.
-            return &[0, 1, 3];
-        }
-        match (gets_no_named_tag, has(ExpectedTagChange::Yields)) {
-            (false, false) => &[0],
-            (false, true) => &[0, 3],
-            (true, false) => &[1],
-            (true, true) => &[0, 1, 3],
+            &[0, 1]
+        } else if gets_no_named_tag {
+            &[1]
+        } else {
+            &[0]
         }
     }
 
@@ -155,9 +232,11 @@ impl<'a> Request<'a> {
     /// origin, or if the release log has another result of the same build.
     pub fn is_predictable(&self, model: &Model) -> bool {
         let in_origin = model.find_image(RepositoryRole::Origin, &self.promotion.source);
-        let both = in_origin.zip(self.find_release(model));
+        let both = in_origin.zip(self.find_image(model));
         both.is_none_or(|(in_origin, release)| {
-            in_origin.commits == release.commits && !release.is_contradicted
+            in_origin.commits == release.commits
+                && in_origin.staged_commits == release.staged_commits
+                && !release.is_contradicted
         })
     }
 }
@@ -179,23 +258,20 @@ pub fn check_result(before: &Model, request: &Request<'_>, outcome: &Outcome) ->
 pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outcome: &Outcome) -> CheckResult {
     let Some(release) = request.find_release(before).filter(|_| outcome.is_success()) else { return Ok(()) };
     let (place, named_tags) = (request.promotion.target, &request.promotion.tags);
-    // Without `--tag`, the blocked tag of one version does not stop the other versions.
-    let skips_blocked =
-        named_tags.is_empty() && release.commits.iter().flat_map(|commit| &commit.refs).count() > 1;
-    for tag in request.list_required_tags(&release) {
+    if !request.names_release(&release) && release.staged_commits.len() > 1 {
+        return Ok(());
+    }
+
+    for tag in request.list_tags(&release) {
         let fit = release.fit_tag(&tag);
         require!(fit != Fit::Refused, NoWrongApproval, "`{tag}` does not accept {release}");
-        if release.fit_tag_by(&tag, request.expected_commit()) == Fit::Prerelease
-            || skips_blocked && request.predict_tag(before, &release, &tag) == ExpectedTagChange::Blocked
-        {
+        if fit == Fit::Prerelease {
             continue;
         }
         let named = after.find_image(place, &tag);
         let is_right = named.as_ref().is_some_and(|image| {
             image.digest == release.digest
-                || after.classify(&tag).is_mutable()
-                    && image.is_approved()
-                    && image.fit_as_holder(&tag) >= fit
+                || after.classify(&tag).is_mutable() && image.fit_as_holder(&tag) >= fit
         });
         let named = named.map_or("nothing".to_owned(), |image| image.to_string());
         require!(is_right, TagsAfterSuccess, "{release} was promoted, and `{tag}` names {named}");
@@ -228,7 +304,10 @@ pub fn check_newest_tags(
         let has_no_version =
             |image: &Image| matches!(image.fit_as_holder(tag), Fit::Accepted(Position { version: None, .. }));
         let previous = write.seen.as_ref().and_then(|digest| before.find_image(place, digest));
-        if has_no_version(&image) && previous.as_ref().is_some_and(has_no_version) {
+        let promoted = request.find_release(before).filter(|release| release.digest == image.digest);
+        if has_no_version(promoted.as_ref().unwrap_or(&image))
+            && previous.as_ref().is_some_and(has_no_version)
+        {
             continue;
         }
         let is_newest =

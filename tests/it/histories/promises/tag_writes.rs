@@ -2,7 +2,7 @@
 
 use super::CheckResult;
 use super::promote::Request;
-use crate::histories::model::{BUNDLE, Completeness, Fit, Image, Model, TagKind};
+use crate::histories::model::{BUNDLE, Completeness, Fit, Holder, Image, Model, TagKind};
 use crate::histories::process::TagWrite;
 use crate::histories::steps::{ConcurrentEvent, PromoteOption, RepositoryRole};
 
@@ -24,6 +24,9 @@ pub fn check_tag_write(
         model.judge_image(RepositoryRole::Origin, digest, model.list_votes(*place).map(|stored| &stored.vote))
     });
     let image = image.expect("a tag is written for an image that the origin or the target has");
+    // The promoted image only counts with the commits that the request names.
+    let release = request.find_release(model).filter(|release| release.digest == image.digest);
+    let image = release.unwrap_or(image);
     check_approval(model, request, write, &image)?;
 
     let check_move_from =
@@ -48,13 +51,11 @@ fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image:
     );
     let fit = image.fit_tag(tag);
     require!(
-        image.is_approved() && image.is_logged && fit >= Fit::Unspecified,
+        image.is_intact() && image.is_logged && fit >= Fit::Unspecified,
         OnlyApprovedWrites,
         "`{tag}` was written for {image}"
     );
-    if request.find_release(model).is_none_or(|release| release.digest != image.digest) {
-        return Ok(());
-    }
+
     let mut manifests = model.repository(write.place).manifests.values();
     let is_recorded = manifests
         .any(|manifest| manifest.subject() == Some(&image.digest) && manifest.json["artifactType"] == BUNDLE);
@@ -63,8 +64,11 @@ fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image:
         OnlyApprovedWrites,
         "`{tag}` was written before the record"
     );
+    if request.find_release(model).is_none_or(|release| release.digest != image.digest) {
+        return Ok(());
+    }
     // Without this entry, the log would not stop a rollback of the tag.
-    if let Fit::Accepted(position) = image.fit_tag_by(tag, request.expected_commit())
+    if let Fit::Accepted(position) = fit
         && model.policy.setup.has_release_log
         && model.classify(tag).is_mutable()
     {
@@ -94,12 +98,14 @@ fn check_move(
         false
     } else if from.is_withdrawn || from.completeness != Completeness::All {
         true
-    } else if !from.is_approved() {
-        request.adopted.contains(&from.digest)
     } else {
-        !from.is_valid_release()
-            || to.fit_tag(tag) >= from.fit_tag(tag)
-            || request.has(PromoteOption::AllowRollback)
+        let is_adopted = request.adopted.contains(&from.digest);
+        let may_leave = |held: Fit| to.fit_tag(tag) >= held || request.has(PromoteOption::AllowRollback);
+        match from.as_holder(tag) {
+            Holder::Stranger => is_adopted,
+            Holder::Former(held) => is_adopted || may_leave(Fit::Accepted(held)),
+            Holder::Release(held) => may_leave(held) || is_adopted && !from.is_valid_release(),
+        }
     };
     require!(is_allowed, OnlyAllowedMoves, "`{tag}` moved from {from} to {to}");
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::CheckResult;
 use super::promote::Request;
-use crate::histories::model::{Completeness, Model};
+use crate::histories::model::Model;
 use crate::histories::process::Process;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -14,19 +14,15 @@ pub enum Waiting {
 
 pub fn expect_waiting(model: &Model, request: &Request<'_>) -> Waiting {
     let Some(image) = request.find_release(model) else { return Waiting::Required };
-    let commit = request.commit;
-    if image.has_approved_commit(commit) && !image.has_pending_version() {
-        return Waiting::Forbidden;
+    let is_disputed = image.votes.iter().any(|vote| vote.is_dissent && vote.commit == request.commit);
+
+    if image.has_pending_version() || !request.is_predictable(model) {
+        Waiting::Allowed
+    } else if request.approves(&image) || is_disputed || !image.is_intact() {
+        Waiting::Forbidden
+    } else {
+        Waiting::Required
     }
-    let can_succeed = image.completeness == Completeness::All
-        && !image.is_withdrawn
-        && image.votes.iter().all(|vote| !vote.is_dissent);
-    let is_newest = image.commits.iter().all(|approved| approved.commit < commit);
-    // Without a vote or `--expect-commit`, nothing shows that the commit is newer than the approved ones.
-    let is_known = image.commits.is_empty()
-        || request.expected_commit().is_some()
-        || image.votes.iter().any(|vote| vote.commit == commit);
-    if can_succeed && is_newest && is_known { Waiting::Required } else { Waiting::Allowed }
 }
 
 /// Checks a process that waits, or has ended.
@@ -48,7 +44,7 @@ pub fn check_waiting(
             );
         }
         Waiting::Forbidden => {
-            require!(!is_waiting, WaitingWorks, "promote of {subject} waits, but c{commit} is approved");
+            require!(!is_waiting, WaitingWorks, "promote of {subject} waits, but c{commit} is decided");
         }
         Waiting::Allowed => {}
     }

@@ -11,9 +11,10 @@ use crate::nix::NarHash;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Digest, ImageConfig, NixSystem, Platform, Repository, Tag};
 use crate::policy::builder::IndependenceDomains;
+use crate::policy::git_refs::matches_ref;
 use crate::policy::question::VerdictPurpose;
 use crate::policy::tag::ReleaseOrder;
-use crate::policy::tag::{Glob, RequiredQuorum, TagKind, TagRule, find_tag_rule};
+use crate::policy::tag::{RequiredQuorum, TagKind, TagRule, find_tag_rule};
 use crate::policy::version::{GitTagTemplate, ReleaseVersion};
 
 /// What the votes for one image must have in common.
@@ -189,9 +190,14 @@ impl ImageRule {
         }
     }
 
+    /// The tag rule that applies to `tag`.
+    pub(in crate::policy) fn find_tag_rule(&self, tag: &Tag) -> Option<&TagRule> {
+        find_tag_rule(&self.tag_rules, |rule| rule, tag)
+    }
+
     /// How the policy lets `tag` move. `None` if the policy does not govern the tag.
     pub fn find_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
-        find_tag_rule(&self.tag_rules, |rule| rule, tag).map(|rule| rule.kind)
+        self.find_tag_rule(tag).map(|rule| rule.kind)
     }
 
     /// The position of a release among those that `tag` takes, given its record in a release log. `None` if
@@ -203,8 +209,7 @@ impl ImageRule {
         sequence: u64,
         quorum: u32,
     ) -> Option<ReleaseOrder> {
-        let rule = find_tag_rule(&self.tag_rules, |rule| rule, tag)
-            .filter(|rule| rule.kind != TagKind::Immutable)?;
+        let rule = self.find_tag_rule(tag).filter(|rule| rule.kind != TagKind::Immutable)?;
         let is_allowed =
             self.allows_target(target) && self.allows_ref(git_ref) && self.allows_sequence(sequence);
         if !is_allowed || quorum < rule.bar.quorum.get() {
@@ -223,7 +228,8 @@ impl ImageRule {
 
     /// Whether a vote may name this git ref. A `*` in the policy matches any characters.
     pub(crate) fn allows_ref(&self, git_ref: Option<&str>) -> bool {
-        let is_listed = |git_ref: &str| self.refs.iter().any(|known| Glob::new(known).matches(git_ref));
+        let is_listed =
+            |git_ref: &str| self.refs.iter().any(|known| matches_ref(known, git_ref, &self.git_tags));
         self.refs.is_empty() || git_ref.is_some_and(is_listed)
     }
 
@@ -238,8 +244,7 @@ impl ImageRule {
         tag: &Tag,
         git_ref: Option<&str>,
     ) -> Option<(ReleaseVersion, Option<ReleaseVersion>)> {
-        let rule = find_tag_rule(&self.tag_rules, |rule| rule, tag)
-            .filter(|rule| rule.kind == TagKind::Immutable)?;
+        let rule = self.find_tag_rule(tag).filter(|rule| rule.kind == TagKind::Immutable)?;
         Some((
             rule.parse_version_in_tag(tag)?,
             git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref)),
@@ -249,10 +254,9 @@ impl ImageRule {
     /// The quorum that `purpose` requires. For several tags it is the strictest one. A tag without a rule
     /// needs the quorum for running the image.
     pub fn required_quorum(&self, purpose: &VerdictPurpose) -> &RequiredQuorum {
-        let quorum_of_tag =
-            |tag: &Tag| find_tag_rule(&self.tag_rules, |rule| rule, tag).map_or(&self.run, |rule| &rule.bar);
+        let quorum_of_tag = |tag: &Tag| self.find_tag_rule(tag).map_or(&self.run, |rule| &rule.bar);
         match purpose {
-            VerdictPurpose::Verify => &self.run,
+            VerdictPurpose::Verify | VerdictPurpose::VerifyPinned(_) => &self.run,
             // The lowest quorum of all tags. Each tag is checked against its own quorum later.
             VerdictPurpose::Promote(tags) if tags.is_empty() => {
                 self.tag_rules.iter().map(|rule| &rule.bar).min().unwrap_or(&self.run)

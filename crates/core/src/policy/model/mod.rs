@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::builder::Builder;
+use super::version::GitTagTemplate;
 use crate::attestation::{AcceptedSigner, NamedTrusts, Signer, SigstoreTrust};
 use crate::oci::{Digest, Repository, Slot, Tag};
 pub(crate) use anchor::RepositoryScope;
@@ -88,6 +89,15 @@ impl Policy {
         let governs_a_tag = |rule: &&ImageRule| tags.iter().any(|tag| rule.find_tag_kind(tag).is_some());
         let matching: Vec<&ImageRule> = all.iter().copied().filter(governs_a_tag).collect();
         if matching.is_empty() { all } else { matching }
+    }
+
+    /// The form of the git tags of a repository. If its rules differ, short refs are read by the default form.
+    #[doc(hidden)]
+    pub fn git_tags_for(&self, repository: &Repository) -> GitTagTemplate {
+        let mut forms: Vec<_> =
+            self.rules_for_repository(repository).into_iter().map(|rule| &rule.git_tags).collect();
+        forms.dedup();
+        if let [form] = forms[..] { form.clone() } else { GitTagTemplate::default() }
     }
 
     /// The builder that made a signature.

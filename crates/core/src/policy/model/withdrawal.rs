@@ -9,7 +9,7 @@ use crate::oci::Digest;
 pub(crate) struct ReleaseIdentity<'a> {
     pub(crate) index: Digest,
     pub(crate) images: Vec<ImageDigests>,
-    /// The commits that are approved for the images.
+    /// The commits with a vote for one of the images.
     pub(crate) commits: Vec<&'a CommitHash>,
 }
 

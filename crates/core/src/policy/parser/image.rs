@@ -6,7 +6,6 @@ use std::num::NonZeroU32;
 use serde::Deserialize;
 
 use super::error::{PolicyError, check_name, check_vote_values, table_error};
-use super::git_refs::add_full_ref_names;
 use super::tag::{self, RawTagRule, RawWithdrawal};
 use crate::attestation::Provenance;
 use crate::attestation::source::normalize_source;
@@ -14,6 +13,7 @@ use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{NixSystem, Platform, Repository};
 use crate::policy::builder::{Builder, IndependenceDomain, IndependenceDomains};
 use crate::policy::distinct_builders::{MAX_BUILDERS_COMPARED, count_distinct_builders};
+use crate::policy::git_refs::add_full_ref_names;
 use crate::policy::model::{AgreementLevel, ImageRule, OptionalVoteField};
 use crate::policy::tag::{RequiredQuorum, default_tag_rules};
 use crate::policy::time_values::{PolicyDuration, PolicyTimestamp};
@@ -200,8 +200,8 @@ impl RawImageRule {
         for (what, list) in [("sources", &self.sources), ("targets", &self.targets), ("refs", &self.refs)] {
             check_vote_values(table, what, list)?;
         }
-        let refs = add_full_ref_names(&self.refs);
         let git_tags = tag::parse_git_tag_template(table, self.git_tags.as_deref())?;
+        let refs = add_full_ref_names(&self.refs, &git_tags);
         let withdrawn = self.withdrawn.into_iter().map(|one| one.parse(table)).collect::<Result<_, _>>()?;
         let tags = match self.tag {
             None if earlier_rules.iter().any(|other| other.pattern == pattern) => Vec::new(),

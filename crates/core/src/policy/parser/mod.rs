@@ -4,7 +4,6 @@ mod anchor;
 mod builder;
 mod contract;
 pub(crate) mod error;
-mod git_refs;
 mod image;
 mod shared_repository;
 mod tag;

@@ -3,9 +3,9 @@
 use serde::Deserialize;
 
 use super::error::{PolicyError, check_name, check_vote_values, table_error};
-use super::git_refs::add_full_ref_names;
 use crate::attestation::CommitHash;
 use crate::oci::Digest;
+use crate::policy::git_refs::add_full_ref_names;
 use crate::policy::model::Withdrawal;
 use crate::policy::tag::{BuildFilter, Glob, RequiredQuorum, TagKind, TagPattern, TagRule};
 use crate::policy::version::{GitTagTemplate, TagTemplate};
@@ -143,7 +143,8 @@ impl RawTagRule {
                 |why| table_error(table, format!("tag: versions: {range:?} is not a version range: {why}"));
             range.parse().map_err(|why: semver::Error| bad(why))
         });
-        let refs = add_full_ref_names(&self.refs).iter().map(|git_ref| Glob::new(git_ref)).collect();
+        let refs =
+            add_full_ref_names(&self.refs, git_tags).iter().map(|git_ref| Glob::new(git_ref)).collect();
         let (versions, git_tags) = (versions.transpose()?, git_tags.clone());
         let targets = self.targets.into_iter().collect();
         let feed = BuildFilter { targets, refs, versions, git_tags, prereleases: self.prereleases };

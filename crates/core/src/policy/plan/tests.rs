@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::*;
-use crate::policy::promotion::{CommitHints, UnapprovedCommitAction, decide_promotion};
+use crate::policy::promotion::{CommitHints, decide_promotion};
 use crate::policy::samples::{SampleImage, sample_policy, sample_time};
 use crate::policy::vectors::sample_commit;
 use crate::policy::{ReleaseExpectations, VerdictPurpose};
@@ -22,6 +22,7 @@ struct PromotionCase {
     rules: String,
     withdrawn: Option<char>,
     images: BTreeMap<String, Vec<String>>,
+    times: BTreeMap<String, u64>,
     now: BTreeMap<String, String>,
     newer: BTreeMap<String, String>,
     tags: Vec<String>,
@@ -31,6 +32,23 @@ struct PromotionCase {
     expect_commit: Option<char>,
     result: String,
     steps: BTreeMap<String, String>,
+}
+
+impl PromotionCase {
+    /// An image of the case, with the version tags that `promote` would read for it.
+    fn build_image(&self, name: &str) -> SampleImage {
+        let build = |name: &str| {
+            SampleImage::with_commit_time(name, self.times.get(name).copied(), &self.images[name])
+        };
+        let tags = self
+            .now
+            .iter()
+            .map(|(tag, name)| (tag.parse().unwrap(), [build(name).candidate.digest()].into()));
+
+        let mut image = build(name);
+        image.candidate.set_version_tags(tags.collect());
+        image
+    }
 }
 
 #[test]
@@ -57,7 +75,7 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
         format!("[[image.withdrawn]]\nconfigs = [\"{config}\"]\ncommit = \"{commit}\"\nreason = \"bad\"\n")
     });
     let policy = sample_policy(&format!("{rules}\n{}", withdrawal.unwrap_or_default()), "");
-    let image = |name: &str| SampleImage::new(name, &case.images[name]);
+    let image = |name: &str| case.build_image(name);
     let has_option = |option: &str| case.options.iter().any(|given| given == option);
 
     let requested_tags: Vec<Tag> = case.tags.iter().map(|tag| tag.parse().unwrap()).collect();
@@ -67,14 +85,17 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
         commit: case.expect_commit.map(sample_commit),
         ..ReleaseExpectations::default()
     };
-    let candidate_tag = case.candidate.as_ref().map(|tag| tag.parse().unwrap());
-    let hints = CommitHints { candidate_tag, checked_out_commit: case.checkout.map(sample_commit) };
-    let unapproved =
-        if has_option("wait") { UnapprovedCommitAction::Await } else { UnapprovedCommitAction::Ignore };
-    let verdict = decide_promotion(&image("new").to_decision_input(&policy, &expected), &hints, unapproved);
+    let hints = CommitHints {
+        source_tag: case.candidate.as_ref().map(|tag| tag.parse().unwrap()),
+        checked_out_commit: case.checkout.map(sample_commit),
+        waits_for_votes: has_option("wait"),
+    };
+    let verdict = decide_promotion(&image("new").to_decision_input(&policy, &expected), &hints);
     let Some(approval) = verdict.approval() else {
         let result = if verdict.can_still_reach_quorum() { "waits" } else { verdict.outcome.as_str() };
-        return (result.to_owned(), BTreeMap::new());
+        let reason =
+            verdict.refusals.first().map(|refusal| format!(" {}", refusal.reason)).unwrap_or_default();
+        return (format!("{result}{reason}"), BTreeMap::new());
     };
 
     let read_tag = |tag: &Tag| {
@@ -90,6 +111,7 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
             tag: tag.clone(),
             kind: policy.image_rules()[0].find_tag_kind(tag).unwrap(),
             target: before,
+            higher_version_tag: None,
         }
     };
     let current: Vec<_> =

@@ -1,0 +1,403 @@
+//! The state of one tag during a promotion. Its report is derived from this state, and never changes it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::ApprovedImage;
+use super::current_tags::ImageUnderTag;
+use crate::error::Error;
+use crate::interrupt::Interrupt;
+use crate::oci::{Digest, Reference, Tag};
+use crate::policy::moves::{CurrentTagTarget, TagMove};
+use crate::policy::plan::{CurrentTag, TagStep};
+use crate::policy::{Refusal, TagKind};
+use crate::reason::Reason;
+use crate::registry::tag_writer::{self, RollbackResult, TagRollback};
+use crate::registry::{RawManifest, Registry};
+use crate::report::promote::{TagAction, TagReport, UnapprovedImage};
+
+/// Pauses between reads of a written tag that still names the old image: 6 s in all.
+const READ_BACK_PAUSES: [Duration; 4] =
+    [Duration::from_millis(500), Duration::from_secs(1), Duration::from_millis(1500), Duration::from_secs(3)];
+
+/// A tag, its planned step, and how far that step has come.
+pub(super) struct TagWrite {
+    before: CurrentTag,
+    old_manifest: Option<Arc<RawManifest>>,
+    unapproved_before: Option<UnapprovedImage>,
+    /// The image that the tag is to name.
+    target: Arc<ApprovedImage>,
+    /// If the tag goes to a newer release than the promoted one: the tag under which that release was found.
+    newer_release: Option<Tag>,
+    planned_move: TagMove,
+    state: TagWriteState,
+}
+
+enum TagWriteState {
+    /// A rule forbids the move, so no tag is written.
+    Refused(Refusal),
+    /// The plan leaves the tag where it is.
+    Skipped(Refusal),
+    /// The tag names its target without a write of this run.
+    InPlace,
+    /// The write is planned.
+    Due,
+    /// The write was not sent, or had no effect.
+    Cancelled,
+    /// The write was sent. `seen` is the result of the last read of the tag.
+    Sent { is_acknowledged: bool, seen: ReadBack },
+    /// Another client moved the tag.
+    Raced { current: Option<Digest>, detail: String },
+    /// The tag names its old image again.
+    Restored,
+    /// The tag was written, and then moved on to a newer release that another job promoted meanwhile.
+    PassedOn(Option<Digest>),
+}
+
+/// What is known about a tag after its write.
+enum ReadBack {
+    NotRead,
+    Target,
+    Unreadable,
+    /// The registry acknowledged the write, but still returns the old image, perhaps from a cache.
+    OldImage(ReadBackAfter),
+}
+
+/// Whether all writes succeeded. Only then does a tag that still names its old image count as a race.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReadBackAfter {
+    Success,
+    Failure,
+}
+
+impl TagWrite {
+    /// Prepares a step of the plan. `newer` is the newer release that the search has found for this tag.
+    pub(super) fn new(
+        tagged: ImageUnderTag,
+        step: TagStep,
+        promoted: &Arc<ApprovedImage>,
+        newer: Option<&Arc<ApprovedImage>>,
+    ) -> Self {
+        let ImageUnderTag { current, manifest, verdict } = tagged;
+        let mut write = Self {
+            unapproved_before: verdict.and_then(|verdict| UnapprovedImage::under_tag(&current, &verdict)),
+            before: current,
+            old_manifest: manifest,
+            target: promoted.clone(),
+            newer_release: None,
+            planned_move: TagMove::Keep,
+            state: TagWriteState::Due,
+        };
+
+        match (step, newer) {
+            (TagStep::Write(tag_move), _) => write.planned_move = tag_move,
+            (TagStep::WriteNewer(tag_move, found_by), Some(newer)) => {
+                write.planned_move = tag_move;
+                write.target = newer.clone();
+                write.newer_release = Some(found_by);
+            }
+            (TagStep::Keep, _) => write.state = TagWriteState::InPlace,
+            (TagStep::Skip(refusal), _) => write.state = TagWriteState::Skipped(refusal),
+            (TagStep::Refuse(refusal), _) => write.state = TagWriteState::Refused(refusal),
+            (TagStep::SearchIncomplete | TagStep::WriteNewer(..), _) => {
+                let detail = "it is not known whether a newer release should have it".to_owned();
+                write.state = TagWriteState::Skipped(Refusal { reason: Reason::TagUnsettled, detail });
+            }
+        }
+        write
+    }
+
+    pub(super) fn tag(&self) -> &Tag {
+        &self.before.tag
+    }
+
+    pub(super) fn is_immutable(&self) -> bool {
+        self.before.kind == TagKind::Immutable
+    }
+
+    pub(super) fn target(&self) -> &Arc<ApprovedImage> {
+        &self.target
+    }
+
+    /// The target, if it is a newer release than the promoted one.
+    pub(super) fn newer_target(&self) -> Option<&ApprovedImage> {
+        self.newer_release.is_some().then_some(&self.target)
+    }
+
+    pub(super) fn old_digest(&self) -> Option<Digest> {
+        self.old_manifest.as_ref().map(|manifest| manifest.digest)
+    }
+
+    /// The digest that the tag names now, as far as this run knows.
+    pub(super) fn current_digest(&self) -> Option<Digest> {
+        match self.state {
+            TagWriteState::InPlace
+            | TagWriteState::Sent { seen: ReadBack::NotRead | ReadBack::Target, .. } => {
+                Some(self.target_digest())
+            }
+            TagWriteState::Sent { seen: ReadBack::Unreadable, .. } => None,
+            TagWriteState::Raced { current, .. } | TagWriteState::PassedOn(current) => current,
+            _ => self.old_digest(),
+        }
+    }
+
+    /// The withdrawn image that the tag named before.
+    pub(super) fn withdrawn_image(&self) -> Option<Digest> {
+        if let CurrentTagTarget::Withdrawn { digest } = self.before.target { Some(digest) } else { None }
+    }
+
+    /// The rule that forbids the move.
+    pub(super) fn refusal(&self) -> Option<&Refusal> {
+        if let TagWriteState::Refused(refusal) = &self.state { Some(refusal) } else { None }
+    }
+
+    pub(super) fn is_due(&self) -> bool {
+        matches!(self.state, TagWriteState::Due)
+    }
+
+    pub(super) fn is_in_place(&self) -> bool {
+        matches!(self.state, TagWriteState::InPlace)
+    }
+
+    /// Whether the tag was written, or may have been written.
+    pub(super) fn was_tried(&self) -> bool {
+        matches!(self.state, TagWriteState::Sent { .. })
+    }
+
+    /// Whether the tag was written, and a release with a higher version would take it.
+    pub(super) fn can_lose_to_higher_version(&self) -> bool {
+        let has_version = self.target.approval.version_for(self.tag()).is_some();
+        self.was_tried() && self.before.kind == TagKind::Newest && has_version
+    }
+
+    pub(super) fn cancel_if_due(&mut self) {
+        if self.is_due() {
+            self.state = TagWriteState::Cancelled;
+        }
+    }
+
+    /// Records that the tag was passed on to a newer release, after it was written.
+    pub(super) fn record_newer_release(&mut self, found_by: Tag, current_digest: Option<Digest>) {
+        self.newer_release = Some(found_by);
+        self.state = TagWriteState::PassedOn(current_digest);
+    }
+
+    /// Fails if the tag no longer names the image that was read before.
+    pub(super) async fn check_unchanged(&mut self, registry: &Registry) -> Result<(), Error> {
+        let current = registry.fetch_current_digest(&self.reference()).await?;
+
+        if current == self.old_digest() {
+            Ok(())
+        } else if current == Some(self.target_digest()) {
+            // Another run promotes the same release.
+            self.state = TagWriteState::InPlace;
+            Ok(())
+        } else {
+            let detail =
+                self.describe_race(current, "now, but named another image at first; it was not written");
+            let error = race_error(&detail);
+            self.state = TagWriteState::Raced { current, detail };
+            Err(error)
+        }
+    }
+
+    pub(super) async fn write(&mut self, registry: &Registry, interrupt: &Interrupt) -> Result<(), Error> {
+        if interrupt.is_interrupted() {
+            return Err(tag_write_interrupted_error());
+        }
+
+        self.state = TagWriteState::Sent { is_acknowledged: false, seen: ReadBack::NotRead };
+        let ApprovedImage { approval, candidate } = &*self.target;
+        tag_writer::write_approved_tag(
+            registry,
+            approval,
+            self.tag(),
+            self.old_digest(),
+            candidate,
+            interrupt,
+        )
+        .await?;
+        self.state = TagWriteState::Sent { is_acknowledged: true, seen: ReadBack::NotRead };
+        Ok(())
+    }
+
+    /// Reads the tag after it was written.
+    pub(super) async fn read_back(&mut self, registry: &Registry, after: ReadBackAfter) -> Result<(), Error> {
+        let TagWriteState::Sent { is_acknowledged, .. } = self.state else { return Ok(()) };
+
+        self.state = TagWriteState::Sent { is_acknowledged, seen: ReadBack::Unreadable };
+        let pauses: &[Duration] = if is_acknowledged { &READ_BACK_PAUSES } else { &[] };
+        let current = self.fetch_until_changed(registry, pauses).await?;
+        if current == Some(self.target_digest()) {
+            self.state = TagWriteState::Sent { is_acknowledged, seen: ReadBack::Target };
+            return Ok(());
+        }
+
+        let detail = self.describe_race_after_write(current);
+        let error = race_error(&detail);
+        self.state = if current != self.old_digest() {
+            TagWriteState::Raced { current, detail }
+        } else if is_acknowledged {
+            TagWriteState::Sent { is_acknowledged, seen: ReadBack::OldImage(after) }
+        } else {
+            TagWriteState::Cancelled
+        };
+        Err(error)
+    }
+
+    /// Some registries answer from a cache for a while. So a tag that still names its old image is read again.
+    async fn fetch_until_changed(
+        &self,
+        registry: &Registry,
+        pauses: &[Duration],
+    ) -> Result<Option<Digest>, Error> {
+        let mut pauses = pauses.iter();
+        loop {
+            let current = registry.fetch_current_digest(&self.reference()).await?;
+            match pauses.next() {
+                Some(pause) if current == self.old_digest() && *pause < registry.time_left() => {
+                    tokio::time::sleep(*pause).await;
+                }
+                _ => return Ok(current),
+            }
+        }
+    }
+
+    /// Restores a mutable tag that existed before, if it may name the new image.
+    pub(super) async fn restore(&mut self, registry: &Registry) {
+        let TagWriteState::Sent { is_acknowledged, .. } = self.state else { return };
+        let Some(old) = self.old_manifest.clone() else { return };
+        if self.is_immutable() {
+            return;
+        }
+
+        let rollback =
+            TagRollback::new(self.target.approval.repository(), self.tag(), old, self.target_digest());
+        self.state = match rollback.roll_back(registry).await {
+            Err(_) => TagWriteState::Sent { is_acknowledged, seen: ReadBack::Unreadable },
+            Ok(RollbackResult::Back) => TagWriteState::Restored,
+            Ok(RollbackResult::Elsewhere(current)) if current == Some(self.target_digest()) => {
+                TagWriteState::Sent { is_acknowledged, seen: ReadBack::Target }
+            }
+            Ok(RollbackResult::Elsewhere(current)) if current != self.old_digest() => TagWriteState::Raced {
+                current,
+                detail: self.describe_race(current, "and could not be restored"),
+            },
+            // This may be an old answer again, so the earlier result stays.
+            Ok(RollbackResult::Elsewhere(_)) if is_acknowledged => return,
+            Ok(RollbackResult::Elsewhere(_)) => TagWriteState::Cancelled,
+        };
+    }
+
+    /// The state for the journal, as if the target were the promoted release. A due write shows its planned result.
+    pub(super) fn to_progress_report(&self) -> TagReport {
+        let (action, refusal) = self.describe_state();
+        let is_cancelled = matches!(self.state, TagWriteState::Cancelled);
+
+        TagReport {
+            tag: self.tag().clone(),
+            before: self.old_digest(),
+            before_version: match &self.before.target {
+                CurrentTagTarget::Release { version, .. } | CurrentTagTarget::Former { version, .. } => {
+                    version.clone()
+                }
+                _ => None,
+            },
+            after: if self.is_due() { Some(self.target_digest()) } else { self.current_digest() },
+            action,
+            allowed: if is_cancelled { None } else { self.planned_move.required_allowance() },
+            refusal,
+            has_left_withdrawn_release: false,
+            unapproved_before: self.unapproved_before.clone(),
+        }
+    }
+
+    /// The final report. A dry run shows the planned action, and the digest that the tag still names.
+    pub(super) fn into_report(self, dry_run: bool) -> TagReport {
+        let mut report = TagReport { after: self.current_digest(), ..self.to_progress_report() };
+        if self.is_due() && !dry_run {
+            report.action = TagAction::Skipped;
+        }
+
+        // The actions of a report are about the promoted release, which does not get this tag.
+        let Some(newer) = &self.newer_release else { return report };
+        let result = match self.state {
+            TagWriteState::Due => "is a newer release",
+            TagWriteState::InPlace
+            | TagWriteState::PassedOn(_)
+            | TagWriteState::Sent { seen: ReadBack::Target, .. } => "is newer, and has the tag now",
+            _ => return report,
+        };
+        TagReport {
+            action: TagAction::Skipped,
+            refusal: Some((Reason::TagNotNewest, format!("`{newer}` {result}"))),
+            has_left_withdrawn_release: self.withdrawn_image().is_some(),
+            ..report
+        }
+    }
+
+    /// The action of the report, and why the tag does not name its target.
+    fn describe_state(&self) -> (TagAction, Option<(Reason, String)>) {
+        let written =
+            if self.planned_move == TagMove::Create { TagAction::Created } else { TagAction::Moved };
+
+        match &self.state {
+            TagWriteState::Refused(refusal) => (TagAction::Refused, Some(self.explain_refusal(refusal))),
+            TagWriteState::Skipped(refusal) => (TagAction::Skipped, Some(self.explain_refusal(refusal))),
+            TagWriteState::InPlace => (TagAction::Unchanged, None),
+            TagWriteState::Cancelled => (TagAction::Skipped, None),
+            TagWriteState::Restored => (TagAction::Restored, None),
+            TagWriteState::Raced { detail, .. } => {
+                (TagAction::Elsewhere, Some((Reason::TagRaced, detail.clone())))
+            }
+            TagWriteState::Due | TagWriteState::PassedOn(_) => (written, None),
+            TagWriteState::Sent { seen, .. } => match seen {
+                ReadBack::NotRead | ReadBack::Target => (written, None),
+                ReadBack::Unreadable | ReadBack::OldImage(ReadBackAfter::Failure) => {
+                    (TagAction::Unknown, None)
+                }
+                ReadBack::OldImage(ReadBackAfter::Success) => (
+                    TagAction::Elsewhere,
+                    Some((Reason::TagRaced, self.describe_race_after_write(self.old_digest()))),
+                ),
+            },
+        }
+    }
+
+    fn explain_refusal(&self, Refusal { reason, detail }: &Refusal) -> (Reason, String) {
+        match &self.unapproved_before {
+            Some(image) if *reason == Reason::TagUnverified => {
+                (*reason, format!("{detail} ({})", image.cause))
+            }
+            _ => (*reason, detail.clone()),
+        }
+    }
+
+    fn describe_race_after_write(&self, current: Option<Digest>) -> String {
+        self.describe_race(current, &format!("after it was written as {}", self.target_digest()))
+    }
+
+    fn describe_race(&self, current: Option<Digest>, when: &str) -> String {
+        let image = current.map_or("nothing".to_owned(), |digest| digest.to_string());
+        format!("`{}` names {image} {when}", self.tag())
+    }
+
+    fn reference(&self) -> Reference {
+        self.target.approval.repository().at_tag(self.tag().clone())
+    }
+
+    fn target_digest(&self) -> Digest {
+        self.target.approval.digest()
+    }
+}
+
+fn race_error(detail: &str) -> Error {
+    Error::undecided(format!("{detail} ({})", Reason::TagRaced)).hint(
+        "another job moves the tag, or the registry answers from a cache: find out which, then promote again",
+    )
+}
+
+pub(super) fn tag_write_interrupted_error() -> Error {
+    Error::interrupted("interrupted while tags were written")
+        .hint("the report shows the state of each tag; run the same command again to continue")
+}

@@ -1,0 +1,85 @@
+//! The image under an existing tag: which of its commits decides, and how new it is.
+
+use super::{Fit, Image, Position, TagKind, Vote};
+use crate::histories::git::{Commit, Version};
+
+/// What the image under a mutable tag is.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Holder {
+    Release(Fit),
+    /// A release that is no longer approved, at the newest position that a vote or dissent states.
+    Former(Position),
+    /// An image without a vote.
+    Stranger,
+}
+
+impl Image {
+    pub fn as_holder(&self, tag: &str) -> Holder {
+        let stated = || self.votes.iter().map(|vote| vote.commit);
+        let has_owner = stated().any(|commit| self.can_belong_to(commit));
+        let counts = |commit: Commit| !has_owner || self.can_belong_to(commit);
+
+        let approved = self.commits_for(tag).iter().filter(|approved| counts(approved.commit));
+        let best = approved
+            .map(|approved| self.fit_existing_tag(tag, &self.without_other_indexes(approved, &[])))
+            .max();
+        let has_waiting_version = self.votes.iter().any(|vote| {
+            let is_approved = self.commits_for(tag).iter().any(|approved| approved.commit == vote.commit);
+            let has_version = self.list_stated_versions(vote.commit).next().is_some();
+            counts(vote.commit)
+                && !is_approved
+                && has_version
+                && self.tag_rules.accepts_ref(tag, vote.git_ref)
+        });
+
+        match best {
+            Some(fit) if matches!(fit, Fit::Accepted(_)) || !has_waiting_version => Holder::Release(fit),
+            _ => self.find_former_position(tag).map_or(Holder::Stranger, Holder::Former),
+        }
+    }
+
+    /// How new the image is for a tag that names it, or that could move to it as a newer release.
+    pub fn fit_as_holder(&self, tag: &str) -> Fit {
+        match self.as_holder(tag) {
+            Holder::Release(fit) if self.is_intact() => fit,
+            _ => Fit::Refused,
+        }
+    }
+
+    fn find_former_position(&self, tag: &str) -> Option<Position> {
+        if self.statements.iter().all(|vote| vote.is_dissent) {
+            return None;
+        }
+
+        let follows_versions = self.tag_rules.classify(tag) == TagKind::Newest;
+        let ranked = self.statements.iter().map(|vote| {
+            let version = vote.git_ref.version();
+            let can_own = self.has_signs_of(vote.commit, version.as_slice(), &self.statements);
+            let position =
+                Position { version: if follows_versions { version } else { None }, commit: vote.commit };
+            (can_own, self.tag_rules.accepts_ref(tag, vote.git_ref), position)
+        });
+        ranked.max().map(|(.., position)| position)
+    }
+
+    fn can_belong_to(&self, commit: Commit) -> bool {
+        let approved = self.commits.iter().filter(|approved| approved.commit == commit);
+        let mut versions: Vec<Version> =
+            approved.flat_map(super::image::ApprovedCommit::list_versions).collect();
+        if versions.is_empty() {
+            versions.extend(self.list_stated_versions(commit));
+        }
+        self.has_signs_of(commit, &versions, &self.votes)
+    }
+
+    /// The tags of a commit's versions show its index. Without them, the time in the index does.
+    fn has_signs_of(&self, commit: Commit, versions: &[Version], votes: &[Vote]) -> bool {
+        if versions.iter().any(|version| self.version_tags.get(version) == Some(&true)) {
+            return true;
+        }
+        let is_elsewhere =
+            !versions.is_empty() && versions.iter().all(|version| self.version_tags.contains_key(version));
+        let has_other_time = votes.iter().any(|vote| vote.commit != commit && Some(vote.commit) == self.time);
+        !is_elsewhere && !has_other_time
+    }
+}
