@@ -522,7 +522,7 @@ fn tokens_are_requested_from_agents_of_other_ci_systems() {
         keyless.env.write(program, script);
         std::fs::set_permissions(keyless.env.path(program), PermissionsExt::from_mode(0o755)).unwrap();
     }
-    let path = format!("{}:/usr/bin:/bin", keyless.env.folder().display());
+    let path = format!("{}:{}", keyless.env.folder().display(), std::env::var("PATH").unwrap());
     let arguments = [both_platform_arguments(&release, "own"), vec!["--again".to_owned()]].concat();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let mut for_others = own_job();
