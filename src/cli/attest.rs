@@ -26,7 +26,7 @@ use crate::ops::attest::{
 };
 use crate::ops::sign::SigningSetup;
 use crate::policy::vote::predict_vote_rejection;
-use crate::policy::{AgreementLevel, Policy};
+use crate::policy::{AgreementLevel, ImageRule, Policy};
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, AttestOutcome};
 use crate::sigstore::signer::KeySource;
@@ -120,13 +120,7 @@ impl CliCommand for AttestArgs {
                 self.signing.load_signing_method(key, "QUORATE_KEY", passphrase_variable, &services).await?;
             let builder = self.find_builder_name(policy.as_ref(), method.public_key(), session);
             let repository = &self.image.repository;
-            let rules = policy.iter().flat_map(|policy| policy.rules_for_repository(repository));
-            let mut build = self.build.clone();
-            build.release_repositories =
-                rules.flat_map(|rule| rule.accepted_names().iter().cloned()).collect();
-            build.release_repositories.push(repository.clone());
-            build.git_tags =
-                policy.as_ref().map(|policy| policy.git_tags_for(repository)).unwrap_or_default();
+            let build = self.build_under(policy.as_ref());
             let builds = build.resolve_builds(builder.as_deref(), &registry, session.printer).await?;
             if let Some(policy) = &policy {
                 for build in &builds {
@@ -209,6 +203,21 @@ impl CliCommand for AttestArgs {
 }
 
 impl AttestArgs {
+    /// The options of the build, with the names and the git tags that `policy` has for the image.
+    fn build_under(&self, policy: Option<&Policy>) -> BuildArgs {
+        let repository = &self.image.repository;
+        let mut build = self.build.clone();
+
+        if let Some(policy) = policy {
+            let names =
+                policy.rules_for_repository(repository).into_iter().flat_map(ImageRule::accepted_names);
+            build.release_repositories = names.cloned().collect();
+            build.git_tags = policy.git_tags_for(repository);
+        }
+        build.release_repositories.push(repository.clone());
+        build
+    }
+
     /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.
     fn read_policy_or_warn(&self, session: &CommandSession) -> Option<Policy> {
         let read =

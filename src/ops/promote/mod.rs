@@ -123,7 +123,7 @@ impl PromotionRun<'_> {
         let (judged, named_tags) =
             join(self.judge_release(image, journal), self.read_named_tags_early(image)).await;
         let judged = judged?;
-        let tags = self.read_tags(&judged.image, named_tags).await?;
+        let tags = Box::pin(self.read_tags(&judged.image, named_tags)).await?;
         let planned = self.plan_tag_writes(judged, tags, journal)?;
         let recorded = self.record_release(planned, journal).await?;
         let written = self.write_tags(recorded, journal).await;

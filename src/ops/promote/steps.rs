@@ -223,7 +223,8 @@ impl PromotionRun<'_> {
             ensure_release_logged(&context, verdict, &others, &subject, anchoring, request.dry_run).await?;
         // `--allow-rollback` applies only to the images that the tags named at the start.
         if !request.dry_run && !request.allow_rollback {
-            *plan = TagWritePlan::new(&image, self.read_tags(&image, None).await?, &request.tag_options());
+            let tags = Box::pin(self.read_tags(&image, None)).await?;
+            *plan = TagWritePlan::new(&image, tags, &request.tag_options());
         }
         Ok(())
     }

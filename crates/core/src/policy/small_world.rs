@@ -128,7 +128,7 @@ fn promote_to(tags: &[&str]) -> ReleaseExpectations {
 
 /// A policy, and its stricter forms.
 struct Rules {
-    has_tag_rules: bool,
+    restricts_tags: bool,
     policy: Policy,
     stricter: Vec<Policy>,
     /// Withdraws the first commit.
@@ -136,8 +136,8 @@ struct Rules {
 }
 
 impl Rules {
-    fn new(has_tag_rules: bool) -> Self {
-        let tag_rules = if has_tag_rules { VERSION_RULES } else { "" };
+    fn new(restricts_tags: bool) -> Self {
+        let tag_rules = if restricts_tags { VERSION_RULES } else { "" };
         let with_line = |line: &str| sample_policy(&format!("quorum = 2\n{tag_rules}\n{line}"), "");
         let withdrawal = format!(
             "withdrawn = [{{ configs = [\"{}\"], commit = \"{}\", reason = \"bad\" }}]",
@@ -146,7 +146,7 @@ impl Rules {
         );
 
         Self {
-            has_tag_rules,
+            restricts_tags,
             policy: with_line(""),
             stricter: ["min_sequence = 11", "min_sequence = 12", &withdrawal].map(with_line).into(),
             withdrawal: with_line(&withdrawal),
@@ -204,7 +204,7 @@ impl Rules {
         assert_eq!(*approval.commit(), sample_commit(release.digit), "{world:?}");
 
         let tags: BTreeSet<String> = approval.release_tags().iter().map(Tag::to_string).collect();
-        assert_eq!(tags, release.own_tags(self.has_tag_rules), "{release:?} in {world:?}");
+        assert_eq!(tags, release.own_tags(self.restricts_tags), "{release:?} in {world:?}");
 
         if let Some((version, sequence)) = approval.release_order_for(&parse_tag("latest")) {
             assert_eq!(
