@@ -366,9 +366,10 @@ fn existing_blobs_are_not_sent_again() {
     push("git-1-amd64");
     env.bed.registry.clear_requests();
     // The store paths are not even read.
-    fs::rename(store.path(), env.path("away")).unwrap();
+    let away = store.path().with_file_name("away");
+    fs::rename(store.path(), &away).unwrap();
     push("git-2-amd64");
-    fs::rename(env.path("away"), store.path()).unwrap();
+    fs::rename(away, store.path()).unwrap();
     assert_eq!(count_requests(&env, "POST", "blobs/uploads"), 0);
     let mut writes: Vec<_> = env.bed.registry.writes().into_iter().map(|write| write.path).collect();
     writes.sort();
