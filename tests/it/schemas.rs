@@ -168,7 +168,7 @@ fn read_policies(folder: &Path) -> Vec<String> {
             Vec::new()
         }
     });
-    below.filter(|text| text.starts_with("version") || text.contains("\nversion")).collect()
+    below.filter(|text| text.lines().any(|line| line.starts_with("version ="))).collect()
 }
 
 #[test]

@@ -168,7 +168,7 @@ fn names_that_look_alike_can_be_left_out() {
     let sources = format!("quorum = 2\nsources = [{SOURCE:?}]\n");
     env.write("quorate.toml", policy.replacen("quorum = 2\n", &sources, 1));
     env.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(1);
-    let line = changelog_line("quorate policy check");
+    let line = changelog_line("quorate policy check quorate.toml");
     let (command, filter) = line.split_once(" | jq -e ").unwrap();
     assert_eq!(filter, "'[.images[].weak[] | select(.code != \"alike\")] == []'");
     let words: Vec<&str> = command.split(' ').skip(1).collect();
