@@ -2,14 +2,16 @@
 
     python3 decide.py [--limit N] FILE|-
 
-Written from docs/ alone: policy.md says what the fields of a policy mean, concepts.md how the
+It follows docs/: policy.md says what the fields of a policy mean, concepts.md how the
 decision goes, reasons.md what each reason is, predicates/ what a statement is. The five points
 that a release must hold are `Image` and the four functions from `their_build` to `their_standing`; `decide`
-puts them together. Nothing here is shared with the crate.
+puts them together. No code is shared with the crate. Where the manual does not order two commits,
+`Commits.rank` follows the crate.
 """
 
 import base64
 import binascii
+import copy
 import functools
 import hashlib
 import json
@@ -54,6 +56,8 @@ REQUIRABLE = set(
 )
 DOMAINS = ("organisation", "jurisdiction", "infrastructure")
 WORDS = ("refused", "equivocation", "dissent", "short", "met")
+# A vote with one of these reasons still shows the version of its commit.
+VALIDLY_CAST = (None, "too-old", "before-epoch", "sequence-too-low", "unbound-ambiguous")
 
 
 class Broken(Exception):
@@ -264,15 +268,16 @@ class Version:
         self.order = (numbers, not m[2], parts)
 
 
-def version_of(ref, written):
-    """The version that a git ref states, by how the policy says that the image's git tags are written."""
+def version_of(ref, written, short: bool = False):
+    """The version that a git ref states, by how the policy says that the image's git tags are written.
+    With `short`, also a version such as `v1.4`, which only restricts version tags."""
     tag = (ref or "").removeprefix("refs/tags/")
     if tag == ref or ref is None:
         return None
     try:
         if written is None:
             version = Version(tag.removeprefix("v"))
-            return version if len(version.numbers) == 3 else None
+            return version if len(version.numbers) == 3 or short and len(version.numbers) > 1 else None
         before, after = written.split("{version}")
         need(tag.startswith(before) and tag.endswith(after), "no version", tag)
         return Version(tag[len(before) : len(tag) - len(after)])
@@ -307,6 +312,9 @@ class Tag:
         whole = r"\d+(?:\.\d+)" + dots + "(?:-[0-9A-Za-z.-]+)?"
         pattern = re.escape(self.name).replace(r"\{version\}", whole)
         return re.fullmatch(re.sub(r"\\\{(major|minor)\\\}", r"\\d+", pattern), tag) is not None
+
+    def allows(self, ref: str | None) -> bool:
+        return self.refs is None or ref is not None and any(glob(r, ref) for r in self.refs)
 
     def takes(self, version):
         return self.kind != "newest" or self.early or not version.early
@@ -929,14 +937,14 @@ def their_standing(policy, rule, expect, now, said):
         said.reason = "key-outside-window"
     elif key.end is not None and any(t >= key.end for t in times):
         said.reason = "key-outside-window"
+    elif st.sequence is not None and st.sequence * 10**9 > signed + 600 * 10**9:
+        said.reason = "sequence-ahead"
     elif limit is not None and now - signed > limit:
         said.reason = "too-old"
     elif rule.epoch is not None and signed < rule.epoch:
         said.reason = "before-epoch"
     elif st.sequence is not None and st.sequence < rule.min_sequence:
         said.reason = "sequence-too-low"
-    elif st.sequence is not None and st.sequence * 10**9 > signed + 600 * 10**9:
-        said.reason = "sequence-ahead"
 
 
 class Group:
@@ -958,11 +966,18 @@ class Group:
         self.cells, self.have, self.full = {}, {}, {}
         # By platform, who counts, with the git ref that is stated.
         self.ballots, self.n, self.distinct = {}, n, rule.distinct
+        about = [s for s in said + self.backings if s.heard]
+        votes = [s for s in about if not s.st.dissents and s.reason in VALIDLY_CAST]
+        self.cast = {
+            p: [(s.builder, s.st.ref) for s in votes if s.st.manifest == manifest]
+            for p, (manifest, _) in found.items()
+        }
         short = silent = not found
         # Whether full statements make the quorum.
         self.ordered = bool(found)
         objections, self.disputed = set(), set()
         index = {manifest for manifest, _ in found.values()}
+        self.refs = {s.st.ref for s in about if s.st.manifest in index and (s.st.dissents or s in votes)}
 
         def left_out(st, p):
             return st.platform == p and st.manifest not in index
@@ -1020,8 +1035,6 @@ class Group:
         self.speaks = any(s.heard for s in said)
         self.word = next((w for w in WORDS if w in objections), "short" if short or silent else "met")
         self.lacks = image.lacks(self.sequence)
-        # Whether only the number of votes decides.
-        self.undisputed = not (objections or silent or self.lacks)
         if self.lacks and self.word == "met":
             self.word = "refused"
 
@@ -1036,13 +1049,13 @@ class Group:
         """policy.md, "Environments": a tag asks for the votes of its own environment, and `--quorum` for more."""
         return min(self.n, max(rule.bar(tag), self.raised))
 
-    def versions(self, rule, n=None):
+    def versions(self, rule, n=None, short: bool = False):
         stated = {ref for said in self.ballots.values() for _, ref in said}
-        stated = {v.text: v for v in (version_of(ref, rule.git_tags) for ref in stated) if v}
+        stated = {v.text: v for v in (version_of(ref, rule.git_tags, short) for ref in stated) if v}
 
         def is_one(version):
             def says(ref):
-                found = version_of(ref, rule.git_tags)
+                found = version_of(ref, rule.git_tags, short)
                 return found is not None and found.order == version.order
 
             return says
@@ -1053,17 +1066,23 @@ class Group:
         """Whether the release feeds a tag."""
         target = self.group[2]
         return (tag.targets is None or target in tag.targets) and (
-            tag.refs is None
-            or self.states(lambda ref: ref is not None and any(glob(r, ref) for r in tag.refs), n)
+            tag.refs is None or self.states(tag.allows, n)
         )
 
-    def has_quorum(self, n: int) -> bool:
-        return self.undisputed and all(have >= n for have in self.have.values())
+    def as_cast(self) -> "Group":
+        """The group as if neither a dissent nor its age kept a vote from counting."""
+        group = copy.copy(self)
+        group.ballots = self.cast
+        return group
 
-    def stated_versions(self, rule: "Rule") -> list[Version]:
+    def version_names(self, rule: "Rule", short: bool = True) -> list[Version]:
+        """The versions that at least one vote or dissent states."""
+        return [v for v in (version_of(ref, rule.git_tags, short) for ref in self.refs) if v]
+
+    def stated_versions(self, rule: "Rule", short: bool = False) -> list[Version]:
         """The versions that at least one counted vote states."""
         refs = {ref for said in self.ballots.values() for _, ref in said}
-        return [v for v in (version_of(ref, rule.git_tags) for ref in refs) if v]
+        return [v for v in (version_of(ref, rule.git_tags, short) for ref in refs) if v]
 
     def is_ordered(self, n: int) -> bool:
         return all(have >= n for have in self.full.values())
@@ -1074,30 +1093,37 @@ class Group:
         return mine and s.st.platform == p
 
 
-class Commits:
-    """concepts.md, "One image for several commits": all groups of an image, and the best one for a tag."""
+def fits_version(name: str, versions: list[Version]) -> bool:
+    """Whether a tag names one of the versions, or its line."""
+    named = Version(name.removeprefix("v"))
+    is_line = len(named.numbers) < 3 and not named.early
+    return any(
+        v.order == named.order or is_line and v.numbers[: len(named.numbers)] == named.numbers
+        for v in versions
+    )
 
-    def __init__(self, rules: list["Rule"], rule: "Rule", groups: list[Group], commit: str | None) -> None:
-        self.rules, self.rule = rules, rule
+
+class Commits:
+    """concepts.md, "One image for several commits": all groups of an image, and the one that a request means."""
+
+    def __init__(self, rules: list["Rule"], rule: "Rule", groups: list[Group], expect: dict) -> None:
+        self.rules, self.rule, self.commit = rules, rule, expect["commit"]
         self.all = [g for g in groups if g.speaks]
-        self.expected = [g for g in self.all if commit in (None, g.commit)]
+        self.promotes = expect["purpose"] == "promote"
+        self.policy_quorum = quorum(rules, rule, {**expect, "quorum": None})
+        self.names = [*expect["tags"], *filter(None, [expect.get("tag")])]
+        own = [(rule.own(name, False) or rule.own(name, True), name) for name in self.names]
+        self.requested = [(tag, name) for tag, name in own if tag]
 
     def fits_default_rule(self, g: Group, tag: Tag, name: str) -> bool:
         """policy.md, "Tags": without tag rules, a version tag names a stated version, or its line."""
-        n = min(g.n, self.rule.bar(tag))
-        approved = [other for other in self.all if other.has_quorum(n)]
-        if any(other.versions(self.rule, n) for other in approved):
-            versions = g.versions(self.rule, n)
-        elif any(other.stated_versions(self.rule) for other in approved):
-            versions = g.stated_versions(self.rule)
-        else:
-            return True
-        named = Version(name.removeprefix("v"))
-        is_line = len(named.numbers) < 3 and not named.early
-        return any(
-            v.order == named.order or is_line and v.numbers[: len(named.numbers)] == named.numbers
-            for v in versions
-        )
+        n = min(self.policy_quorum, self.rule.bar(tag))
+        voted = [other for other in map(Group.as_cast, self.all) if other.states(lambda _: True, n)]
+        if any(other.versions(self.rule, n, short=True) for other in voted):
+            return fits_version(name, g.versions(self.rule, min(g.n, self.rule.bar(tag)), short=True))
+        if any(other.stated_versions(self.rule, short=True) for other in voted):
+            return fits_version(name, g.stated_versions(self.rule, short=True))
+        return True
 
     def mismatch(self, g: Group, tag: Tag, name: str, for_refs: int) -> str | None:
         if not g.takes(tag, for_refs):
@@ -1112,33 +1138,90 @@ class Commits:
         versions = g.versions(self.rule, g.enough(self.rule, tag))
         return [v for v in versions if not tag.by_version or tag.gives(v) == name]
 
-    def accepted(self, tag: Tag, name: str) -> list[Group]:
-        approved = [g for g in self.expected if g.has_quorum(g.enough(self.rule, tag))]
-        return [g for g in approved if not self.mismatch(g, tag, name, g.enough(self.rule, tag))]
+    def is_early(self, g: Group, tag: Tag) -> bool:
+        """policy.md, "Tags": whether the tag refuses the commit as a pre-release."""
+        n, cast = min(self.policy_quorum, self.rule.bar(tag)), g.as_cast()
+        versions = cast.versions(self.rule, n)
+        if not versions or any(map(tag.takes, versions)):
+            return False
+        is_branch_build = cast.states(lambda ref: not version_of(ref, self.rule.git_tags) and tag.allows(ref), n)
+        return self.promotes or tag.by_version or not is_branch_build
 
-    def best(self, name: str) -> Group | None:
-        """The commit that decides for a tag."""
+    def refusal(self, g: Group, tag: Tag, name: str) -> str | None:
+        """Why a tag of the request does not accept the commit."""
+        for_refs = g.enough(self.rule, tag) if self.promotes else min(g.n, self.rule.bar(tag))
+        return self.mismatch(g, tag, name, for_refs) or ("tag-prerelease" if self.is_early(g, tag) else None)
+
+    def could_get(self, g: Group, tag: Tag, name: str) -> bool:
+        """Whether the commit would get the tag if each of its git refs had the quorum."""
+        refs = {ref for said in g.ballots.values() for _, ref in said} if g.word == "met" else g.refs
+        stated = g.stated_versions if g.word == "met" else g.version_names
+        versions = stated(self.rule, short=False)
+        named = [v for v in versions if not tag.by_version or tag.gives(v) == name]
+        return (
+            (tag.targets is None or g.group[2] in tag.targets)
+            and any(map(tag.allows, {None, *refs}))
+            and (any(map(tag.takes, named)) or not (versions or tag.by_version))
+            and (tag.name != "a version" or fits_version(name, stated(self.rule, short=True)))
+        )
+
+    def rank(self, g: Group) -> tuple:
+        """promote.md, "Which release is promoted". If none is approved, the worst is reported, and of several the
+        one in which most agree."""
+        met = g.word == "met"
+        fitting = [(tag, name) for tag, name in self.requested if met and not self.refusal(g, tag, name)]
+        ready = met and fitting == self.requested
+        may_wait = self.promotes and any(other.word == "met" for other in self.all)
+        waits = may_wait and bool(g.version_names(self.rule)) and all(self.could_get(g, *r) for r in self.requested)
+        readiness = (ready, ready or waits)
+        progress = ("short", "dissent", "equivocation", "refused", "met").index(g.word)
+        if not met:
+            return readiness, progress, sum(g.have.values()), g.order
+
+        positions = [self.position(g, tag, name) for tag, name in fitting if tag.kind != "immutable"]
+        version = [v.order for v in g.versions(self.rule)[-1:]]
+        awaited = sorted(v.order for v in g.stated_versions(self.rule) if self.promotes)[-1:]
+        return readiness, progress, len(fitting), positions, version, awaited, g.ordered, g.order
+
+    def position(self, g: Group, tag: Tag, name: str) -> tuple:
+        taken = [v.order for v in self.named_versions(g, tag, name) if tag.kind == "newest" and tag.takes(v)]
+        return taken[-1:], g.is_ordered(g.enough(self.rule, tag)), g.sequence
+
+    def is_named(self, versions: list[Version], name: str) -> bool:
+        """Whether a tag has one of these versions as a whole."""
         tag = self.rule.own(name, False) or self.rule.own(name, True)
-        positions = []
-        for g in self.accepted(tag, name) if tag else []:
-            versions = self.named_versions(g, tag, name)
-            taken = [v.order for v in versions if tag.takes(v)]
-            if taken or not versions:
-                leading = taken[-1:] if tag.kind == "newest" else []
-                positions.append(((leading, g.is_ordered(g.enough(self.rule, tag)), g.order), g))
-        return max(positions, key=lambda position: position[0], default=(None, None))[1]
+        if tag and tag.by_version:
+            return "{version}" in tag.name and any(tag.gives(v) == name for v in versions)
+        return any(v.text == name.removeprefix("v") for v in versions)
 
-    def tags(self, n: int) -> dict[str, str]:
+    def select(self) -> Group | None:
+        """The release that decides. Each release that the request names must be approved."""
+        named = []
+        if self.commit:
+            own = [g for g in self.all if g.commit == self.commit]
+            if not own:
+                return None
+            named.append(max(own, key=lambda g: (g.word == "met", self.rank(g))))
+        for name in self.names:
+            own = [g for g in self.all if self.is_named(g.version_names(self.rule), name)]
+            if own and not any(g in named for g in own):
+                confirmed = [g for g in own if self.is_named(g.versions(self.rule), name)]
+                named.append(max(own, key=lambda g: (g.word == "met", self.rank(g)[0], g in confirmed, self.rank(g))))
+        if not named:
+            return max(self.all, key=self.rank, default=None)
+        return next((g for g in named if g.word != "met"), named[0])
+
+    def tags(self, g: Group) -> dict[str, str]:
         """The tags that the policy gives the release, and how each may move."""
         given = {}
         for tag in self.rule.tags:
-            for g in (g for g in self.expected if g.has_quorum(g.enough(self.rule, tag))):
-                versions = [v for v in g.versions(self.rule, g.enough(self.rule, tag)) if tag.takes(v)]
-                versions = [v for v in versions if not v.early or v is versions[-1]]
-                for name in filter(None, map(tag.gives, [*versions, None])):
-                    of, own = ruled(self.rules, name)
-                    if of is self.rule and self.rule.bar(own) <= n and self.accepted(own, name):
-                        given[name] = own.kind
+            versions = [v for v in g.versions(self.rule, g.enough(self.rule, tag)) if tag.takes(v)]
+            versions = [v for v in versions if not v.early or v is versions[-1]]
+            for name in filter(None, map(tag.gives, [*versions, None])):
+                of, own = ruled(self.rules, name)
+                is_permitted = of is self.rule and self.rule.bar(own) <= g.n
+                if is_permitted and not self.mismatch(g, own, name, g.enough(self.rule, own)):
+                    given[name] = own.kind
         return given
 
 
@@ -1163,14 +1246,16 @@ def decide(case):
     return max(answers, key=nearness)
 
 
-def they_withdrew(everywhere, rule, found, best, groups):
+def they_withdrew(everywhere, rule, found, groups):
     """policy.md, "Withdrawn releases"."""
     configs = {config for _, config in found.values()}
     # Of all images of the policy, not of this repository alone.
     if any(configs & set(w["configs"]) for r in everywhere for w in r.withdrawn):
         return True
-    approved = {g.commit for g in groups if g.word == "met"}
-    return best and best.word == "met" and any(w.get("commit") in approved for w in rule.withdrawn)
+    index = {manifest for manifest, _ in found.values()}
+    votes = [s.st for said in groups.values() for s in said if s.heard and not s.st.dissents]
+    voted = {st.commit for st in votes if st.manifest in index}
+    return any(w.get("commit") in voted for w in rule.withdrawn)
 
 
 def decide_under(case, pol, rules, rule):
@@ -1210,26 +1295,8 @@ def decide_under(case, pol, rules, rule):
     if expect["purpose"] == "verify" and raised <= rule.to_run:
         raised = 0
     judged = [Group(pol, rule, n, raised, image, said, backings) for said in groups.values()]
-    commits = Commits(rules, rule, judged, expect["commit"])
-    # One group that is met is enough. If several are, the one that decides most tags is reported, then the
-    # highest sequence. If none is met, the worst is, and of several that one in which most agree. policy.md, "Other types": those that
-    # full statements meet go before those that others complete.
-    order = ("short", "dissent", "equivocation", "refused", "met")
-    tag = expect.get("tag") and ruled(rules, expect["tag"])[1]
-
-    def misplaced(g):
-        """policy.md, "Tags": `verify` of a tag that is named by a version, or takes builds of some kind."""
-        return commits.mismatch(g, tag, expect["tag"], min(n, rule.bar(tag))) if tag else None
-
-    deciding = [commits.best(name) for name in expect["tags"]]
-    rank = lambda g: (
-        order.index(g.word),
-        g.word == "met" and not misplaced(g),
-        deciding.count(g) if g.word == "met" else 0,
-        g.ordered if g.word == "met" else sum(g.have.values()),
-        g.order,
-    )
-    best = max(commits.expected, key=rank, default=None)
+    commits = Commits(rules, rule, judged, expect)
+    best = commits.select()
     platforms = {}
     required = () if image.alone else rule.required
     for p in {*required, *found, *((*best.disputed, *best.lacks) if best else ())}:
@@ -1241,14 +1308,15 @@ def decide_under(case, pol, rules, rule):
         platforms[p] = {"have": have, "need": n, "cells": cells}
     group = best and {"commit": best.commit, "sequence": best.sequence}
     word = "refused" if refusals else best.word if best else "short"
-    if they_withdrew(pol.rules, rule, found, best, commits.all):
+    if they_withdrew(pol.rules, rule, found, groups):
         word = "refused"
     if word != "met":
         return answer(word, group, platforms, refusals + notes)
     versions = best.versions(rule)
-    if misplaced(best):
-        return answer("refused", group, platforms, [misplaced(best), *notes])
-    tags = {} if image.alone else commits.tags(n)
+    tag = expect.get("tag") and ruled(rules, expect["tag"])[1]
+    if tag and (refusal := commits.refusal(best, tag, expect["tag"])):
+        return answer("refused", group, platforms, [refusal, *notes])
+    tags = {} if image.alone else commits.tags(best)
     return answer("met", group, platforms, notes, versions[-1].text if versions else None, tags)
 
 
