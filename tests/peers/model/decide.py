@@ -1050,8 +1050,8 @@ class Group:
         return min(self.n, max(rule.bar(tag), self.raised))
 
     def versions(self, rule, n=None, short: bool = False):
-        stated = {ref for said in self.ballots.values() for _, ref in said}
-        stated = {v.text: v for v in (version_of(ref, rule.git_tags, short) for ref in stated) if v}
+        refs = {ref for said in self.ballots.values() for _, ref in said}
+        stated = {v.text: v for v in (version_of(ref, rule.git_tags, short) for ref in refs) if v}
 
         def is_one(version):
             def says(ref):
@@ -1208,7 +1208,7 @@ class Commits:
                 confirmed = [g for g in own if self.is_named(g.versions(self.rule), name)]
                 named.append(max(own, key=lambda g: (g.word == "met", self.rank(g)[0], g in confirmed, self.rank(g))))
         if not named:
-            return max(self.all, key=self.rank, default=None)
+            return max(self.all, key=self.rank) if self.all else None
         return next((g for g in named if g.word != "met"), named[0])
 
     def tags(self, g: Group) -> dict[str, str]:
@@ -1217,7 +1217,8 @@ class Commits:
         for tag in self.rule.tags:
             versions = [v for v in g.versions(self.rule, g.enough(self.rule, tag)) if tag.takes(v)]
             versions = [v for v in versions if not v.early or v is versions[-1]]
-            for name in filter(None, map(tag.gives, [*versions, None])):
+            names: list[str | None] = [tag.gives(v) for v in [*versions, None]]
+            for name in filter(None, names):
                 of, own = ruled(self.rules, name)
                 is_permitted = of is self.rule and self.rule.bar(own) <= g.n
                 if is_permitted and not self.mismatch(g, own, name, g.enough(self.rule, own)):

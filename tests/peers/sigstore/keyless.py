@@ -9,6 +9,7 @@ is read is one, in base64. The second prints the bundle. All but SAN and ISSUER 
 
 import base64
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from sigstore.dsse import Statement
@@ -37,4 +38,5 @@ def sign(config, token, statement):
         print(signer.sign_dsse(Statement(Path(statement).read_bytes())).to_json())
 
 
-{"verify": verify, "sign": sign}[sys.argv[1]](*sys.argv[2:])
+COMMANDS: dict[str, Callable[..., None]] = {"verify": verify, "sign": sign}
+COMMANDS[sys.argv[1]](*sys.argv[2:])
