@@ -17,13 +17,15 @@ use quorate::attestation::provider::RING;
 use quorate::attestation::verify::verify_attestation;
 use quorate::attestation::{
     AcceptedSigner, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey, SigstoreTrust, Statement,
-    StatementClaim, TransparencyRequirement, envelope,
+    StatementClaim, TransparencyRequirement,
 };
 use quorate::edge::image::tree::nar_hash as compute_nar_hash;
 use quorate::edge::sigstore::signer::KeyPair;
 use quorate::nix::NarHash;
-use quorate::oci::{Descriptor, Digest, ImageIndex, Manifest, Repository, media_type};
+use quorate::oci::{Descriptor, Digest, ImageIndex, Manifest, Repository};
 use quorate::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, decide};
+use quorate_types::oci::media_type;
+use quorate_verify::attestation::envelope;
 use ring::digest::{Context, SHA256};
 use sigstore_crypto::{CryptoProvider, HashContext, SigningScheme};
 use sigstore_types::HashAlgorithm;

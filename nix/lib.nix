@@ -18,7 +18,7 @@ let
     split
     ;
 
-  # The tag suffix of each system, as in crates/core/src/oci/platform.rs. Any other system is an error.
+  # The tag suffix of each system, as in crates/types/src/oci/platform.rs. Any other system is an error.
   suffixes = {
     x86_64-linux = "amd64";
     aarch64-linux = "arm64";

@@ -1,4 +1,4 @@
-# Tests of lib.nix, in the format of nix-unit: `{ NAME = { expr, expected }; }`. `nix flake check` and tests/peers/nix.rs
+# Tests of lib.nix, in the format of nix-unit: `{ NAME = { expr, expected }; }`. `nix flake check` and tests/peers/builds/nix.rs
 # run them.
 let
   lib = import ./lib.nix;

@@ -6,18 +6,18 @@ use data_encoding::HEXLOWER;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_verify::anchor::contract::{
+    EthereumBlock, ProvenContractState, encode_operator_call, release_storage_slot, verify_state_proof,
+};
+use quorate_verify::policy::ContractRule;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 use url::Url;
 
-use crate::anchor::contract::{
-    EthereumBlock, ProvenContractState, encode_operator_call, release_storage_slot, verify_state_proof,
-};
 use crate::clock;
-use crate::error::Error;
 use crate::http::service::{RequestBody, ServiceClient, ServiceFailureKind};
-use crate::oci::Digest;
-use crate::policy::ContractRule;
 
 /// The newest block that the chain is not expected to revert.
 const SAFE_BLOCK_TAG: &str = "safe";

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_types::error::Error;
 use tokio::sync::watch;
-
-use crate::error::Error;
 
 /// Whether the run was interrupted.
 ///
@@ -84,7 +83,7 @@ impl Interrupt {
     /// Runs `work` until it is done or the run is interrupted.
     ///
     /// # Errors
-    /// The error of `work`, or [`crate::error::ErrorKind::Interrupted`].
+    /// The error of `work`, or [`quorate_types::error::ErrorKind::Interrupted`].
     pub async fn run_until_interrupted<T>(
         &self,
         work: impl Future<Output = Result<T, Error>>,

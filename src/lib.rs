@@ -1,16 +1,56 @@
 //! `quorate` promotes container images that a quorum of independent builders agrees on.
 //!
-//! ```text
-//! cli ─► ops ─┬─ registry, image, sigstore   fetch manifests, configurations and votes   (I/O, trusts nothing)
-//!             ├─ attestation                 bytes → Bundle → Attestation                (pure)
-//!             ├─ policy                      Attestation → Vote → Verdict                (pure)
-//!             ├─ registry::tag_writer        moves tags, needs an Approval               (I/O)
-//!             └─ report                      text, JSON, Markdown, HTML                  (pure)
+//! # Verify an image
+//!
+//! This is the use of the library that we recommend. For other tasks, run the program with `--output json`.
+//!
+//! ```
+//! use std::path::Path;
+//!
+//! use quorate::attestation::{NamedTrusts, SigstoreTrust};
+//! use quorate::edge::{files, registry};
+//! use quorate::oci::Repository;
+//! use quorate::ops::verify::{self, VerifyRequest, VerifySource};
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # std::env::set_current_dir("tests/released/stored/f11bfe7")?;
+//! quorate::init()?;
+//! let policy = files::policy(Path::new("quorate.toml"))?;
+//!
+//! // The trusted root, with the logs and witnesses that the policy requires.
+//! let rule = policy.trusts().get(NamedTrusts::DEFAULT).ok_or("the policy has no default trust")?;
+//! let root = std::fs::read("trusted_root.json")?;
+//! let trust = SigstoreTrust::with_operators(&root, rule.transparency.clone(), &rule.operators)?;
+//! let trusts = NamedTrusts::from_default_trust(if rule.only_v2 { trust.require_rekor_v2() } else { trust });
+//!
+//! // The votes come from a file of `quorate pack`. `VerifySource::Registry` reads them from the registry.
+//! let bundle = files::pack(Path::new("pack.json"))?;
+//! let repository: Repository = "registry.example/acme/app".parse()?;
+//! let request = VerifyRequest {
+//!     image: repository.at_digest(bundle.digest()),
+//!     source: VerifySource::Pack(bundle),
+//!     evidence_from: Vec::new(),
+//!     bundles: Default::default(),
+//!     platforms: Default::default(),
+//!     raised: None,
+//!     commit: None,
+//!     explain: false,
+//! };
+//!
+//! // A refusal is not an error: it is a verdict without an approval.
+//! let client = registry::Registry::new(registry::Options::default())?;
+//! let verified = verify::run(&client, &policy, &trusts, &request).await?;
+//! let approval = verified.verdict.approval().ok_or("the image is refused")?;
+//! assert_eq!(approval.quorum().get(), 2);
+//! # Ok(())
+//! # }
 //! ```
 //!
-//! A command has a file of its name in `cli` (arguments), `ops` (the work) and `report` (what it prints).
-//! `admission` is the Kubernetes webhook, with what it shares with nodes. `rebuild` runs git and isolated builds.
-//! The crate `quorate-core` has all code that decides: it does no I/O.
+//! # Stability
+//!
+//! The items that versions up to 0.2.0 documented keep working, and this list does not grow. Crates such as
+//! `quorate-verify` are internal.
 //!
 //! # Glossary
 //!
@@ -81,14 +121,10 @@ mod sync;
 mod terminal;
 
 #[cfg(feature = "cli")]
-use quorate_core::limits;
+pub use compat::{edge, webhook};
 pub use quorate_core::{
     anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,
 };
-use quorate_core::{diagnosis, glob, text};
-
-#[cfg(feature = "cli")]
-pub use compat::{edge, webhook};
 
 /// Installs ring as the one source of cryptography: for TLS, and for the verifier. To be called
 /// once before anything else; further calls do nothing.

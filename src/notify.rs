@@ -4,10 +4,10 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use quorate_types::error::Error;
 use serde_json::Value;
 use url::Url;
 
-use crate::error::Error;
 use crate::http::service::{RequestBody, ServiceClient, unexpected_response_error};
 use crate::process::{ProgramRun, new_command};
 

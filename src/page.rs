@@ -3,12 +3,12 @@
 pub(crate) mod data;
 
 use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
 use serde::Serialize;
 use serde_json::Value;
 
 use self::data::{Base64Bytes, PageData, unusable_part_error};
-use crate::error::Error;
-use crate::oci::Digest;
 use crate::report::verdict::{self, VerifiedImage};
 use crate::report::{self, page, verify};
 

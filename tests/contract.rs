@@ -13,12 +13,13 @@ use std::{env, fs, thread};
 use alloy_primitives::{B256, keccak256};
 use data_encoding::HEXLOWER;
 use libtest_mimic::{Arguments, Failed, Trial};
-use quorate::anchor::contract::{self, ProvenContractState};
 use quorate::oci::Digest;
 use quorate_bed::client;
 use quorate_support::peers::process::free_address;
 use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
+use quorate_verify::anchor::contract;
+use quorate_verify::anchor::contract::ProvenContractState;
 use serde_json::{Value, json};
 
 fn main() -> ExitCode {
@@ -278,9 +279,9 @@ impl SeededRandom {
 /// Random votes of random operators, on parts that they are for and others, in random order: the contract takes what
 /// two operators signed for each part, and stores the root that is computed here.
 fn count_random_votes(tools: &Path) {
-    use quorate::anchor::vote;
     use quorate::attestation::PublicKey;
-    use quorate::tlog::merkle;
+    use quorate_verify::anchor::vote;
+    use quorate_verify::tlog::merkle;
     use ring::rand::SystemRandom;
     use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair as _};
 
@@ -505,6 +506,6 @@ fn check_compiled_contract(tools: &Path) {
     let script = root.join("examples/contract/compile.cjs");
     let output = Command::new("node").arg(script).env("NODE_PATH", tools).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let committed = fs::read(root.join("crates/core/src/anchor/Releases.json")).unwrap();
+    let committed = fs::read(root.join("crates/verify/src/anchor/Releases.json")).unwrap();
     assert!(output.stdout == committed, "compile.cjs gives something else than Releases.json");
 }

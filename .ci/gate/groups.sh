@@ -8,8 +8,9 @@ readonly SIGSTORE_SERVERS='fulcio ct-log rekor-server timestamp-server'
 # The other tools of each group, by their names in `install_peer`, `.ci/conda.txt` or `.ci/debian.txt`. A test in
 # `tests/peers` only finds the peers of its group, and fails if it lacks one.
 declare -rA GROUP_TOOLS=(
-    [default]="shellcheck npm golang docker-registry olareg $SIGSTORE_SERVERS cosign python-sigstore unit-tests merkle-vectors"
-    [lints]='shellcheck npm'
+    [default]="shellcheck mypy pyflakes3 npm golang docker-registry olareg $SIGSTORE_SERVERS cosign python-sigstore
+        unit-tests merkle-vectors"
+    [lints]='shellcheck mypy pyflakes3 npm'
     [histories]=''
     [peers]="golang npm docker-registry olareg distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
@@ -62,8 +63,9 @@ run_lints() {
     stage clippy with_kept_crates cargo clippy --workspace --all-targets -- -D warnings
     stage clippy-contract with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings
     stage fuzz with_kept_crates check_fuzz_targets
-    stage doc with_kept_crates env RUSTDOCFLAGS='-D warnings' cargo doc --no-deps
+    stage doc with_kept_crates env RUSTDOCFLAGS='-D warnings' cargo doc --no-deps --document-private-items
     stage typescript .ci/page lint
+    stage python check_python
     stage deny check_licenses
 }
 

@@ -225,6 +225,6 @@ find_peers() {
         jq --raw-output '.packages[] | select(.name == "sigstore-merkle") | .manifest_path')"
     provide_peer merkle-vectors "${place%/*}/test-data/merkle/testdata"
     place="$(cargo test --lib --test peers --no-run --message-format json |
-        jq --raw-output 'select(.target.name == "quorate_core" and .target.kind == ["lib"]) | .executable // empty')"
+        jq --raw-output 'select(.target.name == "quorate_verify" and .target.kind == ["lib"]) | .executable // empty')"
     provide_peer unit-tests "$place"
 }

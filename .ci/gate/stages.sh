@@ -4,7 +4,7 @@
 readonly CONTRACT=examples/contract
 readonly SOME_PASSED='[1-9][0-9]* passed'
 # For builds that run few tests. There, optimising our own crates takes longer than it saves.
-readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{core,bed}.opt-level=0)
+readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{types,verify,bed}.opt-level=0)
 # Tests with peers wait for their servers most of the time.
 readonly PEER_TEST_THREADS=$((3 * $(nproc)))
 
@@ -24,7 +24,7 @@ check_toolchain() {
 
 check_scripts() {
     shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run} examples/rebuilder/rebuild \
-        crates/core/src/project/templates/build-image .github/actions/build/build.sh \
+        crates/init/src/templates/build-image .github/actions/build/build.sh \
         tests/peers/causes/build tests/peers/cluster/{cluster,cluster-node,control-plane}
 }
 
@@ -37,6 +37,13 @@ check_picture() {
 # This also checks the library without its default features. Nothing is linked, so libFuzzer need not be compiled.
 check_fuzz_targets() {
     CUSTOM_LIBFUZZER_PATH=/dev/null cargo check --locked --manifest-path fuzz/Cargo.toml
+}
+
+check_python() {
+    local files
+    mapfile -t files < <(git ls-files '*.py')
+    pyflakes3 "${files[@]}"
+    mypy --cache-dir "$scratch/mypy" --ignore-missing-imports "${files[@]}"
 }
 
 check_licenses() {
@@ -173,7 +180,8 @@ print_version() {
 
 # Installs `quorate` from a crate and from a repository, for the stage `elsewhere`. Debug builds take a fifth of the time.
 install_with_cargo() {
-    local here="$PWD" away="$scratch/away" built="${CARGO_TARGET_DIR:-$PWD/target}/elsewhere" version archive install name crate=()
+    local here="$PWD" away="$scratch/away" built="${CARGO_TARGET_DIR:-$PWD/target}/elsewhere" version install name crate=()
+    local libraries=(quorate-{cluster,core,diagnosis,image,init,types,verify,version})
     version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
     # Without the test servers, these crates have other features or dependencies, and are compiled again.
@@ -181,13 +189,13 @@ install_with_cargo() {
         install+=(--config "profile.dev.package.$name.opt-level=0")
     done
     mkdir -p "$away"
-    cargo package --package quorate --package quorate-core --package quorate-version --no-verify --locked --target-dir "$scratch"
-    for archive in "$scratch/package"/quorate-{,core-,version-}"$version.crate"; do
-        tar --extract --gzip --file "$archive" --directory "$away"
+    cargo package --package quorate "${libraries[@]/#/--package=}" --no-verify --locked --target-dir "$scratch"
+    for name in quorate "${libraries[@]}"; do
+        tar --extract --gzip --file "$scratch/package/$name-$version.crate" --directory "$away"
     done
     # No registry has our other crates: they come from their own packages.
     sed -i '/^name = "quorate-/,/^$/ { /^source = /d; /^checksum = /d }' "$away/quorate-$version/Cargo.lock"
-    for name in quorate-{core,version}; do crate+=(--config "patch.crates-io.$name.path='$away/$name-$version'"); done
+    for name in "${libraries[@]}"; do crate+=(--config "patch.crates-io.$name.path='$away/$name-$version'"); done
     share_dependencies "$built"
     (cd "$away" && "${install[@]}" "${crate[@]}" --path "quorate-$version" --root crate)
     # cargo takes one source of quorate for the other.

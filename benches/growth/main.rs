@@ -18,8 +18,7 @@ use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::oci::NixSystem;
 use quorate_bed::image::{build_archive, layered_archive, numbers_layer};
 use quorate_bed::{RegistryOptions, client};
-use quorate_support::timed;
-use quorate_support::{COMMIT, NAR_HASH, TestEnv};
+use quorate_support::{COMMIT, NAR_HASH, TestEnv, timed};
 use tokio::runtime::Runtime;
 use voters::Voters;
 

@@ -25,7 +25,6 @@ use std::process::Command;
 
 use quorate_support::peers::clients::{ASSEMBLERS, ImageLocation, RegistryTool};
 use quorate_support::peers::{Peer, Peers};
-
 use releases::{measure_promotions, measure_pushes, measure_release_tables, measure_votes};
 use table::{FiguresBySetting, Row, Table};
 use workload::{Figures, NetworkSetting, Workload};

@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use quorate_bed::image::{Image, minimal_elf};
 use quorate_bed::{Auth, Registry, RegistryOptions, client, round_trip_depth};
-use quorate_support::peers::Peer;
 use quorate_support::peers::clients::RegistryTool;
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, COMMIT, PeerProject, REPOSITORY, combined_output,
 };
-use quorate_support::peers::proxy;
 use quorate_support::peers::services::cosign_command;
+use quorate_support::peers::{Peer, proxy};
 use serde_json::Value;
 
 use crate::BUILDERS;

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use futures_util::{StreamExt as _, stream};
-use quorate::attestation::{
-    BuildContent, BuildPredicate, BuildRemarks, Bundle, Statement, StatementClaim, envelope,
-};
+use quorate::attestation::{BuildContent, BuildPredicate, BuildRemarks, Bundle, Statement, StatementClaim};
 use quorate::edge::registry::Registry;
 use quorate::edge::sigstore::signer::KeyPair;
 use quorate::nix::NarHash;
-use quorate::oci::{Descriptor, Digest, ImageIndex, NixSystem, Repository, media_type};
+use quorate::oci::{Descriptor, Digest, ImageIndex, NixSystem, Repository};
 use quorate::policy::Policy;
 use quorate_bed::client;
 use quorate_bed::image::Image;
 use quorate_support::{COMMIT, SOURCE};
+use quorate_types::oci::media_type;
+use quorate_verify::attestation::envelope;
 
 const CONCURRENT_VOTES: usize = 8;
 

@@ -10,6 +10,14 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_cluster::review::DecidedImage;
+use quorate_cluster::{AdmissionDecision, ImagePull, ImageUse, RepositoryAdmission, Workload};
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::{Reference, TagOrDigest};
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::policy::ContractRule;
+use quorate_verify::policy::Verdict;
 
 use super::log_cache::{ClusterLogSource, ReleaseLogCache};
 use super::rules::AdmissionRules;
@@ -17,18 +25,9 @@ use super::vote_cache::{ImageVotes, ReadCompleteness, RulesGeneration, VoteCache
 use super::vote_import::{SharedVotes, import_replica_votes};
 use super::vote_store::VoteFolder;
 use crate::clock;
-use crate::cluster::review::DecidedImage;
-use crate::cluster::{AdmissionDecision, ImagePull, ImageUse, Workload, find_image_coverage};
-use crate::error::{Error, ErrorKind};
-use crate::oci::image_name::ImageName;
-use crate::oci::{Reference, TagOrDigest};
-use crate::ops::answer::{answer_from_error, answer_from_verdict, answer_without_verdict};
+use crate::ops::answer::{answer_from_error, describe_verdict};
 use crate::ops::log_check::check_release_logs;
-#[cfg(feature = "anchor-evm")]
-use crate::policy::ContractRule;
-use crate::policy::Verdict;
 use crate::registry::Registry;
-use crate::report::verdict::VerdictNoteCode;
 
 /// The size limit of a page of cached votes for another replica, in bytes.
 pub const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;
@@ -163,15 +162,17 @@ impl AdmissionGuard {
         request: ImageAdmissionRequest<'_>,
     ) -> ImageDecision {
         let ImageAdmissionRequest { image, requested_name, namespace, deadline } = request;
-        let find_coverage = |digest| {
-            let AdmissionRules { policy, cluster, .. } = &*generation.rules;
-            find_image_coverage(policy, cluster.as_ref(), &image.repository, digest, clock::now())
+        let admission = RepositoryAdmission {
+            policy: &generation.rules.policy,
+            cluster: generation.rules.cluster.as_ref(),
+            repository: &image.repository,
+            now: clock::now(),
         };
         let digest = match image.target {
             TagOrDigest::Digest(digest) => Some(digest),
             TagOrDigest::Tag(_) => None,
         };
-        if let Some((decision, reason)) = answer_without_verdict(find_coverage(digest)) {
+        if let Some((decision, reason)) = admission.decide_without_votes(digest) {
             return ImageDecision { decision, reason, uses_kept_votes: false };
         }
 
@@ -185,13 +186,8 @@ impl AdmissionGuard {
         let (decision, reason) = match self.judge_with_logs(generation, request, &votes).await {
             Err(error) => answer_from_error(&error),
             Ok(verdict) => {
-                let mut judged = answer_from_verdict(&verdict);
-                if judged.0.is_allowed() && votes.image.completeness == ReadCompleteness::WithoutOrigin {
-                    VerdictNoteCode::OriginUnread.text().clone_into(&mut judged.1);
-                }
-                // An exemption may be for the digest that the tag names.
-                let exempt = || answer_without_verdict(find_coverage(Some(verdict.digest)));
-                if judged.0.is_allowed() { judged } else { exempt().unwrap_or(judged) }
+                let is_origin_unread = votes.image.completeness == ReadCompleteness::WithoutOrigin;
+                admission.decide_by_verdict(&verdict, describe_verdict(&verdict, is_origin_unread))
             }
         };
         ImageDecision { decision, reason, uses_kept_votes: votes.uses_kept_votes }

@@ -3,19 +3,18 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_cluster::install::{WebhookInstallation, list_unchecked_namespaces};
+use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository, TagOrDigest};
+use quorate_verify::policy::Policy;
 use url::Url;
 
 use super::certificate::certificate_expiry;
 use super::read_option_file;
-use crate::clock;
-use crate::cluster::install::{WebhookInstallation, list_unchecked_namespaces};
-use crate::cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
-use crate::error::Error;
-use crate::files;
 use crate::kubernetes::check_namespace_name;
-use crate::oci::{Reference, Repository, TagOrDigest};
-use crate::policy::Policy;
 use crate::registry::{Registry, RegistryClientOptions};
+use crate::{clock, files};
 
 /// The default port of the webhook's Pods.
 pub(crate) const DEFAULT_WEBHOOK_PORT: u16 = 8443;

@@ -1,14 +1,15 @@
 //! The proofs from release logs that a cluster keeps together with the votes on an image.
 
-use crate::anchor::log::verify_release_proof;
-use crate::oci::media_type::LOG_PROOF;
-use crate::oci::pack::{ImagePart, ImageParts};
+use quorate_types::oci::media_type::LOG_PROOF;
+use quorate_types::oci::pack::{ImagePart, ImageParts};
+use quorate_verify::anchor::log::verify_release_proof;
+use quorate_verify::policy::{Policy, ReleaseLogRule, Verdict};
+use quorate_verify::tlog::InclusionProof;
+
 use crate::ops::log_check::{
     collect_log_proofs, collect_repository_names, fetch_release_log, parse_log_proofs,
 };
-use crate::policy::{Policy, ReleaseLogRule, Verdict};
 use crate::registry::Registry;
-use crate::tlog::InclusionProof;
 
 /// The log proofs among the parts of an image.
 pub(super) fn log_proof_parts(parts: &ImageParts) -> impl Iterator<Item = &ImagePart> {

@@ -6,22 +6,25 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use quorate_cluster::ClusterSettings;
+use quorate_cluster::file::DEFAULT_STALE_PERIOD;
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::{Reference, Tag};
+use quorate_verify::anchor::ReleaseLog;
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::policy::ContractRule;
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::policy::Policy;
+use quorate_verify::policy::{ReleaseLogRule, Verdict};
+use quorate_verify::tlog::InclusionProof;
+
 use super::shared_read::SharedRead;
 use super::vote_cache::{READ_TIMEOUT, REGISTRY_RETRY_AFTER, RulesGeneration, VoteCache};
-use crate::anchor::ReleaseLog;
-use crate::cluster::ClusterSettings;
-use crate::cluster::file::DEFAULT_STALE_PERIOD;
-use crate::error::{Error, ErrorKind};
-use crate::oci::{Reference, Tag};
 #[cfg(feature = "anchor-evm")]
-use crate::ops::log_check::ContractAnswer;
+use crate::ops::contract_votes::ContractAnswer;
 use crate::ops::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
-#[cfg(feature = "anchor-evm")]
-use crate::policy::{ContractRule, Policy};
-use crate::policy::{ReleaseLogRule, Verdict};
 use crate::registry::Registry;
 use crate::sync::lock;
-use crate::tlog::InclusionProof;
 
 /// After this, a request waits until the log is read again.
 const LOG_MAX_AGE: Duration = Duration::from_secs(60);
@@ -213,10 +216,10 @@ mod tests {
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
     use quorate_bed::{Fault, FaultAction, RegistryOptions};
+    use quorate_types::oci::Digest;
+    use quorate_verify::policy::Policy;
 
     use super::*;
-    use crate::oci::Digest;
-    use crate::policy::Policy;
     use crate::registry::RegistryClientOptions;
 
     /// A verifier key (C2SP signed-note) of this name.

@@ -30,17 +30,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
-use hyper::{Method, StatusCode};
-use serde_json::Value;
-
-use crate::cluster::provider;
-use crate::cluster::review::DecidedImage;
-use crate::error::Error;
-use crate::files;
 use admit::AdmissionGuard;
+use hyper::{Method, StatusCode};
 use metrics::WebhookMetrics;
+use quorate_cluster::provider;
+use quorate_cluster::review::DecidedImage;
+use quorate_types::error::Error;
 use reviews::{AdmissionPhase, TimedOutTags};
+use serde_json::Value;
 use server::{ServerRequest, ServerResponse};
+
+use crate::files;
 
 /// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
 pub const KEPT_VOTES_PATH: &str = "/heard";

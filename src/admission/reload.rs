@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use quorate_types::error::Error;
 
 use super::certificate::{self, certificate_expiry};
 use super::rules_loader::AdmissionRulesLoader;
 use super::server::ServerIdentity;
 use super::{AdmissionWebhook, read_option_file};
-use crate::error::Error;
 use crate::files;
 use crate::ops::answer_from_error;
 use crate::report::webhook as report;

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_types::error::Error;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -13,7 +14,6 @@ use rustls::{CertificateError, ClientConfig, Error as TlsError};
 use tokio::time::{Instant, timeout_at};
 
 use super::server::ReplicaKey;
-use crate::error::Error;
 use crate::http;
 use crate::http::tls::verify_handshakes_with_provider;
 

@@ -6,19 +6,19 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hyper::StatusCode;
+use quorate_cluster::review::{
+    AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
+};
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImageUse, Workload,
+    find_image_coverage,
+};
 use serde_json::json;
 
 use super::AdmissionWebhook;
 use super::rules::AdmissionRules;
 use super::server::ServerResponse;
 use crate::clock;
-use crate::cluster::review::{
-    AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
-};
-use crate::cluster::{
-    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImageUse, Workload,
-    find_image_coverage,
-};
 use crate::sync::lock;
 
 /// For this long after `/mutate` ran out of time for a tag, `/validate` does not wait for that tag again.
@@ -217,9 +217,10 @@ fn enforcement_mode(namespace: &str, rules: &AdmissionRules) -> EnforcementMode 
 
 #[cfg(test)]
 mod tests {
+    use quorate_cluster::object::parse_objects;
+    use quorate_types::error::ErrorKind;
+
     use super::*;
-    use crate::cluster::object::parse_objects;
-    use crate::error::ErrorKind;
 
     #[test]
     fn validation_does_not_repeat_the_wait_for_a_tag() {

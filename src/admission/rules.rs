@@ -1,9 +1,9 @@
 //! The settings of a cluster, which the webhook and nodes share.
 
-use crate::attestation::NamedTrusts;
-use crate::cluster::ClusterSettings;
-use crate::oci::Repository;
-use crate::policy::Policy;
+use quorate_cluster::ClusterSettings;
+use quorate_types::oci::Repository;
+use quorate_verify::attestation::NamedTrusts;
+use quorate_verify::policy::Policy;
 
 /// The settings by which a cluster judges images.
 #[derive(Debug)]

@@ -6,14 +6,14 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use quorate_cluster::ClusterSettings;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository};
+use quorate_verify::policy::Policy;
 use tokio::sync::watch;
 
 use super::rules::AdmissionRules;
 use super::tuf_archive::TufCacheArchive;
-use crate::cluster::ClusterSettings;
-use crate::error::Error;
-use crate::oci::{Digest, Repository};
-use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 use crate::terminal::Printer;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join;
+use quorate_types::error::Error;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
@@ -18,7 +19,6 @@ use super::server::{HttpServer, RequestHandler, ServerIdentity};
 use super::twins::ReplicaSync;
 use super::vote_store::VoteFolder;
 use super::{AdmissionWebhook, ReviewLogger};
-use crate::error::Error;
 use crate::files;
 use crate::interrupt::Interrupt;
 use crate::registry::Registry;

@@ -4,7 +4,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::process;
 
-use crate::text::to_printable_line;
+use quorate_types::text::to_printable_line;
 
 /// `daemon.warning` (RFC 3164).
 const DAEMON_WARNING_PRIORITY: u8 = 3 << 3 | 4;

@@ -9,6 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_cluster::kept::KeptVotes;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -19,9 +22,6 @@ use super::replicas::{ReplicaClient, ReplicaError, resolve_replica_addresses};
 use super::server::ServerIdentity;
 use super::vote_import::SharedVotes;
 use super::vote_store::VoteFolder;
-use crate::cluster::kept::KeptVotes;
-use crate::error::Error;
-use crate::oci::Digest;
 
 /// The path of the changed files: `?reader=RUN&run=RUN&after=CHANGE`.
 pub(super) const CHANGES_PATH: &str = "/heard/changes";
@@ -233,10 +233,11 @@ impl ReplicaSync {
 mod tests {
     use std::fs;
 
+    use quorate_cluster::kept::KeptVotesHeader;
+    use quorate_types::oci::media_type::INDEX;
+    use quorate_types::oci::pack::ImageParts;
+
     use super::*;
-    use crate::cluster::kept::KeptVotesHeader;
-    use crate::oci::media_type::INDEX;
-    use crate::oci::pack::ImageParts;
 
     #[test]
     fn a_file_that_could_not_be_read_is_offered_again() {

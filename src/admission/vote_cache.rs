@@ -11,6 +11,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 use std::time::{Duration, Instant};
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_cluster::ClusterSettings;
+use quorate_cluster::file::DEFAULT_STALE_PERIOD;
+use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
+use quorate_verify::policy::{
+    Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide,
+};
+use quorate_verify::tlog::InclusionProof;
 use tokio::sync::Semaphore;
 
 use super::kept_proofs;
@@ -19,21 +30,12 @@ use super::shared_read::SharedRead;
 use super::vote_store::{NewVotes, VoteFileRevision, VoteFolder, VoteOrigin};
 use super::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
 use crate::clock;
-use crate::cluster::ClusterSettings;
-use crate::cluster::file::DEFAULT_STALE_PERIOD;
-use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
-use crate::error::Error;
-use crate::oci::image_name::ImageName;
-use crate::oci::pack::ImageParts;
-use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::context::{JudgedImage, JudgingContext};
 use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
 use crate::ops::log_check::collect_log_proofs;
 use crate::ops::requirements::build_requirements;
-use crate::policy::{Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::Registry;
 use crate::sync::lock;
-use crate::tlog::InclusionProof;
 
 /// Refresh a cached approval in the background after this.
 const APPROVAL_REFRESH_AFTER: Duration = Duration::from_secs(300);

@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::oci::pack::ImageParts;
+use quorate_verify::policy::{VerdictPurpose, decide};
 
 use super::rules::AdmissionRules;
 use super::vote_store::{NewVotes, VoteFolder, VoteOrigin};
 use super::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
 use crate::clock;
-use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
-use crate::error::Error;
-use crate::oci::Digest;
-use crate::oci::pack::ImageParts;
 use crate::ops::image_parts::{GatheredImage, VerifiedBundle, verify_image_parts};
 use crate::ops::requirements::build_requirements;
-use crate::policy::{VerdictPurpose, decide};
 
 /// A time that is further in the future is ignored. It would keep old votes usable for too long.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);

@@ -8,12 +8,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES, MAX_HEADER_BYTES};
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, TagOrDigest};
 use tokio::sync::Notify;
 
-use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES, MAX_HEADER_BYTES};
-use crate::error::Error;
 use crate::files;
-use crate::oci::{Digest, Reference, TagOrDigest};
 
 /// The suffix of a file name. Before it is the digest of the image's reference.
 const VOTES_SUFFIX: &str = ".kept";
@@ -397,9 +397,10 @@ fn read_file_header(path: &Path) -> std::io::Result<VoteFileHeader> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_types::oci::media_type::INDEX;
+    use quorate_types::oci::pack::ImageParts;
+
     use super::*;
-    use crate::oci::media_type::INDEX;
-    use crate::oci::pack::ImageParts;
 
     #[test]
     fn dissents_are_removed_last_unless_they_fill_half_of_the_folder() {

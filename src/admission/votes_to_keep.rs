@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::attestation::Signer;
-use crate::attestation::predicate::DISSENT_V1;
-use crate::cluster::kept::MAX_HEADER_BYTES;
-use crate::oci::Digest;
-use crate::oci::pack::{ImageParts, MAX_PARTS};
+use quorate_cluster::kept::MAX_HEADER_BYTES;
+use quorate_types::oci::Digest;
+use quorate_types::oci::pack::{ImageParts, MAX_PARTS};
+use quorate_verify::attestation::Signer;
+use quorate_verify::attestation::predicate::DISSENT_V1;
+use quorate_verify::policy::{Verdict, VoteStatus};
+
 use crate::ops::image_parts::{AnyAttestation, VerifiedBundle};
-use crate::policy::{Verdict, VoteStatus};
 
 /// Space for the digest, size and media type of each part in a file.
 const BYTES_PER_PART: usize = 300;

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::attestation::CommitHash;
+use quorate_verify::attestation::CommitHash;
+
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
 
 /// A `git` process that takes longer is killed.
@@ -48,7 +49,7 @@ pub async fn find_current_checkout() -> Result<Option<GitCheckout>, String> {
     Ok(Some(GitCheckout {
         head: head
             .parse()
-            .map_err(|error: crate::attestation::predicate::CommitHashError| error.to_string())?,
+            .map_err(|error: quorate_verify::attestation::predicate::CommitHashError| error.to_string())?,
         changed: !status.stdout.is_empty(),
         git_ref: find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?,
         origin: find_origin_url().await?,

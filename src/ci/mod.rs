@@ -9,10 +9,9 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
+use quorate_types::error::Error;
+use quorate_types::text::strip_hidden_chars;
 use ring::rand::{SecureRandom as _, SystemRandom};
-
-use crate::error::Error;
-use crate::text::strip_hidden_chars;
 
 /// Whether to write output for the CI job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -3,10 +3,11 @@
 //! Missing values come from the CI job and the checkout. Each is only used if it is at the commit that was
 //! built. Otherwise a job that rebuilds a foreign commit would record its own repository.
 
+use quorate_types::error::Error;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::{CommitHash, to_source_uri};
+
 use super::git::{self, GitCheckout};
-use crate::attestation::{CommitHash, to_source_uri};
-use crate::error::Error;
-use crate::text::to_printable_line;
 
 /// The parts of a build's origin that the user gave.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_init::{Forge, ForgeRepository, GeneratedFile, WorkflowSource};
 use serde::Deserialize;
 
 use super::git;
 use crate::files;
-use crate::project::{Forge, ForgeRepository, GeneratedFile, WorkflowSource};
 
 /// A file of this repository, by its path from the top.
 macro_rules! text_of {

@@ -3,6 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_types::error::Error;
+use quorate_types::oci::Reference;
+use quorate_verify::attestation::LogKey;
+use quorate_verify::policy::{Policy, ReleaseLogRule};
 use sigstore_crypto::KeyAlgorithm;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -13,17 +17,13 @@ use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, require_secure_url};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, parse_image_name, parse_key_sources};
-use crate::attestation::LogKey;
-use crate::error::Error;
 #[cfg(feature = "anchor-evm")]
 use crate::ethereum;
 use crate::files;
-use crate::oci::Reference;
 use crate::ops::anchor::{
     ReleaseLogKeys, fetch_inclusion_proofs, fetch_release_log_status, renew_release_logs,
     submit_to_release_logs,
 };
-use crate::policy::{Policy, ReleaseLogRule};
 use crate::registry::{Access, Registry};
 use crate::report::anchor as report;
 use crate::report::key::KeyReport;
@@ -377,8 +377,10 @@ fn ensure_log_key(log_name: &str, file: &Path, passphrase_variable: &str) -> Res
         (pair, Some(pem))
     };
     let repository = log_name.split('#').next().unwrap_or_default();
-    let log_key =
-        repository.parse::<crate::oci::Repository>().ok().and_then(|_| LogKey::new(log_name, pair.public()));
+    let log_key = repository
+        .parse::<quorate_types::oci::Repository>()
+        .ok()
+        .and_then(|_| LogKey::new(log_name, pair.public()));
     let line = log_key.map(|key| key.to_verifier_key()).ok_or_else(|| {
         Error::invalid_request(format!("`{log_name}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")

@@ -7,6 +7,16 @@ use std::str::FromStr;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
+use quorate_image::handover::ImageSource;
+use quorate_image::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
+use quorate_image::release::{ReleaseRequirements, RequiredPlatforms};
+use quorate_image::{Annotations, ImageLocation, ImageStore};
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::index::CREATED_ANNOTATION;
+use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::{NixSystem, Platform, Reference, Repository, Tag, TagOrDigest, media_type};
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::ImageRule;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
@@ -15,20 +25,9 @@ use super::timeouts;
 use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name,
 };
-use crate::attestation::CommitHash;
-use crate::error::{Error, ErrorKind};
 use crate::files;
 use crate::files::build_outputs;
-use crate::oci::annotations::CREATED_ANNOTATION;
-use crate::oci::handover::ImageSource;
-use crate::oci::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
-use crate::oci::release::{ReleaseRequirements, RequiredPlatforms};
-use crate::oci::{
-    Annotations, ImageLocation, ImageStore, NixSystem, Platform, Reference, Repository, Tag, TagOrDigest,
-    media_type, reference::ReferenceError,
-};
 use crate::ops::assemble::{AssembleRequest, IndexType, assemble_index};
-use crate::policy::ImageRule;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};

@@ -4,6 +4,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_verify::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
+use quorate_verify::policy::decision::vote::predict_vote_rejection;
+use quorate_verify::policy::{AgreementLevel, ImageRule, Policy};
 
 use super::build_args::BuildArgs;
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -14,22 +19,16 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
-use crate::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
-use crate::ci;
-use crate::error::Error;
-use crate::files;
 use crate::http::service::ServiceClient;
-use crate::oci::{Reference, Repository, Slot};
 use crate::ops::attest::{
     AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_builds, needs_contract_signature,
     slot_for_builder,
 };
 use crate::ops::sign::SigningSetup;
-use crate::policy::vote::predict_vote_rejection;
-use crate::policy::{AgreementLevel, ImageRule, Policy};
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, AttestOutcome};
 use crate::sigstore::signer::KeySource;
+use crate::{ci, files};
 
 /// Vote for an image: sign the result of your own build
 ///

@@ -5,6 +5,16 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_cluster::object::{may_have_kind, parse_objects_and_list_skipped, require_no_skipped_documents};
+use quorate_cluster::pin::ImagePins;
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
+    find_image_coverage,
+};
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::{Reference, Repository};
+use quorate_types::text::decode_byte_order_mark;
+use quorate_verify::policy::{Policy, VerdictPurpose};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
@@ -13,26 +23,15 @@ use super::policy_args::ApprovalArgs;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
-use crate::clock;
-use crate::cluster::object::{may_have_kind, parse_objects_and_list_skipped, require_no_skipped_documents};
-use crate::cluster::pin::ImagePins;
-use crate::cluster::{
-    AdmissionDecision, ClusterSettings, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
-    find_image_coverage,
-};
-use crate::error::{Error, ErrorKind};
-use crate::files;
 use crate::files::manifests;
 use crate::files::manifests::KubernetesManifestFile;
 use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
-use crate::oci::{Reference, Repository};
+use crate::ops::audit::cluster_pods::{ClusterPods, NamespaceFilter};
 use crate::ops::audit::{AuditRules, audit_workloads};
-use crate::ops::cluster_pods::{ClusterPods, NamespaceFilter};
 use crate::ops::verify::{VerifyRequest, VerifySource};
-use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};
-use crate::text::decode_byte_order_mark;
+use crate::{clock, files};
 
 /// Check the images of a cluster or of manifests
 ///

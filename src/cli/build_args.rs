@@ -6,18 +6,18 @@ use std::str::FromStr;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, ImageConfig, NixSystem, Repository};
+use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
+use quorate_verify::policy::model::git_refs::expand_short_ref;
+use quorate_verify::policy::model::version::GitTagTemplate;
 
 use super::option_files::format_path;
-use crate::attestation::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
 use crate::ci::origin::{self, BuildOrigin, GivenBuildOrigin};
-use crate::error::Error;
 use crate::files;
 use crate::image::build_output::BuildOutput;
 use crate::image::{pushed_config, tree};
-use crate::nix::NarHash;
-use crate::oci::{Digest, ImageConfig, NixSystem, Repository};
-use crate::policy::git_refs::expand_short_ref;
-use crate::policy::version::GitTagTemplate;
 use crate::registry::Registry;
 use crate::terminal::Printer;
 

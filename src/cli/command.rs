@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_types::error::Error;
+
 use super::help::HelpPage;
 use super::session::CommandSession;
-use crate::error::Error;
 use crate::report::{self, RenderReport};
 
 /// A command of `quorate`, with its parsed arguments.

@@ -3,15 +3,15 @@
 use std::path::Path;
 
 use clap::Args;
+use quorate_image::ImageLocation;
+use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput};
 use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::error::Error;
 use crate::image::build_output::BuildOutput;
-use crate::oci::ImageLocation;
 use crate::ops::compare::{CompareSource, compare_images};
 use crate::registry::{Access, Registry};
 use crate::report::compare as report;

@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_types::error::Error;
+use quorate_types::oci::Reference;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
@@ -10,9 +12,7 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
-use crate::error::Error;
 use crate::files;
-use crate::oci::Reference;
 use crate::ops::inspect::{InspectRequest, inspect_image};
 use crate::registry::Access;
 use crate::report::inspect as report;

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
 use super::session::CommandSession;
 use super::signing::DEFAULT_PASSPHRASE_VARIABLE;
-use crate::error::Error;
 use crate::files;
 use crate::report::key::KeyReport;
 use crate::sigstore::program::SigningProgram;

@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap_mangen::Man;
+use quorate_types::error::Error;
 
 use super::Cli;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
 use super::session::CommandSession;
-use crate::error::Error;
 use crate::files;
 use crate::report::man::{ManPage, ManReport};
 

@@ -40,12 +40,12 @@ mod webhook;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
+use quorate_types::error::Error;
 
 use self::command::{CliCommand, CommandOutput, RunSettings};
 use self::help::HelpGroup;
 pub use self::run::{main, run_with_version};
 use self::session::{CommandSession, GlobalArgs};
-use crate::error::Error;
 
 /// Defines the enum of all commands, and their groups in the help. The arguments of each command implement [`CliCommand`].
 macro_rules! commands {

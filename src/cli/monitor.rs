@@ -7,6 +7,11 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use jiff::SignedDuration;
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+use quorate_types::text::decode_byte_order_mark;
+use quorate_verify::attestation::MonitoredLog;
+use quorate_verify::monitor::{MonitorState, SignatureRecord, gossip};
 use url::Url;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -21,15 +26,10 @@ use super::value_parsers::{
     NAME_SEPARATORS, PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration,
     parse_image_name, parse_path,
 };
-use crate::attestation::MonitoredLog;
-use crate::error::Error;
 use crate::files;
 use crate::http::service::ServiceClient;
-use crate::monitor::{MonitorState, SignatureRecord, gossip};
-use crate::oci::Repository;
 use crate::ops::monitor::{MonitorRequest, monitor_logs};
 use crate::report::monitor::{self as report, MonitorReport};
-use crate::text::decode_byte_order_mark;
 
 /// Watch the logs for votes that no release explains
 ///

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput};
 use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
 use super::session::CommandSession;
-use crate::error::Error;
 use crate::image::tree;
 use crate::report::nar_hash::NarHashReport;
 

@@ -7,6 +7,11 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use jiff::SignedDuration;
+use quorate_cluster::containerd::ContainerdConfig;
+use quorate_cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+use quorate_verify::policy::Policy;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, VOTE_OPTIONS};
@@ -17,19 +22,12 @@ use super::timeouts;
 use super::trust::TrustArgs;
 use crate::admission::admit::{AdmissionGuard, ImageDecision};
 use crate::admission::containerd::{self, ContainerdHostProbe};
-use crate::admission::rules;
-use crate::admission::syslog;
 use crate::admission::vote_store::VoteFolder;
-use crate::clock;
-use crate::cluster::containerd::ContainerdConfig;
-use crate::cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
+use crate::admission::{rules, syslog};
 use crate::credentials::Credentials;
-use crate::error::Error;
-use crate::files;
-use crate::oci::Repository;
-use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
+use crate::{clock, files};
 
 /// The answer comes this much before the time limit.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(250);

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use crate::attestation::{PublicKey, pem};
-use crate::error::Error;
+use quorate_types::error::Error;
+use quorate_verify::attestation::{PublicKey, pem};
+
 use crate::files;
 
 /// The content of a file that an option names.

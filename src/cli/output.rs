@@ -3,11 +3,12 @@
 
 use std::path::Path;
 
+use quorate_types::error::Error;
+
 use super::command::CommandOutput;
 use super::option_files::format_path;
 use super::session::{CommandSession, OutputFormat};
 use crate::ci::CiOutput;
-use crate::error::Error;
 use crate::files;
 use crate::report::{RenderReport, html, markdown};
 

@@ -5,6 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::oci::image_name::ImageName;
+use quorate_verify::policy::{Policy, VerdictPurpose};
 use url::Url;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -14,12 +18,8 @@ use super::policy_args::ApprovalArgs;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{parse_image_name, parse_page_url};
-use crate::error::Error;
-use crate::oci::Digest;
-use crate::oci::image_name::ImageName;
 use crate::ops::pack::{PackRequest, pack_image};
 use crate::page::data::{Base64Bytes, PageData, ReleasePageTemplate};
-use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::pack as report;
 use crate::report::verdict::{VerdictNoteCode, to_refusal_error};

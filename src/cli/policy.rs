@@ -4,6 +4,10 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository, TagOrDigest};
+use quorate_types::reason::Reason;
+use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
@@ -11,15 +15,10 @@ use super::option_files::format_path;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::clock;
-use crate::error::Error;
-use crate::files;
-use crate::oci::{Reference, Repository, TagOrDigest};
 use crate::ops::withdraw;
-use crate::policy::version::ReleaseVersion;
-use crate::reason::Reason;
 use crate::registry::Access;
 use crate::report::policy::{self as report, AddBuilderReport, PolicyCheckReport, WithdrawReport};
+use crate::{clock, files};
 
 /// Check or extend a policy
 #[derive(Args)]

@@ -5,18 +5,18 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use clap::Args;
+use quorate_types::error::Error;
+use quorate_types::limits::MAX_EVIDENCE_REPOSITORIES;
+use quorate_types::oci::{Digest, Repository};
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::requested_quorum::RequestedQuorum;
+use quorate_verify::policy::{Policy, RequiredQuorum, VerdictPurpose};
 
 use super::option_files::format_path;
 use super::session::CommandSession;
 use super::trust::TrustArgs;
 use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
-use crate::attestation::CommitHash;
-use crate::error::Error;
 use crate::files;
-use crate::limits::MAX_EVIDENCE_REPOSITORIES;
-use crate::oci::{Digest, Repository};
-use crate::policy::requested_quorum::RequestedQuorum;
-use crate::policy::{Policy, RequiredQuorum, VerdictPurpose};
 use crate::registry::{Access, Registry};
 
 /// Options of commands that read a policy and votes.

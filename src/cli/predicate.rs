@@ -1,13 +1,13 @@
 //! `quorate predicate`.
 
 use clap::Args;
+use quorate_types::error::Error;
 
 use super::build_args::BuildArgs;
 use super::command::{CliCommand, CommandOutput};
 use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
-use crate::error::Error;
 use crate::report::predicate::PredicateReport;
 
 /// Print the predicate of a vote, for another signing tool

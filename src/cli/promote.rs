@@ -9,6 +9,14 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{SigstoreTrust, VerifierId};
+use quorate_verify::policy::plan::moves::ExpectedTagTarget;
+use quorate_verify::policy::{Policy, VerdictPurpose};
 use url::Url;
 
 use super::anchor::{check_log_keys, load_log_keys};
@@ -21,20 +29,12 @@ use super::timeouts;
 use super::value_parsers::{
     SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_key_sources, parse_page_url,
 };
-use crate::attestation::{SigstoreTrust, VerifierId};
 use crate::ci::git;
-use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::interrupt::Interrupt;
-use crate::oci::image_name::ImageName;
-use crate::oci::reference::ReferenceError;
-use crate::oci::{Digest, Repository, Tag};
 use crate::ops::promote::{PromoteRequest, promote_release};
 use crate::ops::record::{PromotionRecordSigner, check_signer_is_not_builder};
 use crate::ops::sign::SigningSetup;
-use crate::policy::moves::ExpectedTagTarget;
-use crate::policy::{Policy, VerdictPurpose};
-use crate::reason::Reason;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::promote::{

@@ -5,19 +5,19 @@ use std::str::FromStr as _;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
+use quorate_types::error::Error;
+use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
+use quorate_verify::attestation::CommitHash;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name};
-use crate::attestation::CommitHash;
-use crate::error::Error;
 use crate::files;
 use crate::image::build_output::BuildOutput;
 use crate::image::outgoing_image::PrepareOptions;
-use crate::oci::reference::ReferenceError;
-use crate::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
 use crate::registry::Access;
 use crate::report::push::{self as report, PushOutcome, PushReport, PushedImage};

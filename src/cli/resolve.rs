@@ -1,14 +1,14 @@
 //! `quorate resolve`.
 
 use clap::Args;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Reference};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::error::Error;
-use crate::oci::{Descriptor, Reference};
 use crate::ops::fetch_required_manifest;
 use crate::registry::Access;
 use crate::report::resolve::ResolveReport;

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::FromArgMatches as _;
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::text::to_printable_line;
 
 use super::command::{CommandOutput, RunSettings};
 use super::output::ReportOutputs;
 use super::session::CommandSession;
 use super::{AnyCommand, Cli, node};
 use crate::ci::{self, CiOutput};
-use crate::error::{Error, ErrorKind};
 use crate::report::UndecidedReport;
 use crate::terminal::{ColorChoice, Printer};
-use crate::text::to_printable_line;
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::FutureExt as _;
 use hyper::{Method, StatusCode};
+use quorate_types::error::{Error, ErrorKind};
 use serde_json::Value;
 use url::Url;
 
@@ -16,7 +17,6 @@ use super::session::{CommandSession, OutputFormat};
 use super::signing::require_secure_url;
 use super::value_parsers::parse_duration;
 use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
-use crate::error::{Error, ErrorKind};
 use crate::http::service::ServiceClient;
 use crate::notify;
 use crate::report::ServiceEndedReport;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum, value_parser};
+use quorate_types::error::Error;
 
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser};
 use crate::ci;
 use crate::credentials::{CredentialSource, Credentials};
-use crate::error::Error;
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::interrupt::Interrupt;
 use crate::registry::Registry;

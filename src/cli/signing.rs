@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_types::error::Error;
 use sigstore_crypto::KeyAlgorithm;
 use url::Url;
 
 use super::option_files::read_option_file;
 use crate::clock;
-use crate::error::Error;
 use crate::http::plain_http::is_allowed_for_service;
 use crate::ops::sign::SigningMethod;
 use crate::sigstore::fulcio::KeylessSigner;

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
+use quorate_verify::policy;
+use quorate_verify::policy::Policy;
 use url::Url;
 
 use super::session::CommandSession;
 use super::signing::{SigningArgs, require_secure_url};
-use crate::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
-use crate::error::Error;
 use crate::files;
-use crate::oci::Digest;
-use crate::policy::{self, Policy};
 use crate::registry::Registry;
 use crate::sigstore::signing_config::SigningServices;
 use crate::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};

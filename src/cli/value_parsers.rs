@@ -7,10 +7,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use quorate_image::place::{ArchiveFormat, LAYOUT_SCHEME};
+use quorate_types::oci::Platform;
+use quorate_types::oci::platform::PlatformError;
 
-use crate::oci::Platform;
-use crate::oci::place::{ArchiveFormat, LAYOUT_SCHEME};
-use crate::oci::platform::PlatformError;
 use crate::sigstore::signer::KeySource;
 
 /// The separators of a list of names, such as hosts, tags and platforms.
@@ -127,8 +127,9 @@ pub(super) fn parse_page_url(text: &str) -> Result<url::Url, &'static str> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_types::oci::{Reference, Tag};
+
     use super::*;
-    use crate::oci::{Reference, Tag};
 
     #[test]
     fn lists_are_taken_as_they_are_written() {

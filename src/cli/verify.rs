@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+use quorate_types::oci::image_name::ImageName;
+use quorate_verify::policy::{Policy, Verdict, VerdictOutcome, VerdictPurpose};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
@@ -14,13 +18,9 @@ use super::timeouts;
 use super::value_parsers::{
     PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
 };
-use crate::error::Error;
 use crate::files::{self, BundleFiles};
-use crate::oci::Repository;
-use crate::oci::image_name::ImageName;
 use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource, check_images};
-use crate::policy::{Policy, Verdict, VerdictOutcome, VerdictPurpose};
 use crate::registry::{Access, Registry};
 use crate::report::verdict::{self as report, to_refusal_error};
 use crate::report::verify::VerifyReport;

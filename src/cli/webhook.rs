@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
+use quorate_cluster::install::WEBHOOK_NAME;
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository};
 use url::Url;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -21,13 +24,9 @@ use crate::admission::install::{
 use crate::admission::reload::ServerCertificateFiles;
 use crate::admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
 use crate::admission::serve::{WebhookServeRequest, serve_webhook};
-use crate::clock;
-use crate::cluster::install::WEBHOOK_NAME;
-use crate::error::Error;
-use crate::files;
-use crate::oci::{Reference, Repository};
 use crate::report::ServiceEndedReport;
 use crate::report::webhook::{self as report, CertificateReport, ManifestsReport};
+use crate::{clock, files};
 
 /// Check images when Kubernetes creates objects
 #[derive(Args)]

@@ -1,11 +1,18 @@
 //! The library paths of everything that does I/O.
 
+#[doc(hidden)]
 pub use self::ci::{git, origin};
+#[doc(hidden)]
 pub use self::files::{build_outputs as handover, journal, manifests, new_files as fresh};
+#[doc(hidden)]
 pub use self::image::{built, contents, images, layers, layout, outgoing, tree};
+#[doc(hidden)]
 pub use self::output::interrupt;
+#[doc(hidden)]
 pub use self::registry::tag_writer as tags;
+#[doc(hidden)]
 pub use self::sigstore::{fulcio, log, oidc, service, signer, signing_config, trust, tsa, witness};
+#[doc(hidden)]
 pub use super::webhook::{
     certificate as authority, containerd as verifiers, replicas, replicas as twins, syslog,
     vote_store as kept,

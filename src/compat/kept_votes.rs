@@ -5,6 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_cluster::kept::KeptVotes;
+use quorate_cluster::{AdmissionDecision, ImagePull};
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
 use tokio::time::Instant;
 
 use crate::admission::admit::{AdmissionGuard, ImageDecision};
@@ -12,10 +16,6 @@ use crate::admission::replicas::{ReplicaClient, resolve_replica_addresses};
 use crate::admission::server::ServerIdentity;
 use crate::admission::vote_import::SharedVotes;
 use crate::admission::vote_store::{NewVotes, VoteFolder, VoteOrigin};
-use crate::cluster::kept::KeptVotes;
-use crate::cluster::{AdmissionDecision, ImagePull};
-use crate::error::Error;
-use crate::oci::Digest;
 
 impl AdmissionGuard {
     /// The first page of the kept votes.

@@ -9,10 +9,11 @@ pub(crate) mod root {
 }
 
 pub(crate) mod pack {
-    use crate::attestation::NamedTrusts;
-    use crate::error::Error;
+    use quorate_types::error::Error;
+    use quorate_verify::attestation::NamedTrusts;
+    use quorate_verify::policy::Policy;
+
     use crate::ops::pack::{PackRequest, pack_image};
-    use crate::policy::Policy;
     use crate::registry::Registry;
     use crate::report::pack::PackReport;
 
@@ -33,11 +34,12 @@ pub(crate) mod pack {
 }
 
 pub(crate) mod verify {
-    use crate::attestation::NamedTrusts;
-    use crate::error::Error;
+    use quorate_types::error::Error;
+    use quorate_verify::attestation::NamedTrusts;
+    use quorate_verify::policy::Policy;
+
     use crate::ops::log_check::RunLogCache;
     use crate::ops::verify::{ImageCheck, VerifyRequest, check_images, verify_image};
-    use crate::policy::Policy;
     use crate::registry::Registry;
     use crate::report::verdict::VerifiedImage;
 

@@ -30,7 +30,8 @@ pub(crate) mod html {
 }
 
 pub(crate) mod init {
-    use crate::project::{ExistingCiJobs, LatestTagState, ProjectSettings, SubmodulesAndLfsFiles};
+    use quorate_init::{ExistingCiJobs, LatestTagState, ProjectSettings, SubmodulesAndLfsFiles};
+
     use crate::report::init::{ForgeChanges, InitAdvice};
 
     /// The next steps of a project that released no images before.
@@ -50,11 +51,11 @@ pub(crate) mod init {
 }
 
 pub(crate) mod node {
+    use quorate_cluster::containerd::ContainerdConfig;
+    use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
+    use quorate_verify::policy::Policy;
     use serde_json::Value;
 
-    use crate::cluster::containerd::ContainerdConfig;
-    use crate::cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
-    use crate::policy::Policy;
     use crate::report::RenderReport as _;
     use crate::report::node::{NodeCheckReport, NodeVerifyReport};
     use crate::report::style::TextStyle;
@@ -84,11 +85,11 @@ pub(crate) mod node {
 }
 
 pub(crate) mod policy {
+    use quorate_cluster::ClusterSettings;
+    use quorate_types::oci::{Digest, Platform, Repository};
+    use quorate_verify::policy::{ImageRule, Policy, WeakSpot};
     use serde_json::Value;
 
-    use crate::cluster::ClusterSettings;
-    use crate::oci::{Digest, Platform, Repository};
-    use crate::policy::{ImageRule, Policy, WeakSpot};
     use crate::report::RenderReport as _;
     use crate::report::policy::{
         AddBuilderReport, WithdrawReport, render_cluster_text, render_policy_check_json, to_cluster_json,

@@ -3,20 +3,21 @@
 use std::io;
 use std::sync::Arc;
 
+use quorate_core::oci::difference::Files;
+use quorate_diagnosis::PathSelection;
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, ImageConfig, Manifest, Repository};
 use sigstore_types::{DsseEnvelope, TransparencyLogEntry};
 use url::Url;
 
 use crate::admission::admit::AdmissionGuard;
 use crate::admission::{self, AdmissionWebhook};
-use crate::diagnosis::PathSelection;
-use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::layers::{LayerCheck, LayerCheckDepth, LayerMismatch, ProgramsByMachine, check_layers};
 use crate::image::outgoing_image::OutgoingImage;
 use crate::interrupt::Interrupt;
-use crate::oci::difference::Files;
-use crate::oci::{Digest, ImageConfig, ImageStore, Manifest, Repository};
 use crate::registry::Registry;
 use crate::registry::tag_writer::{CandidateTag, write_candidate_tags};
 use crate::sigstore::log::{EntryVerifier, LogSubmission, RekorLog, submit_envelope, submit_hashedrekord};

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use quorate_types::oci::Repository;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::program;
 use super::secret::{Login, Secret};
-use crate::oci::Repository;
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 

@@ -13,10 +13,8 @@ mod source;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::oci::Repository;
-
 use config_location::AuthConfigLocation;
-
+use quorate_types::oci::Repository;
 pub(crate) use secret::Login;
 pub use secret::Secret;
 pub use source::CredentialSource;

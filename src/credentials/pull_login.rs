@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_types::error::Error;
+
 use super::config_location::AuthConfigLocation;
 use super::{Credentials, Secret, file};
-use crate::error::Error;
 
 /// The logins of a configuration file of docker or podman, without its other settings.
 #[derive(Debug, Clone)]

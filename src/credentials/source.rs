@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use crate::oci::Repository;
+use quorate_types::oci::Repository;
 
 use super::program;
 use super::secret::{Login, Secret, trim_secret};

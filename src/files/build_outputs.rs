@@ -1,16 +1,17 @@
-//! Reads the files that build jobs create for `assemble`, see [`crate::oci::handover`].
+//! Reads the files that build jobs create for `assemble`, see [`quorate_image::handover`].
 
 use std::fs::{self, DirEntry};
 use std::path::{Path, PathBuf};
 
-use crate::error::Error;
-use crate::files;
-use crate::oci::handover::{
+use quorate_image::handover::{
     AssemblyPlan, DockerMetadata, HandoverFileError, ImageSource, StatedImageProperties,
     parse_digest_file_name, parse_env_file, parse_image_sources as in_json,
 };
-use crate::oci::{Repository, Tag};
-use crate::text::decode_byte_order_mark;
+use quorate_types::error::Error;
+use quorate_types::oci::{Repository, Tag};
+use quorate_types::text::decode_byte_order_mark;
+
+use crate::files;
 
 /// A folder with more files is refused.
 const MAX_FILES: usize = 1000;

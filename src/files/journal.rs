@@ -8,13 +8,13 @@ use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_types::text::truncate_explanation;
 use serde_json::{Value, json};
 
 use crate::clock;
-use crate::error::Error;
-use crate::oci::{Digest, Repository, Tag};
-use crate::reason::Reason;
-use crate::text::truncate_explanation;
 
 /// The `mediaType` of the first line of each run.
 const JOURNAL_MEDIA_TYPE: &str = "application/vnd.quorate.journal.v1+json";

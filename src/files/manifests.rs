@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use crate::error::Error;
+use quorate_types::error::Error;
 
 /// The most bytes of all manifests together: 256 MiB, enough for the Pods of several thousand nodes.
 const MAX_TOTAL_BYTES: u64 = 256 << 20;

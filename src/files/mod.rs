@@ -13,15 +13,14 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_cluster::{ClusterSettings, EnforcementMode};
+use quorate_types::error::Error;
+use quorate_types::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{BundleRejection, bundle};
+use quorate_verify::policy::{Policy, PolicyError};
 use tempfile::NamedTempFile;
-
-use crate::attestation::{BundleRejection, bundle};
-use crate::cluster::{ClusterSettings, EnforcementMode};
-use crate::error::Error;
-use crate::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
-use crate::oci::pack::ImageParts;
-use crate::policy::{Policy, PolicyError};
-use crate::reason::Reason;
 
 /// Larger files are refused: 4 MiB.
 const MAX_FILE_BYTES: u64 = 4 << 20;

@@ -4,9 +4,10 @@ use std::fs;
 use std::io::ErrorKind::{AlreadyExists, NotFound};
 use std::path::Path;
 
-use crate::error::Error;
+use quorate_init::GeneratedFile;
+use quorate_types::error::Error;
+
 use crate::files;
-use crate::project::GeneratedFile;
 
 /// Checks that a file can be created at `path` below `checkout_root`.
 ///

@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 
+use quorate_types::limits::LIMITS;
+
 use crate::cli::timeouts;
-use crate::limits::LIMITS;
 
 pub(super) const LIMITS_PAGE_PATH: &str = "docs/commands.md";
 

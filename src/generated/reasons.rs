@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
-use crate::reason::{CodeExplanation, all_topics};
+use quorate_types::reason::CodeExplanation;
+
+use crate::report::explain::all_topics;
 
 pub(super) const REASONS_PAGE_PATH: &str = "docs/reasons.md";
 
 const INTRODUCTION: &str = "\
-<!-- Generated from crates/core/src/reason/table.rs. -->
+<!-- Generated from crates/types/src/reason/table.rs. -->
 # Reason codes
 
 Every refusal and every rejected vote has a code. `quorate explain CODE` prints the row of this page. Scripts may rely on

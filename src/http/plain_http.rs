@@ -1,9 +1,9 @@
 //! Which hosts may use plain http: this machine, and the hosts in `--plain-http`.
 
+use quorate_types::oci::reference::is_loopback_host;
 use url::Url;
 
 use super::pool::find_certs_folder;
-use crate::oci::reference::is_loopback_host;
 
 /// Whether a registry is reached without TLS. An image reference has no scheme, so the option must also name the port:
 /// another port of the host may have TLS.

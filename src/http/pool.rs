@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use quorate_types::error::Error;
+use quorate_types::oci::reference::is_loopback_host;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::redirect::Policy;
 use reqwest::{Client, ClientBuilder};
@@ -15,9 +17,7 @@ use url::Url;
 
 use super::address::NetworkScope;
 use super::certificates::{TlsCertificates, config_without_roots};
-use crate::error::Error;
 use crate::files;
-use crate::oci::reference::is_loopback_host;
 
 /// The hint for a [`ClientSetupError`].
 pub(crate) const TLS_SETUP_HINT: &str = "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`";

@@ -6,6 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use flate2::read::GzDecoder;
+use quorate_types::error::Error;
+use quorate_types::reason::ServiceCode;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, HeaderValue, LOCATION};
 use reqwest::{Client, Method, RequestBuilder, StatusCode};
 use url::Url;
@@ -17,8 +19,6 @@ use super::pool::ConnectionRoute;
 use super::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
 use super::tls::{self, PRIVATE_CA_HINT, TlsProblem};
 use crate::credentials::Secret;
-use crate::error::Error;
-use crate::reason::ServiceCode;
 use crate::sync::lock;
 
 /// The time limit of one request. Rekor v2 responds when the entry is in a checkpoint, and requires a limit

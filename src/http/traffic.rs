@@ -1,6 +1,7 @@
 //! The bytes that this process has exchanged with registries, for the progress line.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 pub(crate) static BYTES_SENT: ByteCounter = ByteCounter::new();
 pub(crate) static BYTES_RECEIVED: ByteCounter = ByteCounter::new();

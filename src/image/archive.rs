@@ -6,9 +6,10 @@ use std::fs::File;
 use std::io::{self, Read, Seek as _, SeekFrom, Write};
 use std::path::Path;
 
+use quorate_image::decompress::{CompressionFormat, Decompressor};
+use quorate_image::nix::archive::{ArchiveReader, ArchiveSelection, ArchivedImage};
+
 use super::layers;
-use crate::nix::archive::{ArchiveReader, ArchiveSelection, ArchivedImage};
-use crate::oci::decompress::{CompressionFormat, Decompressor};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;

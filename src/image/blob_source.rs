@@ -1,20 +1,21 @@
 //! Where the content of an outgoing blob comes from. It is verified whenever it is read.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use flate2::CrcWriter;
+use quorate_image::hashing::HashingWriter;
+use quorate_image::nix::layer::StorePath;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
+use quorate_types::reason::PushCode;
 use tempfile::TempPath;
 
 use super::compressor::Compressor;
 use super::store_layer;
-use crate::error::Error;
-use crate::nix::layer::StorePath;
-use crate::oci::hashing::HashingWriter;
-use crate::oci::{Descriptor, Digest, media_type};
-use crate::reason::PushCode;
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
@@ -37,6 +38,26 @@ impl OutgoingBlob {
     pub(super) fn write_verified(&self, output: &mut dyn Write) -> Result<(), Error> {
         self.source.write_verified(&self.descriptor, output)
     }
+
+    /// Writes a layer in compressed form, and verifies its `diff_id`.
+    pub(super) fn write_compressed(
+        &self,
+        compressor: Compressor,
+        output: &mut dyn Write,
+    ) -> Result<(), Error> {
+        compressor.compress(
+            output,
+            |encoder| self.write_verified(encoder),
+            |error| unreadable_blob_error(self.descriptor.digest, error),
+        )
+    }
+}
+
+/// The blobs that this run has sent to a repository, or found there.
+#[derive(Clone)]
+pub(super) struct StoredBlobs {
+    pub(super) repository: Repository,
+    pub(super) digests: BTreeSet<Digest>,
 }
 
 /// The source of a blob's content.
@@ -75,7 +96,7 @@ impl BlobSource {
             Self::FileRange(path, offset) | Self::Archived(path, offset, None) => {
                 copy_file_range(path, *offset, descriptor.size, &mut hashing)
             }
-            Self::Reused(compressor, layer) => Ok(compressor.write_compressed(layer, &mut hashing)?),
+            Self::Reused(compressor, layer) => Ok(layer.write_compressed(*compressor, &mut hashing)?),
             Self::ScratchFile(path) => copy_file_range(path, 0, descriptor.size, &mut hashing),
             Self::StorePaths(paths, root) => store_layer::write_store_layer(paths, root, &mut hashing),
         };

@@ -5,17 +5,19 @@ use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+use quorate_image::choice::ImageSelectionError;
+use quorate_image::decompress::CompressionFormat;
+use quorate_image::nix::archive::ArchiveSelection;
+use quorate_image::nix::image;
+use quorate_image::place::{ArchiveFormat, ArchiveReference, ImageSelector, LAYOUT_SCHEME, LayoutReference};
+use quorate_image::{ImageStore, choice};
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem};
+
 use super::archive::{self, ImageReadError};
 use super::layers::{self, LayerCheck, LayerCheckDepth};
 use super::layout::{ImageLayout, skopeo_dir_hint};
-use crate::error::Error;
 use crate::files;
-use crate::nix::archive::ArchiveSelection;
-use crate::nix::image;
-use crate::oci::choice::{self, ImageSelectionError};
-use crate::oci::decompress::CompressionFormat;
-use crate::oci::place::{ArchiveFormat, ArchiveReference, ImageSelector, LAYOUT_SCHEME, LayoutReference};
-use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest, NixSystem};
 use crate::registry::Registry;
 
 /// Bytes read at a time.

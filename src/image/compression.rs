@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use futures_util::future::try_join;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, Manifest, Repository};
 use tokio::sync::{SetOnce, mpsc};
 
 use super::blob_source::{BlobSource, OutgoingBlob};
@@ -12,8 +14,6 @@ use super::compressor::Compressor;
 use super::layer_cache::LayerCache;
 use super::outgoing_image::OutgoingImage;
 use super::sending::EarlyUpload;
-use crate::error::Error;
-use crate::oci::{Descriptor, Digest, Manifest, Repository};
 use crate::registry::{MAX_BLOBS_IN_PROGRESS, Registry};
 
 /// How the layers of one image are compressed.

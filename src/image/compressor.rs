@@ -5,14 +5,10 @@ use std::sync::OnceLock;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use quorate_image::decompress::CompressionFormat;
+use quorate_types::oci::{Descriptor, Digest, media_type};
 
-use super::blob_source::{BlobSource, OutgoingBlob, unreadable_blob_error};
 use super::gzip::ParallelGzipEncoder;
-use super::scratch_file::compress_into_scratch_file;
-use crate::error::Error;
-use crate::oci::decompress::CompressionFormat;
-use crate::oci::hashing::HashingWriter;
-use crate::oci::{Descriptor, Digest, media_type};
 
 const FIRST_RELEASE_GZIP_LEVEL: Compression = Compression::new(6);
 const ZSTD_LEVEL: i32 = 3;
@@ -39,33 +35,27 @@ impl Compressor {
         Descriptor { digest, size, ..Descriptor::from_content(media_type, b"") }
     }
 
-    /// Compresses a layer into a scratch file.
-    pub(super) async fn compress_layer(self, layer: OutgoingBlob) -> Result<OutgoingBlob, Error> {
-        compress_into_scratch_file(layer.descriptor.digest, move |file| {
-            let mut written = HashingWriter::new(file);
-            self.write_compressed(&layer, &mut written)?;
-            Ok(self.blob_descriptor(written.digest(), written.length()))
-        })
-        .await
-    }
-
-    /// Writes a layer in compressed form, and verifies its `diff_id`.
-    pub(super) fn write_compressed(self, layer: &OutgoingBlob, output: &mut dyn Write) -> Result<(), Error> {
-        let failed = |error: io::Error| unreadable_blob_error(layer.descriptor.digest, error);
+    /// Compresses the bytes that `write_content` writes. `failed` converts the errors of the encoder.
+    pub(super) fn compress<E>(
+        self,
+        output: &mut dyn Write,
+        write_content: impl FnOnce(&mut dyn Write) -> Result<(), E>,
+        failed: impl Fn(io::Error) -> E + Copy,
+    ) -> Result<(), E> {
         let finished = match self {
             Self::Gzip => {
                 let mut encoder = ParallelGzipEncoder::new(output).map_err(failed)?;
-                layer.write_verified(&mut encoder)?;
+                write_content(&mut encoder)?;
                 encoder.finish()
             }
             Self::GzipOfFirstRelease => {
                 let mut encoder = GzEncoder::new(output, FIRST_RELEASE_GZIP_LEVEL);
-                layer.write_verified(&mut encoder)?;
+                write_content(&mut encoder)?;
                 encoder.finish()
             }
             Self::Zstd => {
                 let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).map_err(failed)?;
-                layer.write_verified(&mut encoder)?;
+                write_content(&mut encoder)?;
                 encoder.finish()
             }
         };
@@ -78,24 +68,16 @@ impl Compressor {
         static FINGERPRINTS: [OnceLock<Option<Digest>>; 3] = [const { OnceLock::new() }; 3];
         *FINGERPRINTS.get(self as usize)?.get_or_init(|| {
             let sample: Vec<u8> = (0_u64..4096).flat_map(|at| (at * at).to_be_bytes()).collect();
-            let descriptor = Descriptor::from_content(media_type::LAYER, &sample);
-            let (layer, mut blob) =
-                (OutgoingBlob { descriptor, source: BlobSource::Bytes(sample.into()) }, Vec::new());
-            self.write_compressed(&layer, &mut blob).ok().map(|()| Digest::of(&blob))
+            let mut blob = Vec::new();
+            self.compress(&mut blob, |encoder| encoder.write_all(&sample), |error| error).ok()?;
+            Some(Digest::of(&blob))
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use tempfile::NamedTempFile;
-
     use super::*;
-
-    fn sample_layer() -> (Descriptor, Vec<u8>) {
-        let bytes: Vec<u8> = (0_u64..400_000).flat_map(|at| (at * at).to_be_bytes()).collect();
-        (Descriptor::from_content(media_type::LAYER, &bytes), bytes)
-    }
 
     #[test]
     fn each_compressor_has_its_own_fingerprint() {
@@ -107,14 +89,13 @@ mod tests {
     /// Builders with different versions of `quorate` must get the same digest.
     #[test]
     fn zstd_always_writes_the_same_bytes() {
-        let (layer, bytes) = sample_layer();
-        let mut file = NamedTempFile::new().unwrap();
-        file.write_all(&bytes).unwrap();
-        // One write, and many.
-        for source in [BlobSource::Bytes(bytes.into()), BlobSource::FileRange(file.path().to_owned(), 0)] {
+        let bytes: Vec<u8> = (0_u64..400_000).flat_map(|at| (at * at).to_be_bytes()).collect();
+        for write_size in [bytes.len(), 1 << 18] {
             let mut blob = Vec::new();
-            let layer = OutgoingBlob { descriptor: layer.clone(), source };
-            Compressor::Zstd.write_compressed(&layer, &mut blob).unwrap();
+            let write_layer = |encoder: &mut dyn Write| {
+                bytes.chunks(write_size).try_for_each(|part| encoder.write_all(part))
+            };
+            Compressor::Zstd.compress(&mut blob, write_layer, |error| error).unwrap();
             assert_eq!(
                 Digest::of(&blob).to_hex(),
                 "1bc009e8e4d2a44cecb645bb32ce34ebe8f21f59e89592f6315a073a7ebd12d7"

@@ -3,14 +3,16 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
+use quorate_diagnosis::{LayerListing, PathSelection};
+use quorate_image::ImageStore;
+use quorate_image::decompress::{CompressionFormat, Decompressor};
+use quorate_types::error::Error;
+use quorate_types::oci::tar::TarReader;
+use quorate_types::oci::{Descriptor, Digest, ImageConfig};
+
 use super::outgoing_image::OutgoingImage;
 use super::{images, layers};
-use crate::diagnosis::{LayerListing, PathSelection};
-use crate::error::Error;
 use crate::http::traffic::ByteCounter;
-use crate::oci::decompress::{CompressionFormat, Decompressor};
-use crate::oci::tar::TarReader;
-use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore};
 use crate::registry::Registry;
 
 /// The largest layer, compressed or not: 8 GiB.
@@ -176,8 +178,9 @@ impl Write for TarFileLister {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use ruzstd::encoding::{CompressionLevel, compress_to_vec};
+
+    use super::*;
 
     /// The size of the pieces does not matter.
     #[test]

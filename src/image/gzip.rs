@@ -146,9 +146,10 @@ impl Block {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::oci::Digest;
     use flate2::write::GzDecoder;
+    use quorate_types::oci::Digest;
+
+    use super::*;
 
     /// Repeating text across blocks, with random parts that cannot be compressed.
     fn sample_data(length: usize) -> Vec<u8> {

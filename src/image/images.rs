@@ -7,11 +7,12 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::try_join_all;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use quorate_image::hashing::HashingWriter;
+use quorate_image::{ImageLocation, ImageStore};
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, Manifest};
 
 use super::layout::ImageLayout;
-use crate::error::Error;
-use crate::oci::hashing::HashingWriter;
-use crate::oci::{Descriptor, Digest, ImageLocation, ImageStore, Manifest};
 use crate::registry::{BodySink, MAX_BLOBS_IN_PROGRESS, RawManifest, Registry};
 use crate::sync::lock;
 

@@ -9,13 +9,13 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use quorate_image::decompress::CompressionFormat;
+use quorate_types::oci::{Descriptor, Digest};
 use rustix::fs::{Mode, OFlags};
 use tempfile::NamedTempFile;
 
 use super::compressor::Compressor;
 use crate::files;
-use crate::oci::decompress::CompressionFormat;
-use crate::oci::{Descriptor, Digest};
 
 /// Layers with less content are always processed, and get no entry.
 const MIN_LAYER_BYTES: u64 = 64 << 10;

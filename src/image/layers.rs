@@ -7,18 +7,19 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, Write};
 
+use quorate_image::ImageStore;
+use quorate_image::decompress::{CompressionFormat, Decompressor};
+use quorate_image::hashing::HashingWriter;
+use quorate_types::error::Error;
+use quorate_types::oci::layer::{ElfMachine, ElfMachineScanner};
+use quorate_types::oci::tar::TarError;
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, media_type};
+use quorate_types::reason::BuildMismatchCode;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 
 use super::images;
 use super::layer_cache::LayerCache;
-use crate::error::Error;
-use crate::oci::decompress::{CompressionFormat, Decompressor};
-use crate::oci::hashing::HashingWriter;
-use crate::oci::layer::{ElfMachine, ElfMachineScanner};
-use crate::oci::tar::TarError;
-use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest, media_type};
-use crate::reason::BuildMismatchCode;
 use crate::registry::{Access, Registry};
 
 /// The beginnings of annotations with which lazy pullers find files without reading the whole layer. They refer to

@@ -5,15 +5,15 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use quorate_image::choice::REF_NAME;
+use quorate_image::place::{ImageSelector, LAYOUT_SCHEME};
+use quorate_types::error::Error;
+use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::json::{JsonShape, parse_strict};
+use quorate_types::oci::{Descriptor, Digest, ImageIndex, Manifest, Tag, media_type};
 use serde_json::{Value, json};
 
-use crate::error::Error;
 use crate::files;
-use crate::limits::MAX_MANIFEST_BYTES;
-use crate::oci::choice::REF_NAME;
-use crate::oci::json::{JsonShape, parse_strict};
-use crate::oci::place::{ImageSelector, LAYOUT_SCHEME};
-use crate::oci::{Descriptor, Digest, ImageIndex, Manifest, Tag, media_type};
 use crate::registry::RawManifest;
 
 /// The most image names in an error message.
@@ -330,8 +330,9 @@ fn blob_path(digest: Digest) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
+    use quorate_image::place::LayoutReference;
+
     use super::*;
-    use crate::oci::place::LayoutReference;
 
     fn sample_index(name: &str) -> Vec<u8> {
         json!({ "schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": [], "annotations": { "a": name } })

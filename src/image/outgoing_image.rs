@@ -4,22 +4,21 @@ use std::io::{self, PipeReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_image::decompress::CompressionFormat;
+use quorate_image::nix::archive::{ArchiveSelection, ArchivedImage};
+use quorate_image::nix::image;
+use quorate_image::nix::image::NixLayerSource;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, ImageConfig, Manifest, NixSystem, media_type};
 use tempfile::{NamedTempFile, TempPath};
 use tokio::process::Child;
 
-use super::archive;
 use super::archive::ImageReadError;
-use super::blob_source::{BlobSource, OutgoingBlob};
+use super::blob_source::{BlobSource, OutgoingBlob, StoredBlobs};
 use super::build_output::{self, BuildOutput, BuildOutputFormat};
 use super::layout::skopeo_dir_hint;
-use super::sending::StoredBlobs;
-use super::store_layer;
-use crate::error::Error;
+use super::{archive, store_layer};
 use crate::files;
-use crate::nix::archive::{ArchiveSelection, ArchivedImage};
-use crate::nix::image::{self, NixLayerSource};
-use crate::oci::decompress::CompressionFormat;
-use crate::oci::{Descriptor, ImageConfig, Manifest, NixSystem, media_type};
 use crate::process::{keep_only_variables, new_command, start_program};
 use crate::registry::Registry;
 

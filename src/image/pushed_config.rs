@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use crate::error::Error;
+use quorate_image::handover::PushedImageId;
+use quorate_image::nix::nar::NarHasher;
+use quorate_types::error::Error;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, ImageIndex, Manifest, NixSystem, Repository, media_type};
+
 use crate::files;
-use crate::nix::NarHash;
-use crate::nix::nar::NarHasher;
-use crate::oci::handover::PushedImageId;
-use crate::oci::{Digest, ImageIndex, Manifest, NixSystem, Repository, media_type};
 use crate::registry::{Access, Registry};
 
 /// The digest of the configuration, from a file that the build created.

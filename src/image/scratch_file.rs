@@ -4,15 +4,29 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::sync::{Arc, Weak};
 
+use quorate_image::hashing::HashingWriter;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest};
 use tempfile::NamedTempFile;
 use tokio::sync::Semaphore;
 
 use super::blob_source::{BlobSource, OutgoingBlob, unreadable_blob_error};
-use crate::error::Error;
-use crate::oci::{Descriptor, Digest};
+use super::compressor::Compressor;
 
 /// Limits the layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
 static COMPRESSIONS: Semaphore = Semaphore::const_new(2);
+
+impl Compressor {
+    /// Compresses a layer into a scratch file.
+    pub(super) async fn compress_layer(self, layer: OutgoingBlob) -> Result<OutgoingBlob, Error> {
+        compress_into_scratch_file(layer.descriptor.digest, move |file| {
+            let mut written = HashingWriter::new(file);
+            layer.write_compressed(self, &mut written)?;
+            Ok(self.blob_descriptor(written.digest(), written.length()))
+        })
+        .await
+    }
+}
 
 /// Lets `compress` write a blob, and return its descriptor. Errors name the blob by `digest`.
 ///

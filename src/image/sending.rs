@@ -7,21 +7,14 @@ use std::ops::Range;
 use std::pin::pin;
 
 use futures_util::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
 use tokio::sync::SetOnce;
 
-use super::blob_source::{BlobSource, OutgoingBlob, unreadable_blob_error};
+use super::blob_source::{BlobSource, OutgoingBlob, StoredBlobs, unreadable_blob_error};
 use super::outgoing_image::OutgoingImage;
 use super::scratch_file::compress_into_scratch_file;
-use crate::error::Error;
-use crate::oci::{Digest, Repository};
 use crate::registry::{MAX_BLOBS_IN_PROGRESS, Registry};
-
-/// The blobs that this run has sent to a repository, or found there.
-#[derive(Clone)]
-pub(super) struct StoredBlobs {
-    repository: Repository,
-    digests: BTreeSet<Digest>,
-}
 
 /// The upload of blobs while further layers are compressed.
 #[derive(Clone, Copy)]

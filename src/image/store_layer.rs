@@ -4,9 +4,10 @@ use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Write};
 use std::path::{Path, PathBuf};
 
+use quorate_image::nix::header::LayerEntryKind;
+use quorate_image::nix::layer::{LayerEntries, StorePath};
+
 use super::tree::os_str_bytes;
-use crate::nix::header::LayerEntryKind;
-use crate::nix::layer::{LayerEntries, StorePath};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;

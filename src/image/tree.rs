@@ -5,8 +5,8 @@ use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use crate::nix::NarHash;
-use crate::nix::nar::NarHasher;
+use quorate_image::nix::nar::NarHasher;
+use quorate_types::nix::NarHash;
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_cluster::kubeconfig::{ExecPlugin, KubeCluster, KubeUser, PemSource};
+use quorate_types::error::Error;
+use quorate_types::text::to_printable_line;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::cluster::kubeconfig::{ExecPlugin, KubeCluster, KubeUser, PemSource};
-use crate::error::Error;
 use crate::process::{ProgramError, ProgramRun, new_command};
-use crate::text::to_printable_line;
 
 /// The time limit of a plugin. It may wait for a login in a browser.
 const PLUGIN_TIMEOUT: Duration = Duration::from_secs(300);

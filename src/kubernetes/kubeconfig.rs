@@ -3,17 +3,17 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
+use quorate_cluster::kubeconfig::{
+    KubeContext, KubeUser, KubeconfigError, KubeconfigFile, PemSource, select_context,
+};
+use quorate_types::error::Error;
+use quorate_types::oci::reference::is_loopback_host;
+use quorate_types::text::decode_byte_order_mark;
 use url::Url;
 
 use super::exec_plugin::run_credential_plugin;
 use super::login::{KubernetesLogin, KubernetesProxy, KubernetesToken, read_login_file};
-use crate::cluster::kubeconfig::{
-    KubeContext, KubeUser, KubeconfigError, KubeconfigFile, PemSource, select_context,
-};
-use crate::error::Error;
 use crate::files;
-use crate::oci::reference::is_loopback_host;
-use crate::text::decode_byte_order_mark;
 
 impl KubernetesLogin {
     /// The login that the environment provides.

@@ -8,17 +8,17 @@ mod watch;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use login::KubernetesProxy;
+pub(crate) use login::{KubernetesLogin, KubernetesToken};
+use quorate_types::error::Error;
 use reqwest::{Method, RequestBuilder, Response};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use url::Url;
-
-use crate::error::Error;
-use crate::http::{self, BodyError};
-use login::KubernetesProxy;
-pub(crate) use login::{KubernetesLogin, KubernetesToken};
 pub(crate) use watch::{WatchEvent, WatchStream};
+
+use crate::http::{self, BodyError};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit of each request except a watch. The API server has the same limit.

@@ -1,29 +1,17 @@
 //! The answer about a running image, in one word and one line.
 
-use crate::cluster::{AdmissionDecision, ImageCoverage};
-use crate::error::Error;
-use crate::policy::Verdict;
-use crate::report::verdict::describe_refusal;
+use quorate_cluster::AdmissionDecision;
+use quorate_types::error::Error;
+use quorate_verify::policy::Verdict;
 
-/// The answer if nothing is judged. `None` if the policy decides.
-pub(crate) fn answer_without_verdict(standing: ImageCoverage<'_>) -> Option<(AdmissionDecision, String)> {
-    match standing {
-        ImageCoverage::Exempt(exemption) => {
-            Some((AdmissionDecision::Exempt(exemption.digest), exemption.reason.clone()))
-        }
-        ImageCoverage::Judged => None,
-        ImageCoverage::Uncovered => {
-            let why = "neither the policy nor an exemption of the cluster matches it";
-            Some((AdmissionDecision::Uncovered, why.to_owned()))
-        }
-    }
-}
+use crate::report::verdict::{VerdictNoteCode, describe_refusal};
 
-pub(crate) fn answer_from_verdict(verdict: &Verdict) -> (AdmissionDecision, String) {
-    if verdict.approval().is_some() {
-        (AdmissionDecision::Met(verdict.digest), String::new())
-    } else {
-        (AdmissionDecision::Refused(verdict.digest), describe_refusal(verdict))
+/// The reason for a verdict, in one line. It is empty for a plain approval.
+pub(crate) fn describe_verdict(verdict: &Verdict, is_origin_unread: bool) -> String {
+    match verdict.approval() {
+        None => describe_refusal(verdict),
+        Some(_) if is_origin_unread => VerdictNoteCode::OriginUnread.text().to_owned(),
+        Some(_) => String::new(),
     }
 }
 

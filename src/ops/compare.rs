@@ -6,17 +6,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use futures_util::future::{try_join, try_join_all};
+use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
+use quorate_image::{ImageLocation, ImageStore};
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, media_type};
 
 use super::difference::{ComparedImage, ImageComparison, LayerLocation};
+#[doc(hidden)]
 pub use crate::compat::renamed::ops::compare::*;
-use crate::error::Error;
 use crate::image::build_output::BuildOutput;
 use crate::image::images;
 use crate::image::outgoing_image::{OutgoingImage, PrepareOptions};
-use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
-use crate::oci::{
-    Descriptor, Digest, ImageConfig, ImageIndex, ImageLocation, ImageStore, Manifest, Platform, media_type,
-};
 use crate::registry::Registry;
 use crate::report::split::PlatformDifferences;
 

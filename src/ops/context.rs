@@ -5,20 +5,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join, try_join_all};
-use quorate_core::unread_votes::{self, UnreadVotes};
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::oci::{Digest, Repository, Slot};
+use quorate_verify::attestation::{BundleRejection, NamedTrusts};
+use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
+use quorate_verify::policy::{
+    DecisionInput, ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus, decide,
+};
+use quorate_verify::unread_votes;
+use quorate_verify::unread_votes::UnreadVotes;
 
 use super::image_parts::{
     GatheredImage, accepted_predicate_types, find_withheld_vote_error, list_child_manifests,
     read_manifest_and_config, verify_image_parts,
 };
-use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::clock;
-use crate::error::Error;
-use crate::oci::pack::ImageParts;
-use crate::oci::{Digest, ImageStore, Repository, Slot};
-use crate::policy::DecisionInput;
-use crate::policy::promotion::{CommitHints, decide_promotion};
-use crate::policy::{ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus, decide};
 use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest};
 
 /// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
@@ -319,7 +322,7 @@ impl<'a> JudgingContext<'a> {
         verdict: &Verdict,
         parts: &mut ImageParts,
     ) -> Result<bool, Error> {
-        if self.vote_tags == VoteTagReading::Always || !lacks_votes(verdict) {
+        if self.vote_tags == VoteTagReading::Always || !unread_votes::lacks_votes(verdict) {
             return Ok(false);
         }
         let Self { registry, policy, .. } = self;
@@ -391,11 +394,6 @@ impl<'a> JudgingContext<'a> {
         }
         failures.into_iter().min_by_key(|unread| unread.failure.is_outage())
     }
-}
-
-/// Whether more votes could approve the image: it has too few, or none for the commit that its tag needs.
-fn lacks_votes(verdict: &Verdict) -> bool {
-    matches!(verdict.outcome, VerdictOutcome::Short) || verdict.is_refused_for_its_tag()
 }
 
 /// Attached artifacts that cannot be votes, as a verdict lists them.

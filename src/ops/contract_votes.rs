@@ -2,27 +2,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_types::error::Error;
+use quorate_types::oci::media_type::{LOG_PROOF, LOG_RECORD};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository};
+use quorate_types::reason::Reason;
+use quorate_verify::anchor::check::{ReleaseLogProblem, collect_repository_names};
+use quorate_verify::anchor::contract::{ContractCreation, ProvenContractState};
+use quorate_verify::anchor::release::hash_image_leaf;
+use quorate_verify::anchor::{ReleaseRecord, RepositoryNameHashes, contract, vote};
+use quorate_verify::attestation::{NamedTrusts, PublicKey, Signer};
+use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::{ContractRule, Policy, Refusal, Verdict, VerdictPurpose, VoteStatus};
+use quorate_verify::tlog;
+
 use super::context::{JudgedImage, JudgingContext};
 use super::image_parts::{AnyAttestation, GatheredImage, fetch_required_manifest};
-use super::log_check::ContractAnswer;
 use super::requirements::build_requirements;
-use crate::anchor::check::{ReleaseLogProblem, collect_repository_names};
-use crate::anchor::contract::{self, ContractCreation, ProvenContractState};
-use crate::anchor::release::hash_image_leaf;
-use crate::anchor::{ReleaseRecord, RepositoryNameHashes, vote};
-use crate::attestation::{NamedTrusts, PublicKey, Signer};
-use crate::error::Error;
 use crate::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
 use crate::http::service::ServiceClient;
-use crate::oci::media_type::{LOG_PROOF, LOG_RECORD};
-use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
-use crate::policy::promotion::CommitHints;
-use crate::policy::{ContractRule, Policy, Refusal, Verdict, VerdictPurpose, VoteStatus};
-use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::tlog;
 
 const MAX_RELEASE_RECORDS: usize = 16;
+
+/// Whether a contract has counted the votes of a release.
+pub(crate) enum ContractAnswer {
+    Counted,
+    NotCounted,
+    /// The contract cannot be reached, or is not the contract of the policy.
+    Unusable(ReleaseLogProblem),
+}
 
 /// Whether a contract has counted the votes of a judged release.
 ///

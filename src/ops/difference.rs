@@ -4,19 +4,20 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::try_join;
-use serde_json::Value;
-
-use crate::diagnosis::{
+use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode, diff_json_fields};
+use quorate_diagnosis::{
     BuiltImage, CauseGroup, DifferenceDiagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection,
 };
-use crate::error::Error;
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::json::{JsonShape, parse_strict};
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest};
+use quorate_types::reason::BuildMismatchCode;
+use serde_json::Value;
+
 use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::layers::{self, LayerCheckDepth};
 use crate::image::outgoing_image::OutgoingImage;
-use crate::oci::difference::{BuildDifference, DifferenceCauseCode, diff_json_fields};
-use crate::oci::json::{JsonShape, parse_strict};
-use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest};
-use crate::reason::BuildMismatchCode;
 use crate::registry::Registry;
 
 /// The most pairs of layers that are read. Runtimes mount at most 128 layers.

@@ -1,9 +1,8 @@
 //! Why work on images ends early.
 
 use futures_util::future::join_all;
-
-use crate::error::Error;
-use crate::oci::release::AssemblyRefusal;
+use quorate_image::release::AssemblyRefusal;
+use quorate_types::error::Error;
 
 pub(super) enum RefusalOrError {
     /// The images are refused.

@@ -1,21 +1,22 @@
-//! Reads the parts of an image. `quorate_core::gather` verifies them.
+//! Reads the parts of an image. [`verify_image_parts`] verifies them.
 
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
-pub(crate) use quorate_core::gathered_image::{
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::pack::{ImagePart, ImageParts};
+use quorate_types::oci::{Descriptor, ImageConfig, Manifest, Reference, Repository};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::BundleRejection;
+use quorate_verify::attestation::predicate::{BUILD_V1, DISSENT_V1};
+pub(crate) use quorate_verify::gathered_image::{
     AnyAttestation, GatheredImage, VerifiedBundle, list_child_manifests, verify_any_bundle,
     verify_image_parts,
 };
+use quorate_verify::policy::Policy;
 
-use crate::attestation::BundleRejection;
-use crate::attestation::predicate::{BUILD_V1, DISSENT_V1};
-use crate::error::Error;
 use crate::image::images::{self, missing_image_error};
-use crate::oci::pack::{ImagePart, ImageParts};
-use crate::oci::{Descriptor, ImageConfig, ImageStore, Manifest, Reference, Repository};
-use crate::policy::Policy;
-use crate::reason::Reason;
 use crate::registry::{RawManifest, Registry};
 
 /// The predicate types that can be votes.

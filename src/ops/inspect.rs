@@ -3,21 +3,22 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::{try_join, try_join_all, try_join3};
+use quorate_image::attachment::list_cosign_tags;
+use quorate_types::error::Error;
+use quorate_types::limits::MAX_INDEX_MANIFESTS;
+use quorate_types::oci::{
+    Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Reference, Repository, Slot, TagOrDigest,
+    media_type,
+};
+use quorate_verify::attestation::{Bundle, BundleRejection, NamedTrusts};
+use quorate_verify::policy::Policy;
 use tokio::sync::OnceCell;
 
 use super::image_parts::{
     VOTE_PREDICATE_TYPES, accepted_predicate_types, fetch_required_manifest, verify_any_bundle,
 };
-use crate::attestation::{Bundle, BundleRejection, NamedTrusts};
+#[doc(hidden)]
 pub use crate::compat::renamed::ops::inspect::*;
-use crate::error::Error;
-use crate::limits::MAX_INDEX_MANIFESTS;
-use crate::oci::attachment::list_cosign_tags;
-use crate::oci::{
-    Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Reference, Repository, Slot, TagOrDigest,
-    media_type,
-};
-use crate::policy::Policy;
 use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry};
 use crate::report::inspect::{
     BundleVerification, COSIGN_TAG_ANNOTATION, ImageSummary, InspectReport, InspectedBundle, ManifestNode,

@@ -1,37 +1,32 @@
-//! Reads the release logs, proofs and images that the [rules of release logs](crate::anchor::check) need.
+//! Reads the release logs, proofs and images that the [rules of release logs](quorate_verify::anchor::check) need.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::{join_all, try_join_all};
-pub(crate) use quorate_core::offline::{ReleaseLogCheck, collect_log_proofs, parse_log_proof};
+use quorate_types::error::Error;
+use quorate_types::oci::media_type::LOG_PROOF;
+use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::anchor::check::{
+    MAX_NEWER_RELEASES_JUDGED, ReleaseLogQuery, TagToConfirm, can_pass_without_log,
+};
+pub(crate) use quorate_verify::anchor::check::{ReleaseLogProblem, collect_repository_names};
+use quorate_verify::anchor::log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
+pub(crate) use quorate_verify::offline::{ReleaseLogCheck, collect_log_proofs, parse_log_proof};
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::policy::ContractRule;
+use quorate_verify::policy::{Policy, Refusal, ReleaseExpectations, ReleaseLogRule, Verdict};
+use quorate_verify::tlog::InclusionProof;
 use tokio::sync::OnceCell;
 
 use super::context::JudgingContext;
-use crate::anchor::check::{MAX_NEWER_RELEASES_JUDGED, ReleaseLogQuery, TagToConfirm, can_pass_without_log};
-pub(crate) use crate::anchor::check::{ReleaseLogProblem, collect_repository_names};
-use crate::anchor::log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
-use crate::clock;
-use crate::error::Error;
-use crate::oci::media_type::LOG_PROOF;
-use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
 #[cfg(feature = "anchor-evm")]
-use crate::policy::ContractRule;
-use crate::policy::{Policy, Refusal, ReleaseExpectations, ReleaseLogRule, Verdict};
-use crate::reason::Reason;
+use super::contract_votes::ContractAnswer;
+use crate::clock;
 use crate::registry::Registry;
-use crate::tlog::InclusionProof;
 
 const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
-
-/// Whether a contract has counted the votes of a release.
-#[cfg(feature = "anchor-evm")]
-pub(crate) enum ContractAnswer {
-    Counted,
-    NotCounted,
-    /// The contract cannot be reached, or is not the contract of the policy.
-    Unusable(ReleaseLogProblem),
-}
 
 /// Data for the release log check: online, or from the webhook's cache.
 pub(crate) trait ReleaseLogSource: Sync {
@@ -286,7 +281,7 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
     }
 
     async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
-        let crate::oci::TagOrDigest::Digest(digest) = &image.target else { return Ok(Vec::new()) };
+        let quorate_types::oci::TagOrDigest::Digest(digest) = &image.target else { return Ok(Vec::new()) };
         let found = self.context.registry.fetch_proofs(&image.repository, *digest).await?;
         Ok(found.map(parse_log_proofs).unwrap_or_default())
     }

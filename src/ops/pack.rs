@@ -3,20 +3,22 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::media_type::LOG_PROOF;
+use quorate_types::oci::pack::ImagePart;
+use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{CommitHash, NamedTrusts};
+use quorate_verify::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurpose};
+
 use super::context::JudgingContext;
 use super::image_parts::{fetch_required_manifest, verify_any_bundle};
 use super::log_check::{RegistryLogSource, ReleaseLogCheck, RunLogCache, check_release_logs};
 use super::requirements::{build_requirements, refuse_quorum_below_policy};
-use crate::attestation::{CommitHash, NamedTrusts};
 pub use crate::compat::ops::pack::*;
+#[doc(hidden)]
 pub use crate::compat::renamed::ops::pack::*;
-use crate::error::Error;
-use crate::oci::image_name::ImageName;
-use crate::oci::media_type::LOG_PROOF;
-use crate::oci::pack::ImagePart;
-use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
-use crate::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurpose};
-use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::pack::{OfflineBundleSummary, PackReport};
 use crate::report::verdict::VerdictNoteCode;

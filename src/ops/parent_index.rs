@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::stream::{self, StreamExt as _};
+use quorate_types::oci::{Digest, ImageIndex, Repository};
+use quorate_types::reason::Reason;
+use quorate_verify::policy::VerdictOutcome;
+use quorate_verify::policy::model::version::ReleaseVersion;
 
-use crate::oci::{Digest, ImageIndex, Repository};
-use crate::policy::VerdictOutcome;
-use crate::policy::version::ReleaseVersion;
-use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::registry::tag_writer::is_attachment_tag;
 use crate::report::verdict::VerifiedImage;

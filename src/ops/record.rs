@@ -3,19 +3,22 @@
 //! No decision ever depends on such a record.
 
 use jiff::Timestamp;
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::{Descriptor, Digest};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::summary::SUMMARY_V1;
+use quorate_verify::attestation::verify::verify_signature;
+use quorate_verify::attestation::{
+    AcceptedSigner, RawBundle, SigstoreTrust, VerificationSummary, VerifierId,
+};
+use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
 use super::attest::slot_for_builder;
 use super::context::JudgingContext;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
-use crate::attestation::summary::SUMMARY_V1;
-use crate::attestation::verify::verify_signature;
-use crate::attestation::{AcceptedSigner, RawBundle, SigstoreTrust, VerificationSummary, VerifierId};
 use crate::clock;
+#[doc(hidden)]
 pub use crate::compat::renamed::ops::record::*;
-use crate::error::{Error, ErrorKind};
-use crate::oci::{Descriptor, Digest};
-use crate::policy::{Approval, Builder, Candidate, Policy};
-use crate::reason::Reason;
 use crate::registry::CollectedBundles;
 use crate::report::promote::PromotionRecordOutcome;
 use crate::sigstore::pending_bundle::PendingBundleFile;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 
-use crate::attestation::CommitHash;
-use crate::error::Error;
-use crate::oci::Repository;
-use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, Verdict, VerdictPurpose};
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::{Policy, ReleaseExpectations, RequiredQuorum, Verdict, VerdictPurpose};
 
 /// Checks a raised quorum: it must not be lower than the policy's, or higher than the number of operators.
 pub(crate) fn build_requirements(

@@ -5,18 +5,19 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use jiff::{SignedDuration, Timestamp};
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, Repository, Slot, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::bundle::Bundle;
+use quorate_verify::attestation::envelope::{build_envelope, pre_auth_encoding};
+use quorate_verify::attestation::verify::check_before_logging;
+use quorate_verify::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTrust};
 use sigstore_types::{DsseEnvelope, SignatureContent, TransparencyLogEntry};
 
-use crate::attestation::bundle::Bundle;
-use crate::attestation::envelope::{build_envelope, pre_auth_encoding};
-use crate::attestation::verify::check_before_logging;
-use crate::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTrust};
 use crate::clock;
+#[doc(hidden)]
 pub use crate::compat::renamed::ops::sign::*;
-use crate::error::Error;
 use crate::http::service::ServiceClient;
-use crate::oci::{Descriptor, Digest, Repository, Slot, Tag};
-use crate::reason::Reason;
 use crate::registry::{BundleLocation, Registry};
 use crate::report::attest::AttachedBundleReport;
 use crate::sigstore::fulcio::{CertifiedKey, KeylessSigner};

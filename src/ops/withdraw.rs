@@ -4,16 +4,18 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::limits::MAX_INDEX_MANIFESTS;
+use quorate_types::oci::{
+    Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Tag, media_type,
+};
+use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::image_parts::fetch_required_manifest;
+#[doc(hidden)]
 pub use crate::compat::renamed::ops::withdraw::*;
-use crate::error::Error;
 use crate::image::images;
-use crate::limits::MAX_INDEX_MANIFESTS;
-use crate::oci::{
-    Descriptor, Digest, ImageIndex, ImageStore, Manifest, Platform, Reference, Repository, Tag, media_type,
-};
-use crate::policy::version::ReleaseVersion;
 use crate::registry::Registry;
 
 /// The most version tags that are read to find the tags of a withdrawn release.

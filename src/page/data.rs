@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use quorate_core::gathered_image::VerifiedBundle;
-use quorate_core::offline;
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+use quorate_types::oci::pack::ImageParts;
+use quorate_verify::attestation::SigstoreTrust;
+use quorate_verify::gathered_image::VerifiedBundle;
+use quorate_verify::offline;
+use quorate_verify::policy::{Policy, ReleaseExpectations, TrustedRootSource};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::attestation::SigstoreTrust;
-use crate::error::Error;
-use crate::oci::Repository;
-use crate::oci::pack::ImageParts;
-use crate::policy::{Policy, ReleaseExpectations, TrustedRootSource};
 use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// The start tag of the element with the data. The number is the version of [`PageData`].

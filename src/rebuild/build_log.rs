@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-use crate::text::strip_hidden_chars;
+use quorate_types::text::strip_hidden_chars;
 
 /// The lines are searched in so many bytes at the end of the log.
 const SEARCHED_BYTES: u64 = 32 << 10;

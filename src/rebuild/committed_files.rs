@@ -1,9 +1,9 @@
 //! The files of the commit `HEAD` in the user's checkout.
 
+use quorate_types::error::Error;
 use tokio::process::Command;
 
 use super::programs::{command_with_umask, run_for_text};
-use crate::error::Error;
 
 fn git_in_checkout() -> Command {
     let mut git = command_with_umask("git");

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use quorate_types::error::Error;
 use tokio::process::Command;
 
 use super::build_log::read_log_tail;
@@ -10,7 +11,6 @@ use super::nix_store::{DerivationClosure, check_closure_origin, has_input_addres
 use super::output::BuildFolder;
 use super::programs::{run_for_text, run_logged};
 use super::sandbox::Sandbox;
-use crate::error::Error;
 
 /// A part of the message of Nix about a second output that differs. Through the daemon, the exit code does not show this.
 const NOT_DETERMINISTIC_MESSAGE: &str = "may not be deterministic";

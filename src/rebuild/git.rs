@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_types::error::Error;
 use tokio::process::Command;
 
 use super::programs::{command_with_umask, read_nul_separated_output, run_for_text};
-use crate::error::Error;
 use crate::process::keep_only_variables;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);

@@ -3,12 +3,11 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, NixSystem, Repository};
+use quorate_verify::attestation::{BuildContent, CommitHash};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-use crate::attestation::{BuildContent, CommitHash};
-use crate::nix::NarHash;
-use crate::oci::{Digest, NixSystem, Repository};
 
 /// A build, and the result that it should have. `--work` passes a list of jobs from the signing half to the building half.
 #[derive(Debug, Clone, Serialize, Deserialize)]

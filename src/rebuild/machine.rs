@@ -5,7 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use quorate_core::git_address::GitHost;
+use quorate_types::error::Error;
+use quorate_types::git_address::GitHost;
+use quorate_types::oci::{Digest, NixSystem};
+use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
 use super::checkout::MissingSubmodules;
@@ -19,11 +22,8 @@ use super::programs::{command_with_umask, run_for_text, run_logged};
 use super::requirements::{describe_noexec_fix, require_program};
 use super::sandbox::{BuildConditions, Sandbox};
 use super::unwritable_path_error;
-use crate::attestation::CommitHash;
 use crate::credentials::pull_login::PullLogin;
-use crate::error::Error;
 use crate::image::build_output::BuildOutput;
-use crate::oci::{Digest, NixSystem};
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MB: u64 = 1_000_000;

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_core::git_address::{GitAddress, GitAddressError, GitHost};
+use quorate_types::error::Error;
+use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::CommitHash;
 
 use super::checkout::{CheckoutCompletion, MissingSubmodules, WorkingTree};
 use super::git::{
@@ -14,9 +17,6 @@ use super::git::{
 use super::output::BuildFolder;
 use super::programs::{command_with_umask, hash_output, run_for_text};
 use super::requirements::require_program;
-use crate::attestation::CommitHash;
-use crate::error::Error;
-use crate::oci::Digest;
 
 /// The name and time of a ref, and the ID and time of its commit. `*` follows an annotated tag.
 const REF_FORMAT: &str = "--format=%(refname) %(creatordate:unix) \

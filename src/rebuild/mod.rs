@@ -37,7 +37,7 @@ pub(crate) mod work_list;
 use std::io;
 use std::path::Path;
 
-use crate::error::Error;
+use quorate_types::error::Error;
 
 /// Makes the error for a file or folder that cannot be written.
 pub(crate) fn unwritable_path_error(path: &Path) -> impl Fn(io::Error) -> Error {

@@ -1,11 +1,11 @@
 //! The Nix of this machine: its allowed caches, its sandbox, and its programs without secrets.
 
+use quorate_types::error::Error;
 use tokio::process::Command;
 
 use super::programs::{NETWORK_VARIABLES, command_with_umask, run_for_text};
 use super::requirements::{describe_namespace_fix, require_program};
 use super::sandbox::Sandbox;
-use crate::error::Error;
 use crate::process::keep_only_variables;
 
 pub(crate) const NIXOS_CACHE: &str = "https://cache.nixos.org/";

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use quorate_types::error::Error;
+
 use super::nix::{NIXOS_CACHE_KEY, NixSettings, nix_command, nix_store_command};
 use super::programs::run_for_text;
-use crate::error::Error;
 
 /// Keeps the arguments of a program below the limit of the kernel.
 const PATHS_PER_CALL: usize = 1_000;

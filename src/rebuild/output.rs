@@ -6,15 +6,16 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
+use quorate_types::error::Error;
+use quorate_types::oci::NixSystem;
+use quorate_verify::attestation::BuildContent;
+
 use super::build_log::read_last_lines;
 use super::unwritable_path_error;
-use crate::attestation::BuildContent;
 use crate::credentials::pull_login::PullLogin;
-use crate::error::Error;
 use crate::files;
 use crate::image::build_output::BuildOutput;
 use crate::image::tree;
-use crate::oci::NixSystem;
 use crate::registry::Registry;
 
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.

@@ -5,14 +5,14 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::text::{to_printable_line, truncate_explanation};
 use ring::digest::{Context, SHA256};
 use tokio::process::Command;
 
 use super::unwritable_path_error;
-use crate::error::Error;
-use crate::oci::Digest;
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
-use crate::text::{to_printable_line, truncate_explanation};
 
 /// The exit code of a shell that does not find the program.
 const EXIT_CODE_NOT_FOUND: i32 = 127;

@@ -4,10 +4,10 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use quorate_types::error::Error;
 use rustix::fs::{Access, access};
 
 use super::programs::find_program;
-use crate::error::Error;
 
 /// The alternative to each fix of the sandbox.
 const TWO_CONTAINERS: &str = "use two containers: `--build-only DIR` without the key, then `--sign-only DIR`";

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_types::error::Error;
 use tokio::process::Command;
 
 use super::build_log::find_missing_program;
@@ -14,7 +15,6 @@ use super::output::{BuildFolder, to_result_variable};
 use super::programs::{NETWORK_VARIABLES, command_with_umask, find_program, run_for_text};
 use super::requirements::{describe_namespace_fix, require_program};
 use super::unwritable_path_error;
-use crate::error::Error;
 use crate::process::keep_only_variables;
 
 /// The programs of the machine and their settings. A build can read these paths.

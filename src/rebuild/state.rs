@@ -7,14 +7,14 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_types::error::Error;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::BuildContent;
 use serde::{Deserialize, Serialize};
 
 use super::unwritable_path_error;
-use crate::attestation::BuildContent;
-use crate::error::Error;
 use crate::files;
-use crate::nix::NarHash;
-use crate::oci::Digest;
 
 const STATE_VERSION: u32 = 1;
 const STATE_FILE_NAME: &str = "state.json";

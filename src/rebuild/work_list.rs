@@ -5,12 +5,12 @@ use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, absolute};
 
+use quorate_types::error::Error;
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
 use super::job::RebuildJob;
 use super::unwritable_path_error;
-use crate::error::Error;
 use crate::files;
 
 /// The jobs that still need a build.

@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join;
-
-use crate::interrupt::Interrupt;
-use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 
 use super::Registry;
 use super::error::RegistryError;
 use super::manifest::TagPutRequest;
 use super::referrers::Referrers;
+use crate::interrupt::Interrupt;
 
 impl Registry {
     /// Lists the referrers of `subject` from the referrers API and from the referrers tag, each once. A registry with

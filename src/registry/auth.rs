@@ -12,12 +12,11 @@ use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 use url::Url;
 
-use super::Registry;
 use super::challenge::AuthChallenge;
 use super::error::RegistryError;
 use super::host::{Access, Authentication, BearerToken, RegistryHost};
-use super::realm;
 use super::transport::{RegistryRequest, RequestAuthorization, RequestPayload, unexpected_status_error};
+use super::{Registry, realm};
 use crate::credentials::{FoundLogin, Login, Secret};
 
 /// The lifetime of a token, in seconds, if the response has no `expires_in`.

@@ -1,8 +1,7 @@
 //! Reads blobs (distribution-spec, "Pulling blobs").
 
+use quorate_types::oci::{Digest, Repository};
 use reqwest::{Method, StatusCode};
-
-use crate::oci::{Digest, Repository};
 
 use super::Registry;
 use super::error::RegistryError;

@@ -3,13 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{try_join, try_join_all};
-
-use crate::attestation::predicate::DISSENT_V1;
-use crate::http::retry::RetryPolicy;
-use crate::limits::{MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS};
-use crate::oci::attachment::{PREDICATE_TYPE_ANNOTATION, may_have_predicate_type, to_referrer_descriptor};
-use crate::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, media_type};
-use crate::reason::Reason;
+use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, may_have_predicate_type, to_referrer_descriptor};
+use quorate_types::limits::{MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, media_type};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::predicate::DISSENT_V1;
 
 use super::Registry;
 use super::error::RegistryError;
@@ -17,6 +15,7 @@ use super::host::Access;
 use super::manifest::FetchedManifest;
 use super::referrers::Referrers;
 use super::vote_tags::{MAX_BUNDLE_MANIFEST_BYTES, SlotTags, TaggedManifest, VoteTag};
+use crate::http::retry::RetryPolicy;
 
 /// The most bytes of a bundle.
 const MAX_BUNDLE_BYTES: u64 = MAX_ATTESTATION_BYTES as u64;

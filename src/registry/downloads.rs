@@ -6,6 +6,8 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
+use quorate_types::limits::MAX_BYTES_IN_MEMORY;
+use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
@@ -14,8 +16,6 @@ use super::host::Access;
 use super::manifest::{ACCEPTED_MANIFEST_TYPES, FetchedManifest, parse_digest_header};
 use super::tag_writer::is_attachment_tag;
 use super::transport::{FollowRedirects, RegistryRequest};
-use crate::limits::MAX_BYTES_IN_MEMORY;
-use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::sync::lock;
 
 /// Manifests and blobs whose digests were verified.

@@ -4,15 +4,15 @@ use std::error::Error as StdError;
 use std::fmt;
 use std::time::Duration;
 
+use quorate_types::oci::Digest;
+use quorate_types::oci::reference::is_loopback_host;
+use quorate_types::reason::RegistryCode;
+use quorate_types::text::is_hidden_char;
 use reqwest::StatusCode;
 
 use crate::http::retry::{self, RetryAdvice};
 use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
 use crate::http::{ClientSetupError, TLS_SETUP_HINT};
-use crate::oci::Digest;
-use crate::oci::reference::is_loopback_host;
-use crate::reason::RegistryCode;
-use crate::text::is_hidden_char;
 
 /// Longer messages of a server are cut off.
 const MAX_MESSAGE_CHARS: usize = 300;

@@ -6,14 +6,14 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use crate::files;
-use crate::http::retry;
-use crate::limits::MAX_MANIFEST_BYTES;
-use crate::oci::{Digest, Reference};
+use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::{Digest, Reference};
 
 use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
+use crate::files;
+use crate::http::retry;
 
 /// A writer waits this long for a new tag, so that the next job finds it.
 const MAX_WAIT_FOR_TAG: Duration = Duration::from_secs(10);

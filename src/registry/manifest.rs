@@ -4,12 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
+use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
 use reqwest::{Method, StatusCode};
-
-use crate::http::retry::RetryAdvice;
-use crate::interrupt::Interrupt;
-use crate::limits::MAX_MANIFEST_BYTES;
-use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
 
 use super::Registry;
 use super::error::{ErrorResponse, RegistryError, RequestLine};
@@ -17,6 +14,8 @@ use super::host::{Access, RegistryHost};
 use super::transport::{
     FollowRedirects, RegistryRequest, RegistryResponse, RequestPayload, unexpected_status_error,
 };
+use crate::http::retry::RetryAdvice;
+use crate::interrupt::Interrupt;
 
 /// All accepted media types in one header. Some registries only read the first `Accept` header. Others return
 /// 404 for manifests that they would have to convert.

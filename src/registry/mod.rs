@@ -49,27 +49,25 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+pub use bundles::{BundleAttachment, BundleLocation, CollectedBundles, SkippedManifest};
+pub(crate) use concurrency::MAX_BLOBS_IN_PROGRESS;
+use concurrency::RequestQueue;
+pub use error::{ErrorResponse, RegistryError, RequestLine};
+pub use host::Access;
+use host::RegistryHost;
+pub use manifest::{HeldManifests, RawManifest};
+use quorate_types::limits::MAX_BYTES_IN_MEMORY;
+use quorate_types::oci::Repository;
+pub use referrers::Referrers;
+pub(crate) use run_error::{find_retry_after, is_denied, is_registry_limit_error};
+pub use tags::UntagResult;
 use tokio::sync::Semaphore;
+pub(crate) use transport::BodySink;
 
 use crate::credentials::Credentials;
 use crate::http::retry::{Backoff, RetryPolicy};
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
-use crate::limits::MAX_BYTES_IN_MEMORY;
-use crate::oci::Repository;
 use crate::sync::lock;
-
-use concurrency::RequestQueue;
-use host::RegistryHost;
-
-pub use bundles::{BundleAttachment, BundleLocation, CollectedBundles, SkippedManifest};
-pub(crate) use concurrency::MAX_BLOBS_IN_PROGRESS;
-pub use error::{ErrorResponse, RegistryError, RequestLine};
-pub use host::Access;
-pub use manifest::{HeldManifests, RawManifest};
-pub use referrers::Referrers;
-pub(crate) use run_error::{find_retry_after, is_denied, is_registry_limit_error};
-pub use tags::UntagResult;
-pub(crate) use transport::BodySink;
 
 /// How a run connects to registries.
 #[derive(Debug, Clone)]

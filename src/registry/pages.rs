@@ -2,12 +2,12 @@
 
 use std::collections::HashSet;
 
+use quorate_types::limits::MAX_REFERRER_PAGES;
 use reqwest::header::LINK;
 use url::Url;
 
 use super::error::{RegistryError, RequestLine};
 use super::transport::{RegistryRequest, RegistryResponse, restore_https};
-use crate::limits::MAX_REFERRER_PAGES;
 
 /// The pages of one list. Links to other URLs are refused.
 pub(super) struct Pagination {

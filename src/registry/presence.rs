@@ -1,9 +1,8 @@
 //! Checks whether manifests and blobs exist, with HEAD requests. Docker Hub does not count them as pulls.
 
+use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::{Digest, Reference, Repository};
 use reqwest::{Method, StatusCode};
-
-use crate::limits::MAX_MANIFEST_BYTES;
-use crate::oci::{Digest, Reference, Repository};
 
 use super::Registry;
 use super::error::RegistryError;

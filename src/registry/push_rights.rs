@@ -1,5 +1,6 @@
 //! Finds out what a login may do, so that a build never gets a login that can push.
 
+use quorate_types::oci::Repository;
 use reqwest::Method;
 
 use super::host::{Access, Authentication};
@@ -7,7 +8,6 @@ use super::transport::RegistryRequest;
 use super::upload::parse_upload_location;
 use super::{Registry, RegistryError};
 use crate::credentials::Secret;
-use crate::oci::Repository;
 
 impl Registry {
     /// The password or token with which this client logs in to a repository.

@@ -4,9 +4,8 @@
 //! That host would receive the user's password, or would be an internal service that only this machine
 //! reaches.
 
+use quorate_types::oci::reference::is_loopback_host;
 use url::{Host, Url};
-
-use crate::oci::reference::is_loopback_host;
 
 /// Pairs of a registry and its token service on another site. A `*` stands for one label.
 const TOKEN_SERVICES: &[(&str, &str)] = &[

@@ -1,11 +1,10 @@
 //! The referrers API (distribution-spec, "Listing Referrers").
 
+use quorate_types::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
+use quorate_types::oci::json::{JsonShape, parse_strict};
+use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
-
-use crate::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
-use crate::oci::json::{JsonShape, parse_strict};
-use crate::oci::{Descriptor, Digest, Repository, media_type};
 
 use super::Registry;
 use super::error::RegistryError;

@@ -4,19 +4,18 @@
 //! Registries have no atomic update, so concurrent writers can lose entries. `quorate` therefore stores votes
 //! under its own tags, and only updates this index for other tools.
 
+use quorate_image::attachment::to_referrer_descriptor;
+use quorate_types::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
+use quorate_types::oci::json::{JsonShape, parse_strict};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
 use serde_json::{Value, json};
-
-use crate::http::retry::RetryPolicy;
-use crate::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
-use crate::oci::attachment::to_referrer_descriptor;
-use crate::oci::json::{JsonShape, parse_strict};
-use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
 
 use super::Registry;
 use super::error::RegistryError;
 use super::late_tags::LateTagRecord;
 use super::manifest::{FetchedManifest, RawManifest};
 use super::referrers::parse_index_entries;
+use crate::http::retry::RetryPolicy;
 
 /// The referrers tag of a subject, `sha256-<hex>`.
 pub(super) fn referrers_tag_for(subject: Digest) -> Option<Tag> {

@@ -4,9 +4,8 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use futures_util::future::try_join;
+use quorate_types::oci::{Descriptor, Repository};
 use reqwest::{Method, StatusCode};
-
-use crate::oci::{Descriptor, Repository};
 
 use super::Registry;
 use super::error::RegistryError;

@@ -4,10 +4,9 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use quorate_image::hashing::HashingWriter;
+use quorate_types::oci::{Descriptor, Digest};
 use tokio::sync::mpsc;
-
-use crate::oci::hashing::HashingWriter;
-use crate::oci::{Descriptor, Digest};
 
 /// The most pieces of a blob that wait to be sent. A piece is what one read from the connection returned.
 const MAX_QUEUED_PIECES: usize = 4;

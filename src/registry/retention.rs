@@ -3,11 +3,12 @@
 //! Gitea stores one copy of a manifest for each name, and deletes the copy with the name. An index does not keep its
 //! images. A copy that was pushed by digest stays.
 
+use quorate_types::oci::{Digest, Repository};
+
 use super::Registry;
 use super::challenge::AuthChallenge;
 use super::error::RegistryError;
 use super::host::Authentication;
-use crate::oci::{Digest, Repository};
 
 impl Registry {
     /// Pushes a manifest by digest that the repository may only have under a tag.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::error::RegistryError;
 
-impl From<RegistryError> for crate::error::Error {
+impl From<RegistryError> for quorate_types::error::Error {
     fn from(error: RegistryError) -> Self {
         let hint = error.hint();
         let message = format!("the registry request failed ({})", error.reason());
@@ -15,20 +15,20 @@ impl From<RegistryError> for crate::error::Error {
 }
 
 /// Whether the registry returned more data than a limit allows.
-pub(crate) fn is_registry_limit_error(error: &crate::error::Error) -> bool {
+pub(crate) fn is_registry_limit_error(error: &quorate_types::error::Error) -> bool {
     let source = error.source().and_then(|source| source.downcast_ref());
     matches!(source, Some(RegistryError::TooLarge { .. } | RegistryError::TooMany { .. }))
 }
 
 /// Whether a registry denied access, in the error or in one of its causes.
-pub(crate) fn is_denied(error: &crate::error::Error) -> bool {
+pub(crate) fn is_denied(error: &quorate_types::error::Error) -> bool {
     let mut causes =
         std::iter::successors(error.source(), |&cause: &&(dyn StdError + 'static)| cause.source());
     causes.any(|cause| matches!(cause.downcast_ref(), Some(RegistryError::Denied { .. })))
 }
 
 /// The pause that a registry requires with `Retry-After`, if its rate limit caused the error.
-pub(crate) fn find_retry_after(error: &crate::error::Error) -> Option<Duration> {
+pub(crate) fn find_retry_after(error: &quorate_types::error::Error) -> Option<Duration> {
     let mut causes =
         std::iter::successors(error.source(), |&cause: &&(dyn StdError + 'static)| cause.source());
     causes.find_map(|cause| match cause.downcast_ref() {

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::future::{join_all, try_join_all};
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::policy::model::tag;
+use quorate_verify::policy::{Approval, Candidate, ImageRule};
 
 use super::manifest::TagPutRequest;
 use super::{RawManifest, Registry, RegistryError, UntagResult};
-use crate::error::Error;
 use crate::interrupt::Interrupt;
-use crate::oci::{Digest, Repository, Tag};
-use crate::policy::{Approval, Candidate, ImageRule, tag};
 
 /// Permission to tag an image or index with a tag that belongs to no release.
 #[derive(Debug, Clone)]

@@ -2,14 +2,13 @@
 //! derived from a digest.
 
 use futures_util::future::try_join_all;
-
-use crate::http::retry::RetryPolicy;
-use crate::oci::reference::ReferenceError;
-use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
+use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
 
 use super::Registry;
 use super::error::{RegistryError, RequestLine};
 use super::host::Access;
+use crate::http::retry::RetryPolicy;
 
 impl Registry {
     /// The offline bundle that is attached to an image, unchanged. `Ok(None)` only if the registry returns

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use futures_util::future::{try_join, try_join_all};
+use quorate_types::limits::{MAX_LISTED_TAGS, MAX_MANIFEST_BYTES};
+use quorate_types::oci::{Digest, Repository, Tag};
 use reqwest::{Method, StatusCode};
 use serde::Deserialize;
-
-use crate::limits::{MAX_LISTED_TAGS, MAX_MANIFEST_BYTES};
-use crate::oci::{Digest, Repository, Tag};
 
 use super::Registry;
 use super::error::{ErrorResponse, RegistryError};

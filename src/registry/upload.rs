@@ -6,11 +6,10 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use quorate_types::oci::{Digest, Repository};
 use reqwest::header::LOCATION;
 use reqwest::{Method, StatusCode};
 use url::Url;
-
-use crate::oci::{Digest, Repository};
 
 use super::Registry;
 use super::error::{ErrorResponse, RegistryError, RequestLine};

@@ -7,15 +7,14 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use futures_util::future::try_join_all;
-
-use crate::limits::MAX_SLOT_TAGS;
-use crate::oci::reference::ReferenceError;
-use crate::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
-use crate::sync::lock;
+use quorate_types::limits::MAX_SLOT_TAGS;
+use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
 
 use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
+use crate::sync::lock;
 
 /// The most bytes of a manifest that contains a bundle as base64.
 pub(super) const MAX_BUNDLE_MANIFEST_BYTES: u64 = 3 * 1024 * 1024 / 2;

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use quorate_types::oci::{Reference, Repository};
+use quorate_types::text::to_printable_line;
+use quorate_verify::anchor::{ReleaseLogEntry, ReleaseRecord};
 use serde_json::Value;
 
 use super::json::{json_types, to_json_document, to_optional_string};
 use super::render::RenderReport;
 use super::style::{TextStyle, format_commit, format_count, push_wrapped_line};
-
-use crate::anchor::{ReleaseLogEntry, ReleaseRecord};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::anchor::*;
-use crate::oci::{Reference, Repository};
-use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.anchor.v1+json";

@@ -3,6 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use quorate_image::release::AssemblyRefusal;
+use quorate_image::{ImageLocation, ImageStore};
+use quorate_types::oci::{Descriptor, Digest, ImageIndex, Platform, Reference, Tag, TagOrDigest};
+use quorate_types::text::to_printable_line;
 use serde_json::Value;
 
 use super::attachments::{self, AttachmentJson, AttachmentResult, describe_skipped_attachments};
@@ -12,12 +16,8 @@ use super::json::{
 use super::markdown;
 use super::render::{RenderReport, StepOutputs};
 use super::style::{TextStyle, format_short_digest, push_wrapped_line, shorten_digests};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::assemble::*;
-use crate::oci::release::AssemblyRefusal;
-use crate::oci::{
-    Descriptor, Digest, ImageIndex, ImageLocation, ImageStore, Platform, Reference, Tag, TagOrDigest,
-};
-use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.assemble.v1+json";

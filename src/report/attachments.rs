@@ -1,13 +1,15 @@
 //! The attachments that `assemble` and `promote --to` copy, as a part of their reports.
 
+use quorate_image::attachment::{
+    Attachment, AttachmentError, PREDICATE_TYPE_ANNOTATION, to_referrer_descriptor,
+};
+use quorate_types::oci::{Descriptor, Digest, Tag};
+use quorate_types::text;
+use quorate_types::text::to_printable_line;
+
 use super::json::{json_types, to_optional_string};
 use super::markdown;
 use super::style::{format_count, format_short_digest, push_wrapped_line, shorten_digests};
-use crate::oci::attachment::{
-    Attachment, AttachmentError, PREDICATE_TYPE_ANNOTATION, to_referrer_descriptor,
-};
-use crate::oci::{Descriptor, Digest, Tag};
-use crate::text::{self, to_printable_line};
 
 /// Text and Markdown name this many attachments, and then only their number. JSON lists all.
 const MAX_SHOWN_ATTACHMENTS: usize = 20;
@@ -211,7 +213,7 @@ json_types! {
         predicate_types: Vec<String>,
         action: &'static str as Words(&["copied", "present", "planned", "skipped"]),
         /// Why the attachment was skipped.
-        reason: Option<&'static str> as Codes(crate::reason::AttachmentCode::TOPICS),
+        reason: Option<&'static str> as Codes(quorate_types::reason::AttachmentCode::TOPICS),
         detail: Option<String>,
     }
 }

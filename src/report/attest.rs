@@ -3,6 +3,10 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::{Signer, Statement, StatementClaim};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -11,11 +15,8 @@ use super::json::{
 };
 use super::render::{RenderReport, StepOutputs};
 use super::style::{TextStyle, format_commit, format_short_digest, push_wrapped_line, shorten_digests};
-use crate::attestation::{Signer, Statement, StatementClaim};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::attest::*;
-use crate::error::Error;
-use crate::oci::Digest;
-use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.attest.v1+json";

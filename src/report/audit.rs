@@ -3,6 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use quorate_cluster::{AdmissionDecision, ImageUse, RunningImageId, Workload};
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::text::to_printable_line;
 use serde_json::Value;
 
 use super::document::TableCell;
@@ -13,14 +18,9 @@ use super::render::{RenderReport, StepOutputs};
 use super::style::{ReportHeadline, ResultTone, TextStyle, format_count, push_wrapped_line, shorten_digests};
 use super::verdict::VerifiedImage;
 use super::verify::{VerifyResultJson, to_verify_result_json};
-use crate::cluster::{AdmissionDecision, ImageUse, RunningImageId, Workload};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::audit::*;
 pub use crate::compat::report::audit::*;
-use crate::error::Error;
-use crate::oci::Tag;
-use crate::oci::image_name::ImageName;
-use crate::oci::{Digest, Reference};
-use crate::text::to_printable_line;
 
 /// The media type of `audit`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.audit.v1+json";

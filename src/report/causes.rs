@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
+use quorate_diagnosis::{CauseEvidence, CauseGroup, DifferenceCause, DifferingEntry, SuggestedFix};
+use quorate_types::text::to_printable_line;
+
 use super::json::json_types;
 use super::style::{format_count, push_wrapped_line, shorten_digests};
-use crate::diagnosis::{CauseEvidence, CauseGroup, DifferenceCause, DifferingEntry, SuggestedFix};
-use crate::text::to_printable_line;
 
 /// How many entries of an unexplained group are printed with their values.
 const DETAILED_ENTRIES: usize = 5;
@@ -136,7 +137,7 @@ json_types! {
     struct DifferingEntryJson { path: String, program: bool, one: String, other: String }
     /// A line to paste, and where it goes.
     #[derive(Debug, Clone)]
-    pub(super) struct FixJson { action: &'static str as Words(crate::diagnosis::FixAction::CODES), line: String }
+    pub(super) struct FixJson { action: &'static str as Words(quorate_diagnosis::FixAction::CODES), line: String }
 }
 
 impl From<&SuggestedFix> for FixJson {

@@ -1,5 +1,6 @@
 //! The result of `compare`.
 
+use quorate_diagnosis::difference::DifferenceCauseCode;
 use serde_json::Value;
 
 use super::causes::{CauseJson, list_causes};
@@ -7,8 +8,8 @@ use super::json::{json_types, to_json_document};
 use super::render::RenderReport;
 use super::split::{PlatformDifferences, describe_differences};
 use super::style::{TextStyle, push_wrapped_line};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::compare::*;
-use crate::oci::difference::DifferenceCauseCode;
 
 /// Whether both images run the same files with the same configuration. Compression may differ.
 pub fn has_same_content(split: &PlatformDifferences) -> bool {
@@ -44,7 +45,7 @@ json_types! {
         platform: String,
         same: bool,
         /// The most severe difference. For equal images, it is about their compression.
-        cause: Option<&'static str> as Codes(crate::reason::DifferenceCauseCode::TOPICS),
+        cause: Option<&'static str> as Codes(quorate_types::reason::DifferenceCauseCode::TOPICS),
         config_digest: PairJson,
         /// The fields that differ, and the most severe difference of each layer.
         differences: Vec<ChangeJson<'a>>,
@@ -52,7 +53,7 @@ json_types! {
     }
     struct PairJson { one: String as Digest, other: String as Digest }
     struct ChangeJson<'a> {
-        cause: &'static str as Codes(crate::reason::DifferenceCauseCode::TOPICS),
+        cause: &'static str as Codes(quorate_types::reason::DifferenceCauseCode::TOPICS),
         at: &'a str,
         one: &'a str,
         other: &'a str,

@@ -1,15 +1,16 @@
 //! A verdict for people, in no particular format. `text`, `markdown` and `html` only lay it out and escape it.
 
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::BuildContent;
+use quorate_verify::policy::decision::verdict::OtherDissent;
+use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
+
 use super::anchor::describe_log_entry;
 use super::split::PlatformDifferences;
 use super::style::{ReportHeadline, ResultTone, TERMINAL_COLUMNS, format_commit};
 use super::verdict::{VerifiedImage, find_missing_votes, to_refusal_error, verdict_headline};
-use crate::attestation::BuildContent;
-use crate::error::Error;
-use crate::oci::{Digest, Reference, Tag};
-use crate::policy::verdict::OtherDissent;
-use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
-use crate::reason::Reason;
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
 pub(super) struct VerdictDocument<'a> {

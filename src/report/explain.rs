@@ -2,12 +2,13 @@
 
 use std::fmt::Write as _;
 
+use quorate_diagnosis::DifferenceCause;
+use quorate_types::reason::{CodeExplanation, CodeTopic, list_topics};
 use serde_json::Value;
 
 use super::json::{json_types, to_json_document};
 use super::render::RenderReport;
 use super::style::{TextStyle, push_wrapped_line};
-use crate::reason::{CodeExplanation, all_topics};
 
 /// The explanations of one code, or the list of all codes.
 pub(crate) struct ExplainReport {
@@ -85,10 +86,23 @@ impl RenderReport for ExplainReport {
     }
 }
 
+/// All topics: those of the table of reason codes, and the causes of differences.
+pub(crate) fn all_topics() -> impl Iterator<Item = &'static CodeTopic> {
+    list_topics().chain([&DifferenceCause::TOPIC])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::report::style::TERMINAL_COLUMNS;
+
+    #[test]
+    fn codes_are_unique_in_their_topic() {
+        for topic in all_topics() {
+            let codes: std::collections::BTreeSet<&str> = topic.codes.iter().map(|one| one.code).collect();
+            assert_eq!(codes.len(), topic.codes.len(), "{}", topic.title);
+        }
+    }
 
     #[test]
     fn every_explanation_fits_a_terminal_and_names_no_page() {

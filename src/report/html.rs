@@ -5,18 +5,19 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::text::strip_hidden_chars;
+use quorate_verify::policy::Verdict;
 
 use super::causes::describe_causes;
 use super::document::{ReportTable, TableCell, VerdictDocument};
 use super::split::PlatformDifferences;
 use super::style::{ReportHeadline, ResultTone};
 use super::verdict::{self, ImageVerifyResult, VerifiedImage};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::html::*;
 pub use crate::compat::report::html::*;
-use crate::error::Error;
-use crate::oci::Digest;
-use crate::policy::Verdict;
-use crate::text::strip_hidden_chars;
 
 /// The style of the reports and of the release page.
 const STYLESHEET: &str = include_str!("style.css");

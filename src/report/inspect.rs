@@ -3,6 +3,11 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, find_attested_image};
+use quorate_types::oci::{Descriptor, Digest, Repository};
+use quorate_types::reason::Reason;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::{Statement, StatementClaim};
 use serde_json::Value;
 
 use super::json::{DescriptorJson, ImageJson, json_types, to_json_document, to_optional_string};
@@ -11,13 +16,8 @@ use super::style::{
     TERMINAL_COLUMNS, TextStyle, format_commit, format_count, format_short_digest, push_line_wrapped_at,
     shorten_digests,
 };
-
-use crate::attestation::{Statement, StatementClaim};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::inspect::*;
-use crate::oci::attachment::{PREDICATE_TYPE_ANNOTATION, find_attested_image};
-use crate::oci::{Descriptor, Digest, Repository};
-use crate::reason::Reason;
-use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.inspect.v1+json";

@@ -7,13 +7,12 @@ pub(super) mod forms;
 #[cfg(test)]
 pub(super) mod schemas;
 
+use quorate_image::release::AssemblyRefusal;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest};
+use quorate_verify::policy::WeakSpot;
 use serde::Serialize;
 use serde_json::Value;
-
-use crate::error::Error;
-use crate::oci::release::AssemblyRefusal;
-use crate::oci::{Descriptor, Digest};
-use crate::policy::WeakSpot;
 
 /// Derives JSON with camelCase names for each type. In tests it also derives the schema, from which `schemas/` is
 /// generated. Doc comments become descriptions, and `digest: String as Digest` narrows a field to a `forms::FieldForm`.

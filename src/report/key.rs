@@ -1,11 +1,11 @@
 //! The results of `key` and `anchor key`.
 
+use quorate_verify::attestation::PublicKey;
 use serde_json::Value;
 
 use super::json::{json_types, to_json_document};
 use super::render::RenderReport;
 use super::style::TextStyle;
-use crate::attestation::PublicKey;
 
 json_types! {
     pub(super) struct KeyJson<'a> {

@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
+use quorate_types::error::Error;
+use quorate_types::text::is_hidden_char;
+use quorate_verify::policy::Verdict;
+
 use super::document::{ReportTable, TableCell, VerdictDocument};
 use super::style::ReportHeadline;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::markdown::*;
-use crate::error::Error;
-use crate::policy::Verdict;
-use crate::text::is_hidden_char;
 
 /// Text in one line, without any effect as markup, link or HTML.
 pub fn escape_markdown(text: &str) -> String {

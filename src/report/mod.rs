@@ -42,6 +42,8 @@ pub mod verdict;
 pub(crate) mod verify;
 pub mod webhook;
 
+use quorate_types::error::Error;
+use quorate_types::oci::Tag;
 use serde_json::Value;
 
 #[cfg(test)]
@@ -52,9 +54,8 @@ use self::json::{
 pub(crate) use self::render::RenderReport;
 #[cfg(feature = "cli")]
 pub(crate) use self::render::{ServiceEndedReport, to_pretty_json};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::root::*;
-use crate::error::Error;
-use crate::oci::Tag;
 
 /// The media type of a run without a result, for commands whose own document cannot hold an error.
 pub(crate) const ERROR_MEDIA_TYPE: &str = "application/vnd.quorate.error.v1+json";

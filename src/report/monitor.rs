@@ -4,19 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::reason::FindingCode;
+use quorate_types::text::to_printable_line;
+use quorate_verify::monitor::state::OpenSignatureStatus;
+use quorate_verify::monitor::{OpenSignature, SignedDigest};
 use serde_json::Value;
 
 use super::json::{ErrorJson, FileDigestJson, json_types, to_json_document, to_optional_string};
 use super::markdown;
 use super::render::{RenderReport, StepOutputs};
 use super::style::{TextStyle, push_wrapped_line, shorten_digests};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::monitor::*;
-use crate::error::Error;
-use crate::monitor::state::OpenSignatureStatus;
-use crate::monitor::{OpenSignature, SignedDigest};
-use crate::oci::Digest;
-use crate::reason::FindingCode;
-use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.monitor.v1+json";

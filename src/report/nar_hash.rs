@@ -1,11 +1,11 @@
 //! The result of `nar-hash`.
 
+use quorate_types::nix::NarHash;
 use serde_json::Value;
 
 use super::json::{json_types, to_json_document};
 use super::render::RenderReport;
 use super::style::TextStyle;
-use crate::nix::NarHash;
 
 json_types! {
     pub(super) struct NarHashJson<'a> { path: &'a str, nar_hash: String as NarHash, base32: String }

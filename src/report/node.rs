@@ -2,18 +2,19 @@
 
 use std::fmt::Write as _;
 
+use quorate_cluster::containerd::ContainerdConfig;
+use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
+use quorate_types::oci::Digest;
+use quorate_types::text::{to_printable_line, truncate_explanation};
+use quorate_verify::policy::{Policy, WeakSpot};
 use serde_json::Value;
 
 use super::json::{FileDigestJson, json_types, to_json_document};
 use super::render::RenderReport;
 use super::style::TextStyle;
-use crate::cluster::containerd::ContainerdConfig;
-use crate::cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::node::*;
 pub use crate::compat::report::node::*;
-use crate::oci::Digest;
-use crate::policy::{Policy, WeakSpot};
-use crate::text::{to_printable_line, truncate_explanation};
 
 json_types! {
     pub(super) struct NodeAnswerJson<'a> {
@@ -32,7 +33,7 @@ json_types! {
         refuses: bool,
         problems: Vec<ProblemJson>,
     }
-    struct ProblemJson { code: &'static str as Codes(crate::reason::NodeCode::TOPICS), detail: String }
+    struct ProblemJson { code: &'static str as Codes(quorate_types::reason::NodeCode::TOPICS), detail: String }
 }
 
 /// Whether the node may pull the image.

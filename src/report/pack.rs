@@ -2,15 +2,16 @@
 
 use std::fmt::Write as _;
 
+use quorate_types::oci::{Digest, Tag};
+use quorate_verify::policy::Verdict;
 use serde_json::Value;
 
 use super::json::{FileDigestJson, ImageJson, json_types, to_json_document, to_optional_string};
 use super::render::RenderReport;
 use super::style::{ReportHeadline, ResultTone, TextStyle};
 use super::text::render_verdict_text;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::pack::*;
-use crate::oci::{Digest, Tag};
-use crate::policy::Verdict;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.packed.v1+json";

@@ -3,21 +3,21 @@
 //! `crates/page/page.js` finds the controls by their `id` and `data-file` attributes.
 
 use jiff::Timestamp;
-use quorate_core::gathered_image::{AnyAttestation, VerifiedBundle};
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{RawBundle, Signer};
+use quorate_verify::gathered_image::{AnyAttestation, VerifiedBundle};
+use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use serde_json::Value;
 
 use super::document::{TableCell, VerdictDocument};
 use super::html::HtmlWriter;
 use super::style::{ReportHeadline, ResultTone, join_with_conjunction};
 use super::verdict::{VerdictNoteCode, refusal_reason_and_hint};
-use crate::attestation::{RawBundle, Signer};
-use crate::error::Error;
-use crate::oci::Digest;
 use crate::page::data::{
     BUNDLE_FILE_NAME, JudgedPageData, POLICY_FILE_NAME, PageData, TRUSTED_ROOT_FILE_NAME,
 };
-use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
-use crate::reason::Reason;
 
 /// A page that was made more seconds than this in the future shows that the clock of the device is behind.
 const CLOCK_BEHIND_AFTER_SECONDS: i64 = 60;

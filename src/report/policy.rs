@@ -5,6 +5,18 @@ use std::fmt::Write as _;
 use std::num::NonZeroU32;
 
 use jiff::SignedDuration;
+use quorate_cluster::ClusterSettings;
+use quorate_types::glob::Glob;
+use quorate_types::oci::{Digest, Platform, Repository, Tag};
+use quorate_types::reason::WeakSpotCode;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
+use quorate_verify::policy::model::builder::{BuilderCredential, Revocation};
+use quorate_verify::policy::model::version::GitTagTemplate;
+use quorate_verify::policy::{
+    AgreementLevel, Builder, ImageRule, IndependenceDomain, Policy, TagKind, TrustRule, TrustedRootSource,
+    WeakSpot, find_weak_spots,
+};
 use serde_json::Value;
 
 use super::json::{
@@ -12,20 +24,9 @@ use super::json::{
 };
 use super::render::RenderReport;
 use super::style::{TextStyle, format_short_digest, push_wrapped_line, shorten_digests};
-use crate::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
-use crate::cluster::ClusterSettings;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::policy::*;
 pub use crate::compat::report::policy::*;
-use crate::glob::Glob;
-use crate::oci::{Digest, Platform, Repository, Tag};
-use crate::policy::builder::{BuilderCredential, Revocation};
-use crate::policy::version::GitTagTemplate;
-use crate::policy::{
-    AgreementLevel, Builder, ImageRule, IndependenceDomain, Policy, TagKind, TrustRule, TrustedRootSource,
-    WeakSpot, find_weak_spots,
-};
-use crate::reason::WeakSpotCode;
-use crate::text::to_printable_line;
 
 /// The media type of `policy check`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.policy-check.v1+json";
@@ -117,7 +118,7 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     let join = |items: Vec<String>| items.join(", ");
     let join_set = |set: &BTreeSet<String>| join(set.iter().cloned().collect());
     let platforms = |map: &BTreeMap<_, _>| {
-        join(map.keys().map(|platform: &crate::oci::Platform| platform.to_string()).collect())
+        join(map.keys().map(|platform: &quorate_types::oci::Platform| platform.to_string()).collect())
     };
     let optional = rule.optional.keys().map(|platform| match rule.since.get(platform) {
         Some(since) => format!("{platform} (required from sequence {since})"),

@@ -2,6 +2,10 @@
 
 use std::fmt::Write as _;
 
+use quorate_image::release::AssemblyRefusal;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, ImageConfig, Manifest, NixSystem, Repository, Tag};
+use quorate_types::text::to_printable_line;
 use serde_json::Value;
 
 use super::json::{
@@ -10,11 +14,8 @@ use super::json::{
 use super::markdown;
 use super::render::{RenderReport, StepOutputs};
 use super::style::{TextStyle, push_wrapped_line, shorten_digests};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::push::*;
-use crate::error::Error;
-use crate::oci::release::AssemblyRefusal;
-use crate::oci::{Descriptor, ImageConfig, Manifest, NixSystem, Repository, Tag};
-use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.push.v1+json";

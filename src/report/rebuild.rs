@@ -5,6 +5,13 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use quorate_diagnosis::CauseGroup;
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::{NixSystem, Repository};
+use quorate_types::reason::RebuildCode;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::rejected_votes::RejectedVote;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
@@ -13,13 +20,6 @@ use super::json::{json_types, to_json_value};
 use super::markdown::escape_markdown;
 use super::render::{RenderReport, StepOutputs};
 use super::style::{TextStyle, format_count, push_wrapped_line, shorten_digests};
-use crate::attestation::CommitHash;
-use crate::diagnosis::CauseGroup;
-use crate::error::{Error, ErrorKind};
-use crate::oci::{NixSystem, Repository};
-use crate::policy::rejected_votes::RejectedVote;
-use crate::reason::RebuildCode;
-use crate::text::to_printable_line;
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
 

@@ -3,16 +3,16 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
+use quorate_diagnosis::{CauseGroup, DriftWarning};
+use quorate_types::oci::Platform;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::CommitHash;
 use serde_json::Value;
 
 use super::causes::{CauseJson, FixJson, describe_causes, describe_fix, list_causes};
 use super::json::{json_types, to_json_document, to_strings};
 use super::render::RenderReport;
 use super::style::{ReportHeadline, ResultTone, TextStyle, format_count};
-use crate::attestation::CommitHash;
-use crate::diagnosis::{CauseGroup, DriftWarning};
-use crate::oci::Platform;
-use crate::text::to_printable_line;
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild-check.v1+json";
 

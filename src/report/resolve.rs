@@ -1,11 +1,11 @@
 //! The result of `resolve`.
 
+use quorate_types::oci::{Descriptor, Repository};
 use serde_json::Value;
 
 use super::json::{DescriptorJson, ImageJson, json_types, to_json_document};
 use super::render::RenderReport;
 use super::style::TextStyle;
-use crate::oci::{Descriptor, Repository};
 
 json_types! {
     pub(super) struct ResolveJson { image: ImageJson, descriptor: DescriptorJson }

@@ -2,16 +2,17 @@
 
 use std::fmt::Write as _;
 
+use quorate_diagnosis::CauseGroup;
+use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
+use quorate_types::oci::{Digest, Platform};
+use quorate_types::text::to_printable_line;
+
 use super::causes::{CauseJson, describe_causes, list_causes};
 use super::json::json_types;
-pub use crate::compat::report::split::*;
-use crate::diagnosis::CauseGroup;
-use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
-use crate::oci::{Digest, Platform};
-use crate::text::to_printable_line;
-
 use super::style::{push_wrapped_line, shorten_digests};
+#[doc(hidden)]
 pub use crate::compat::renamed::report::split::*;
+pub use crate::compat::report::split::*;
 
 /// The builders that got another image for one platform. All of them got the same image.
 #[derive(Debug, Clone)]

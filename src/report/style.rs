@@ -3,8 +3,9 @@
 use std::fmt::Display;
 
 use jiff::Timestamp;
+use quorate_verify::attestation::CommitHash;
 
-use crate::attestation::CommitHash;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::style::*;
 
 /// The columns of a terminal that a line must fit.

@@ -2,14 +2,15 @@
 
 use std::fmt::{Display, Write as _};
 
+use quorate_types::text::{strip_hidden_chars, to_printable_line};
+use quorate_verify::policy::{Verdict, VerdictOutcome};
+
 use super::document::{BuildDisagreement, ReportTable, TableCell, VerdictDocument};
 use super::split;
 use super::style::{
     ReportHeadline, ResultTone, TERMINAL_COLUMNS, TextStyle, push_wrapped_line, shorten_digests,
 };
 use super::verdict::{ImageVerifyResult, VerifiedImage, describe_missing_votes};
-use crate::policy::{Verdict, VerdictOutcome};
-use crate::text::{strip_hidden_chars, to_printable_line};
 
 /// The result for one image as text.
 pub fn render_verified_text(verified: &VerifiedImage, style: TextStyle) -> String {

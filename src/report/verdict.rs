@@ -3,19 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use quorate_core::offline::ReleaseLogCheck;
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::reason::Reason;
+pub use quorate_types::reason::VerdictNoteCode;
+use quorate_types::text::to_printable_line;
+use quorate_verify::anchor::ReleaseLogEntry;
+use quorate_verify::offline::ReleaseLogCheck;
+use quorate_verify::policy::{BuilderCell, Candidate, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 
 use super::split::PlatformDifferences;
 use super::style::{ReportHeadline, ResultTone, join_with_conjunction};
-use crate::anchor::ReleaseLogEntry;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::verdict::*;
 pub use crate::compat::report::verdict::*;
-use crate::error::{Error, ErrorKind};
-use crate::oci::{Digest, Reference, Tag};
-use crate::policy::{BuilderCell, Candidate, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
-use crate::reason::Reason;
-pub use crate::reason::VerdictNoteCode;
-use crate::text::to_printable_line;
 
 /// The media type of `verify`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.verify.v1+json";

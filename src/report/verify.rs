@@ -1,5 +1,9 @@
 //! The report of `verify`, and its JSON documents. `promote` and `audit` print parts of them.
 
+use quorate_types::error::Error;
+use quorate_types::oci::Tag;
+use quorate_types::reason::Reason;
+use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict};
 use serde_json::Value;
 
 use super::json::{
@@ -13,10 +17,6 @@ use super::verdict::{
     ImageVerifyResult, LIST_MEDIA_TYPE, MEDIA_TYPE, VerifiedImage, find_most_severe_result,
 };
 use super::{html, markdown, text};
-use crate::error::Error;
-use crate::oci::Tag;
-use crate::policy::{BuilderCell, PlatformRow, Verdict};
-use crate::reason::Reason;
 
 json_types! {
     pub(super) struct VerifyListJson<'a> {

@@ -1,17 +1,18 @@
 //! The results of `webhook`.
 
 use jiff::Timestamp;
+use quorate_cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
+use quorate_cluster::yaml;
+use quorate_types::error::Error;
+use quorate_types::text::to_printable_line;
 use serde_json::Value;
 
 use super::json::{json_types, to_json_document, to_json_value};
 use super::render::RenderReport;
 use super::style::TextStyle;
-use crate::cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
-use crate::cluster::yaml;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::webhook::*;
 pub use crate::compat::report::webhook::*;
-use crate::error::Error;
-use crate::text::to_printable_line;
 
 json_types! {
     pub(super) struct CertificateJson {

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
+use quorate_types::error::Error;
+use quorate_verify::attestation::CertificateIdentity;
 use serde::Deserialize;
 use serde_json::json;
 use sigstore_crypto::parse_certificate_info;
@@ -15,9 +17,7 @@ use url::Url;
 
 use super::oidc::{DEFAULT_AUDIENCE, IdentityToken, IdentityTokenSource};
 use super::signer::KeyPair;
-use crate::attestation::CertificateIdentity;
 use crate::clock;
-use crate::error::Error;
 use crate::http::service::{
     RequestBody, ServiceClient, ServiceFailureKind, join_url, unexpected_response_error,
 };

@@ -4,7 +4,8 @@ use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::attestation::pem;
+use quorate_verify::attestation::pem;
+
 use crate::files;
 
 /// The prefix of a signing program in `--key`.

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_types::error::Error;
+use quorate_verify::attestation::PublicKey;
 use serde_json::json;
 use sigstore_crypto::sha256;
 use sigstore_rekor::entry::{HashedRekordV2, LogEntry, RekorV2KeyDetails};
@@ -18,8 +20,6 @@ use sigstore_types::{
 use url::Url;
 
 use super::reader::RekorReader;
-use crate::attestation::PublicKey;
-use crate::error::Error;
 use crate::http::service::{
     RequestBody, ServiceClient, ServiceFailureKind, ServiceResponse, join_url, unexpected_response_error,
 };

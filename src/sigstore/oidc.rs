@@ -7,17 +7,17 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::reference::is_loopback_host;
+use quorate_verify::attestation::{CertificateIdentity, SubjectAlternativeName};
 use serde::Deserialize;
 use url::Url;
 
 use super::key_source::extract_token;
 use super::signer::KeySource;
-use crate::attestation::{CertificateIdentity, SubjectAlternativeName};
 use crate::clock;
 use crate::credentials::{Secret, program};
-use crate::error::Error;
 use crate::http::service::{ServiceClient, ServiceFailureKind};
-use crate::oci::reference::is_loopback_host;
 
 /// The default audience of tokens. It is never read from a server, which could then obtain tokens for other
 /// services.

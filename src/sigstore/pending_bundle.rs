@@ -3,8 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_types::oci::Digest;
+
 use crate::files;
-use crate::oci::Digest;
 
 /// The file of one bundle. `None` if there is no folder for state: then the bundle is not stored.
 #[derive(Debug, Default)]

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::{PublicKey, pem};
 use sigstore_crypto::KeyAlgorithm;
 
-use crate::attestation::{PublicKey, pem};
-use crate::error::Error;
-use crate::oci::Digest;
 use crate::process::{ProgramError, ProgramRun, new_command};
 
 /// The signing program is killed after this time. A user may have to touch a key or type a PIN.

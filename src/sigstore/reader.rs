@@ -6,6 +6,12 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::{PublicKey, SubjectAlternativeName};
+use quorate_verify::tlog::merkle::MerkleFrontier;
+use quorate_verify::tlog::tiles::Tile;
+use quorate_verify::tlog::{merkle, tiles};
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -13,14 +19,9 @@ use sigstore_types::{Checkpoint, Sha256Hash};
 use tokio::sync::Mutex;
 use url::Url;
 
-use crate::attestation::{PublicKey, SubjectAlternativeName};
-use crate::error::Error;
 use crate::http::service::{
     RequestBody, ServiceClient, ServiceFailureKind, join_url, unexpected_response_error,
 };
-use crate::oci::Digest;
-use crate::tlog::merkle::{self, MerkleFrontier};
-use crate::tlog::tiles::{self, Tile};
 
 /// The path of the read API of a Rekor v2 (rekor-tiles, `rekor_service.proto`).
 const V2_API_PATH: &str = "api/v2";

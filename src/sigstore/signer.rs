@@ -8,13 +8,13 @@ use pkcs8::pkcs5::EncryptionScheme;
 use pkcs8::pkcs5::pbes2::Kdf;
 use pkcs8::spki::AlgorithmIdentifierRef;
 use pkcs8::{EncryptedPrivateKeyInfoRef, ObjectIdentifier, PrivateKeyInfoRef};
+use quorate_types::error::Error;
+use quorate_verify::attestation::{PublicKey, pem};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _};
 
 pub use super::key_source::KeySource;
 use super::key_source::read_secret_variable;
-use crate::attestation::{PublicKey, pem};
-use crate::error::Error;
 
 /// The PEM labels of PKCS#8, encrypted PKCS#8 and SEC 1 keys.
 const PKCS8_LABEL: &str = "PRIVATE KEY";

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
 use jiff::Timestamp;
+use quorate_types::error::Error;
 use sigstore_trust_root::{
     SIGSTORE_PRODUCTION_SIGNING_CONFIG, SIGSTORE_STAGING_SIGNING_CONFIG, ServiceConfiguration,
     ServiceEndpoint, ServiceSelector, SigningConfig,
@@ -13,7 +14,6 @@ use url::Url;
 
 use super::log::{RekorLog, RekorVersion};
 use super::trust::BuiltInInstance;
-use crate::error::Error;
 
 /// The maximum number of services of each kind. A bundle may not have more entries.
 const MAX_SERVICES: usize = 8;

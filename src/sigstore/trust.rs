@@ -6,20 +6,19 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::text::decode_byte_order_mark;
+use quorate_verify::attestation::{LogOperators, SigstoreTrust, TransparencyRequirement};
+use quorate_verify::policy::TrustRule;
 use sigstore_trust_root::SigstoreInstance;
 use sigstore_tuf::transport::FetchFuture;
 use sigstore_tuf::{FileStore, MetadataStore, Repository, StoreRepository, Updater, UpdaterConfig};
 use url::Url;
 
-use crate::attestation::{LogOperators, SigstoreTrust, TransparencyRequirement};
-use crate::clock;
-use crate::error::Error;
-use crate::files;
 use crate::http::HttpClient;
 use crate::http::service::{ServiceClient, unexpected_response_error};
-use crate::oci::Digest;
-use crate::policy::TrustRule;
-use crate::text::decode_byte_order_mark;
+use crate::{clock, files};
 
 /// The TUF target with the trusted root.
 const TRUSTED_ROOT_TARGET: &str = "trusted_root.json";

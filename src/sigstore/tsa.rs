@@ -1,10 +1,10 @@
 //! RFC 3161: a timestamp authority witnesses when a signature existed.
 
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
 use url::Url;
 
-use crate::error::Error;
 use crate::http::service::{RequestBody, ServiceClient, unexpected_response_error};
-use crate::oci::Digest;
 
 /// A `TimeStampReq` (RFC 3161, section 2.4.1) up to the hash: version 1, SHA-256, 32 bytes.
 const REQUEST_DER_PREFIX: [u8; 24] = [

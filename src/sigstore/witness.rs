@@ -3,13 +3,13 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_types::error::Error;
+use quorate_verify::anchor::ReleaseLog;
+use quorate_verify::tlog::SignedCheckpoint;
+use quorate_verify::tlog::policy::PolicyWitness;
 use url::Url;
 
-use crate::anchor::ReleaseLog;
-use crate::error::Error;
 use crate::http::service::{RequestBody, ServiceClient, join_url, unexpected_response_error};
-use crate::tlog::SignedCheckpoint;
-use crate::tlog::policy::PolicyWitness;
 
 /// How often the size that a witness last saw is corrected.
 const MAX_ATTEMPTS: usize = 3;

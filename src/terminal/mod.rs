@@ -7,13 +7,13 @@ mod width;
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 
+use quorate_types::error::Error;
+use quorate_types::text::strip_hidden_chars;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::ci;
-use crate::error::Error;
-use crate::text::strip_hidden_chars;
 
 /// When to colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,9 +1,8 @@
 //! Ends the process at SIGINT, SIGTERM, or a time limit.
 
-use std::io;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use super::Printer;
 use crate::interrupt::Interrupt;

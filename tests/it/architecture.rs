@@ -4,8 +4,19 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Code without I/O. For `crates/core`, the compiler also keeps out what its `Cargo.toml` does not list.
-const PURE_PATHS: [&str; 4] = ["crates/core/src", "src/page.rs", "src/page", "src/report"];
+/// Code without I/O. For the crates, the compiler also keeps out what their `Cargo.toml` does not list.
+const PURE_PATHS: &[&str] = &[
+    "crates/cluster",
+    "crates/core",
+    "crates/diagnosis",
+    "crates/image",
+    "crates/init",
+    "crates/types",
+    "crates/verify",
+    "src/page.rs",
+    "src/page",
+    "src/report",
+];
 
 /// Names that must not appear in code without I/O.
 const IO_NAMES: &[&str] = &[
@@ -37,14 +48,13 @@ const IO_NAMES: &[&str] = &[
 
 /// Further rules: a folder, and the modules that it must not name.
 const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
-    ("crates/core/src/oci", &["crate::attestation", "crate::policy", "crate::nix"]),
-    ("crates/core/src/nix", &["crate::attestation", "crate::policy"]),
-    ("crates/core/src/attestation", &["crate::policy"]),
-    ("crates/core/src/tlog", &["crate::policy", "crate::anchor", "crate::monitor"]),
-    ("crates/core/src/policy", &["crate::anchor", "crate::cluster", "crate::monitor"]),
-    ("crates/core/src/anchor", &["crate::cluster", "crate::monitor"]),
-    ("crates/core/src/monitor", &["crate::anchor", "crate::cluster"]),
-    ("crates/core/src/cluster", &["crate::attestation"]),
+    ("crates/verify/src/attestation", &["crate::policy"]),
+    ("crates/verify/src/tlog", &["crate::policy", "crate::anchor", "crate::monitor"]),
+    ("crates/verify/src/policy", &["crate::anchor", "crate::monitor"]),
+    ("crates/verify/src/policy/decision", &["policy::plan", "policy::parser"]),
+    ("crates/verify/src/anchor", &["crate::monitor"]),
+    ("crates/verify/src/monitor", &["crate::anchor"]),
+    ("crates/cluster", &["quorate_verify::attestation"]),
     ("src/http", &["crate::registry", "crate::sigstore", "crate::terminal"]),
     ("src/registry", &["crate::sigstore", "crate::terminal"]),
     ("src/sigstore", &["crate::registry"]),
@@ -83,7 +93,7 @@ pub(crate) fn find_names_in_capitals() -> BTreeSet<String> {
     let is_name =
         |word: &&str| word.chars().all(is_part) && word.contains('_') && word.trim_matches('_') == *word;
     let mut names = BTreeSet::new();
-    for file in ["src", "crates/core/src"].iter().flat_map(|folder| files_below(&root().join(folder))) {
+    for file in PURE_PATHS.iter().chain(&["src"]).flat_map(|folder| files_below(&root().join(folder))) {
         let (text, is_rust) = (fs::read_to_string(&file).unwrap(), is_rust(&file));
         if is_rust || file.extension().is_some_and(|extension| extension == "yml") {
             let words = text.split(|c| if is_rust { c == '"' } else { !is_part(c) });
@@ -116,7 +126,7 @@ fn find_violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
     let mut violations = Vec::new();
     for file in found {
         // Separate test modules may read files.
-        if ["second_model.rs", "vectors.rs", "props.rs", "tests.rs"].iter().any(|name| file.ends_with(name)) {
+        if file.ends_with("tests.rs") || file.parent().unwrap().ends_with("tests") {
             continue;
         }
         for (number, line) in code_lines(&fs::read_to_string(&file).unwrap()) {
@@ -154,14 +164,14 @@ fn only_the_tag_writer_writes_tags() {
     writers.retain(|violation| !violation.starts_with("src/registry/"));
     assert!(writers.is_empty(), "{}", writers.join("\n"));
     // Only the decision creates approvals.
-    let makers: Vec<String> = ["src", "crates/core/src"]
+    let makers: Vec<String> = ["src", "crates/verify"]
         .iter()
         .flat_map(|folder| find_violations(folder, &["Approval {"]))
-        // `compat` adds methods, but cannot see the fields.
-        .filter(|violation| !violation.starts_with("crates/core/src/compat/"))
+        // `released` adds methods, but cannot see the fields.
+        .filter(|violation| !violation.starts_with("crates/verify/src/released/"))
         .filter(|violation| {
-            !violation.starts_with("crates/core/src/policy/decision.rs")
-                && !violation.starts_with("crates/core/src/policy/approval.rs")
+            !violation.starts_with("crates/verify/src/policy/decision/mod.rs")
+                && !violation.starts_with("crates/verify/src/policy/decision/approval.rs")
         })
         .collect();
     assert!(makers.is_empty(), "{}", makers.join("\n"));
@@ -194,16 +204,30 @@ fn forbidden_names_are_found() {
 /// A file that is not declared is not compiled, so its tests do not run.
 #[test]
 fn every_test_file_is_declared() {
-    let main = read("tests/it/main.rs");
-    for name in list_folder("tests/it") {
-        let declaration = format!("mod {};", name.trim_end_matches(".rs"));
-        assert!(name == "main.rs" || main.lines().any(|line| line == declaration), "main.rs lacks {name}");
+    let files = ["tests/it", "tests/peers"].iter().flat_map(|folder| files_below(&root().join(folder)));
+    for file in files.filter(|file| is_rust(file) && !file.ends_with("main.rs")) {
+        let module = if file.ends_with("mod.rs") { file.parent().unwrap() } else { &file };
+        let declaration = format!("mod {};", module.file_stem().unwrap().display());
+
+        let folder = module.parent().unwrap();
+        let parents = [folder.join("main.rs"), folder.join("mod.rs"), folder.with_extension("rs")];
+        let parent = parents.iter().find_map(|parent| fs::read_to_string(parent).ok()).unwrap();
+        assert!(parent.contains(&declaration), "{} is not declared", file.display());
+    }
+}
+
+#[test]
+fn the_verifier_needs_only_the_shared_types() {
+    for (name, expected) in [("types", vec![]), ("verify", vec!["quorate-types"])] {
+        let manifest: toml::Table = read(&format!("crates/{name}/Cargo.toml")).parse().unwrap();
+        let dependencies = manifest["dependencies"].as_table().unwrap().keys();
+        assert_eq!(dependencies.filter(|name| name.starts_with("quorate")).collect::<Vec<_>>(), expected);
     }
 }
 
 #[test]
 fn every_example_policy_is_tested() {
-    let tests = read("tests/it/example_policies.rs");
+    let tests = read("tests/it/checks/example_policies.rs");
     for name in list_folder("policies") {
         assert!(name == "keys" || tests.contains(&format!("Example::new(\"{name}\")")), "{name}");
     }

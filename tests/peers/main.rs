@@ -7,61 +7,13 @@
 // Tests talk, and end at the first surprise.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
-mod accounts;
-mod actions;
-mod assemblers;
-mod build_scripts;
-mod causes;
-mod cluster;
-mod complete_cluster;
-mod conformance_bundles;
-mod conformance_suite;
-mod containerd;
-mod cosign;
-mod dockerfiles;
-mod first_releases;
-mod forge;
-mod forge_project;
-mod fulcio;
-mod gitea;
-mod gitlab;
-mod helm;
-mod image_sources;
-mod image_spec;
-mod kept_votes;
-mod keyless;
-mod kubectl_manifests;
-mod kubernetes;
-mod log_proofs;
-mod man_pages;
-mod model;
-mod monitor;
-mod mutations;
-mod nar;
-mod nix;
-mod nix_caches;
-mod other_tools;
-mod other_verifiers;
-mod page_upload;
-mod promote_faults;
-mod promote_to;
-mod publish;
-mod push;
-mod rebuild;
-mod rebuild_check;
-mod rebuild_lfs;
-mod rebuild_sandbox;
-mod registry_login;
-mod release;
-mod release_keyless;
-mod release_log;
-mod reproducible;
-mod service_faults;
-mod signing_program;
-mod sigstore_conformance;
-mod vote_store;
-mod votes_at_once;
-mod witnesses;
+mod admission;
+mod builds;
+mod jobs;
+mod logs;
+mod packaging;
+mod registries;
+mod signing;
 
 use std::process::ExitCode;
 
@@ -75,83 +27,83 @@ const GROUPS: [(&str, &[ListTrials]); 6] = [
     (
         "default",
         &[
-            release_keyless::trials,
-            cosign::trials,
-            model::trials,
-            log_proofs::trials,
-            conformance_bundles::trials,
-            conformance_suite::trials,
+            signing::release_keyless::trials,
+            signing::cosign::trials,
+            signing::model::trials,
+            logs::log_proofs::trials,
+            signing::conformance_bundles::trials,
+            signing::conformance_suite::trials,
         ],
     ),
     (
         "peers",
         &[
-            service_faults::trials,
-            release::trials,
-            promote_faults::trials,
-            monitor::trials,
-            release_log::trials,
-            promote_to::trials,
-            registry_login::trials,
-            assemblers::trials,
-            nix_caches::trials,
-            image_sources::trials,
-            signing_program::trials,
-            votes_at_once::trials,
-            nar::trials,
-            nix::trials,
-            man_pages::trials,
-            push::trials,
-            image_spec::trials,
-            other_verifiers::trials,
-            keyless::trials,
-            mutations::trials,
-            other_tools::trials,
-            witnesses::trials,
+            signing::service_faults::trials,
+            registries::release::trials,
+            registries::promote_faults::trials,
+            logs::monitor::trials,
+            logs::release_log::trials,
+            registries::promote_to::trials,
+            registries::registry_login::trials,
+            registries::assemblers::trials,
+            builds::nix_caches::trials,
+            registries::image_sources::trials,
+            signing::signing_program::trials,
+            registries::votes_at_once::trials,
+            builds::nar::trials,
+            builds::nix::trials,
+            packaging::man_pages::trials,
+            registries::push::trials,
+            registries::image_spec::trials,
+            signing::other_verifiers::trials,
+            signing::keyless::trials,
+            signing::mutations::trials,
+            signing::other_tools::trials,
+            logs::witnesses::trials,
         ],
     ),
     (
         "forge",
         &[
-            forge::trials,
-            actions::trials,
-            build_scripts::trials,
-            gitlab::trials,
-            first_releases::trials,
-            page_upload::trials,
+            jobs::forge::trials,
+            jobs::actions::trials,
+            jobs::build_scripts::trials,
+            jobs::gitlab::trials,
+            jobs::first_releases::trials,
+            jobs::page_upload::trials,
         ],
     ),
     (
         "dockerfiles",
         &[
-            dockerfiles::trials,
-            rebuild::trials,
-            rebuild_lfs::trials,
-            rebuild_sandbox::trials,
-            rebuild_check::trials,
-            reproducible::trials,
-            causes::trials,
+            builds::dockerfiles::trials,
+            builds::rebuild::trials,
+            builds::rebuild_lfs::trials,
+            builds::rebuild_sandbox::trials,
+            builds::rebuild_check::trials,
+            builds::reproducible::trials,
+            builds::causes::trials,
         ],
     ),
     (
         "cluster",
         &[
-            cluster::trials,
-            kept_votes::trials,
-            vote_store::trials,
-            kubernetes::trials,
-            helm::trials,
-            kubectl_manifests::trials,
-            containerd::trials,
+            admission::cluster::trials,
+            admission::kept_votes::trials,
+            admission::vote_store::trials,
+            admission::kubernetes::trials,
+            admission::helm::trials,
+            admission::kubectl_manifests::trials,
+            admission::containerd::trials,
         ],
     ),
-    ("packages", &[publish::trials]),
+    ("packages", &[packaging::publish::trials]),
 ];
 
 fn main() -> ExitCode {
     // The trials of the conformance suite run this very program as the client.
-    if std::env::args().nth(1).as_deref() == Some(conformance_suite::COMMAND) {
-        return match sigstore_conformance::main() {
+    if std::env::args().nth(1).as_deref() == Some(signing::conformance_suite::COMMAND) {
+        return match signing::sigstore_conformance::main() {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
                 eprintln!("{error:?}");

@@ -1,4 +1,4 @@
-// Opens the pages that `tests/it/page.rs` recorded in Chromium.
+// Opens the pages that `tests/it/checks/page.rs` recorded in Chromium.
 
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";

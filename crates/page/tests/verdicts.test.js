@@ -1,4 +1,4 @@
-// The program in the page returns the JSON of `quorate verify --pack`, for each verdict that `tests/it/page.rs` recorded.
+// The program in the page returns the JSON of `quorate verify --pack`, for each verdict that `tests/it/checks/page.rs` recorded.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorate_core::diagnosis::{
+use quorate_diagnosis::{
     BuiltImage, CauseGroup, DifferenceCause, DifferenceDiagnosis, LayerListing, PathSelection,
     find_drifting_inputs,
 };
-use quorate_core::oci::Digest;
-use quorate_core::oci::json::{JsonShape, parse_strict};
-use quorate_core::oci::tar::{TarAttributes, TarEntry, TarEntryKind, TarReader, Visit as _};
+use quorate_types::oci::Digest;
+use quorate_types::oci::json::{JsonShape, parse_strict};
+use quorate_types::oci::tar::{TarAttributes, TarEntry, TarEntryKind, TarReader, Visit as _};
 
 /// One path for each reader that a path selects.
 const PATHS: [&str; 7] = [

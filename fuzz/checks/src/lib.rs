@@ -1,7 +1,7 @@
 //! What is fuzzed: every parser that reads what a stranger wrote. Each target says whether it took
 //! its input, and panics where something holds that must never hold.
 //!
-//! `tests/it/fuzz.rs` runs all of them on the seeds, with the toolchain of the project.
+//! `tests/it/interface/fuzz.rs` runs all of them on the seeds, with the toolchain of the project.
 //!
 //! Callers install the cryptographic provider first, with `quorate::init`.
 
@@ -12,29 +12,29 @@ mod diagnosis;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use quorate_core::anchor::{ReleaseLog, ReleaseRecord};
-use quorate_core::attestation::verify::verify_attestation;
-use quorate_core::attestation::{
+pub use diagnosis::{dockerfile, file_formats, image_causes};
+use quorate_cluster::containerd::ContainerdConfig;
+use quorate_cluster::kept::KeptVotes;
+use quorate_cluster::kubeconfig::{KubeconfigFile, select_context};
+use quorate_cluster::object;
+use quorate_cluster::pin::ImagePins;
+use quorate_cluster::provider::ProviderRequest;
+use quorate_cluster::review::AdmissionRequest;
+use quorate_image::handover;
+use quorate_image::handover::{AssemblyPlan, DockerMetadata, PushedImageId};
+use quorate_image::nix::archive::ArchiveReader;
+use quorate_init::{ExistingCiJobs, ForgeRepository, GitTagFormat, find_flake_images};
+use quorate_types::git_address::GitAddress;
+use quorate_types::oci::layer::ElfMachineScanner;
+use quorate_types::oci::{Digest, ImageConfig, ImageIndex, Manifest, Repository, Tag};
+use quorate_verify::anchor::{ReleaseLog, ReleaseRecord};
+use quorate_verify::attestation::verify::verify_attestation;
+use quorate_verify::attestation::{
     AcceptedSigner, Bundle, CertificateIdentity, Provenance, PublicKey, SigstoreTrust, Statement,
 };
-use quorate_core::cluster::containerd::ContainerdConfig;
-use quorate_core::cluster::kept::KeptVotes;
-use quorate_core::cluster::kubeconfig::{KubeconfigFile, select_context};
-use quorate_core::cluster::object;
-use quorate_core::cluster::pin::ImagePins;
-use quorate_core::cluster::provider::ProviderRequest;
-use quorate_core::cluster::review::AdmissionRequest;
-use quorate_core::git_address::GitAddress;
-use quorate_core::monitor::{MonitorState, SignatureRecord, entry, gossip};
-use quorate_core::nix::archive::ArchiveReader;
-use quorate_core::oci::handover::{self, AssemblyPlan, DockerMetadata, PushedImageId};
-use quorate_core::oci::layer::ElfMachineScanner;
-use quorate_core::oci::{Digest, ImageConfig, ImageIndex, Manifest, Repository, Tag};
-use quorate_core::policy::Policy;
-use quorate_core::project::{ExistingCiJobs, ForgeRepository, GitTagFormat, find_flake_images};
-use quorate_core::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
-
-pub use diagnosis::{dockerfile, file_formats, image_causes};
+use quorate_verify::monitor::{MonitorState, SignatureRecord, entry, gossip};
+use quorate_verify::policy::Policy;
+use quorate_verify::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
 
 const KEY: &str = include_str!("../../data/builder.pub");
 const TRUSTED_ROOT: &[u8] = include_bytes!("../../data/trusted_root.json");
@@ -112,7 +112,7 @@ pub fn certificate(bytes: &[u8]) -> bool {
 
 /// The image JSON of nix2container.
 pub fn image_json(bytes: &[u8]) -> bool {
-    quorate_core::nix::image::derive_image_config(bytes).is_ok()
+    quorate_image::nix::image::derive_image_config(bytes).is_ok()
 }
 
 /// What build jobs leave about `r.example/app:1`. Whatever they say, no image of another repository is meant.
@@ -229,7 +229,7 @@ pub fn policy(bytes: &[u8]) -> bool {
     let Ok(policy) = Policy::parse(text, key) else { return false };
     for rule in policy.image_rules() {
         let quorum =
-            rule.required_quorum(&quorate_core::policy::VerdictPurpose::Verify).quorum.get() as usize;
+            rule.required_quorum(&quorate_verify::policy::VerdictPurpose::Verify).quorum.get() as usize;
         assert!(quorum <= rule.voices, "{quorum} of {}", rule.voices);
     }
     true

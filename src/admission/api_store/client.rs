@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_types::error::Error;
 use tokio::time::timeout;
 
 use super::entry::{TRUSTED_ROOTS_ENTRY, VoteStoreObject};
 use crate::admission::server::ServerIdentity;
 use crate::admission::tuf_archive::TufCacheArchive;
-use crate::error::Error;
 use crate::kubernetes::{KubernetesClient, KubernetesError, KubernetesLogin, ResourceCollection};
 
 /// The time limit of a request. A watch only has to begin within it.

@@ -7,13 +7,13 @@ use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use quorate_cluster::kept::MAX_ENTRY_BYTES;
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
 use serde::{Deserialize, Serialize};
 
 use crate::admission::server::ReplicaKey;
-use crate::cluster::kept::MAX_ENTRY_BYTES;
-use crate::error::Error;
 use crate::kubernetes::ObjectMetadata;
-use crate::oci::Digest;
 
 /// The size limit of `data`. An object in etcd has at most 1.5 MiB.
 pub(super) const MAX_DATA_BYTES: usize = 1 << 20;

@@ -20,7 +20,15 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(super) use client::KubernetesVoteStore;
+use client::{ApiStoreError, with_request_timeout};
+use entry::{MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key};
 use jiff::{SignedDuration, Timestamp};
+use quorate_cluster::ClusterSettings;
+use quorate_cluster::kept::KeptVotes;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference};
+use retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -31,15 +39,7 @@ use super::tuf_archive::TufCacheArchive;
 use super::vote_import::{SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size};
 use super::vote_store::{self, VoteFolder, has_newer_content, hash_reference};
 use crate::clock;
-use crate::cluster::ClusterSettings;
-use crate::cluster::kept::KeptVotes;
-use crate::error::Error;
 use crate::kubernetes::{KubernetesError, WatchEvent, WatchStream};
-use crate::oci::{Digest, Reference};
-pub(super) use client::KubernetesVoteStore;
-use client::{ApiStoreError, with_request_timeout};
-use entry::{MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key};
-use retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 
 /// The most images in the store. Their size has the same limit as the folder of a replica.
 const MAX_IMAGES: usize = 10_000;

@@ -4,8 +4,7 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use jiff::Timestamp;
-
-use crate::oci::Digest;
+use quorate_types::oci::Digest;
 
 /// The facts about an entry that decide whether it stays.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, PoisonError, RwLock};
 
+use quorate_types::error::Error;
 use rustls::SignatureScheme;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -10,7 +11,6 @@ use rustls::sign::CertifiedKey;
 use webpki::EndEntityCert;
 
 use super::clients::ReplicaRecognizer;
-use crate::error::Error;
 
 /// One signature scheme for each type of key that a server can have.
 const SIGNATURE_SCHEMES: [SignatureScheme; 4] = [

@@ -10,6 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use client_queue::{QueueTicket, WaitingClients};
+use clients::AnyClientCertVerifier;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
@@ -18,18 +20,15 @@ use hyper::{Method, Request, Response, StatusCode, header};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+pub(crate) use identity::ReplicaKey;
+pub use identity::ServerIdentity;
+use quorate_types::error::Error;
 use rustls::ServerConfig;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
-
-use crate::error::Error;
-use client_queue::{QueueTicket, WaitingClients};
-use clients::AnyClientCertVerifier;
-pub(crate) use identity::ReplicaKey;
-pub use identity::ServerIdentity;
 
 /// The most bytes of a request body. The API server sends an object and its previous version, each at most 3
 /// MiB in etcd.

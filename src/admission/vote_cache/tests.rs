@@ -2,6 +2,13 @@ use std::fmt::Write as _;
 
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Descriptor, ImageIndex, Manifest, media_type};
+use quorate_verify::attestation::{
+    BuildContent, BuildPredicate, BuildRemarks, Bundle, NamedTrusts, SigstoreTrust, Statement,
+    StatementClaim, TransparencyRequirement, envelope,
+};
+use quorate_verify::policy::Policy;
 use tempfile::TempDir;
 
 use self::CacheOutcome::{Approved, ApprovedInOutage, Refused, RefusedInOutage};
@@ -9,13 +16,6 @@ use super::*;
 use crate::admission::vote_import::{
     SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size,
 };
-use crate::attestation::{
-    BuildContent, BuildPredicate, BuildRemarks, Bundle, NamedTrusts, SigstoreTrust, Statement,
-    StatementClaim, TransparencyRequirement, envelope,
-};
-use crate::nix::NarHash;
-use crate::oci::{Descriptor, ImageIndex, Manifest, media_type};
-use crate::policy::Policy;
 use crate::registry::RegistryClientOptions;
 use crate::sigstore::signer::KeyPair;
 

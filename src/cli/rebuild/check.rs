@@ -3,17 +3,18 @@
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::text::to_printable_line;
+
 use super::RebuildArgs;
 use crate::cli::command::CommandOutput;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts;
-use crate::error::Error;
-use crate::oci::Digest;
 use crate::ops::rebuild::check::{BUILD_SCRIPT, CheckoutCheck};
 use crate::rebuild::committed_files::{has_uncommitted_changes, read_committed_file};
 use crate::rebuild::mirror::GitMirror;
 use crate::rebuild::state::StateFolder;
-use crate::text::to_printable_line;
 
 impl RebuildArgs {
     /// Builds the checkout in the current folder twice, below the folder `state`.

@@ -1,10 +1,11 @@
 //! Checks that no login of a build can push.
 
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+
 use crate::cli::session::CommandSession;
 use crate::cli::value_parsers::flatten_lists;
 use crate::credentials::pull_login::{PullLogin, contains_secret};
-use crate::error::Error;
-use crate::oci::Repository;
 use crate::rebuild::machine::BuildMachine;
 use crate::registry::Registry;
 

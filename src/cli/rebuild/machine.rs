@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use quorate_core::git_address::GitHost;
+use quorate_types::error::Error;
+use quorate_types::git_address::GitHost;
 
 use super::secrets::{SecretLocations, find_signing_secret};
 use crate::cli::value_parsers::{
@@ -13,7 +14,6 @@ use crate::cli::value_parsers::{
 };
 use crate::credentials::pull_login::PullLogin;
 use crate::credentials::{Credentials, Login};
-use crate::error::Error;
 use crate::ops::rebuild::RebuildProject;
 use crate::rebuild::id_mapping::IdMapping;
 use crate::rebuild::machine::{BuildMachine, BuildRecipe};

@@ -12,6 +12,13 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use futures_util::FutureExt as _;
+use machine::BuildMachineArgs;
+use quorate_types::error::Error;
+use quorate_types::oci::{Repository, Slot};
+use quorate_verify::attestation::{BuildRemarks, PublicKey, SigstoreTrust};
+use quorate_verify::policy::{Builder, Policy};
+use scope::RebuildScopeArgs;
+use secrets::SecretLocations;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
@@ -22,15 +29,11 @@ use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
-use crate::attestation::{BuildRemarks, PublicKey, SigstoreTrust};
-use crate::error::Error;
 use crate::http::service::ServiceClient;
-use crate::oci::{Repository, Slot};
 use crate::ops::attest::{self, slot_for_builder};
 use crate::ops::context::JudgingContext;
 use crate::ops::rebuild::{RebuildProject, RebuildRun, SignVoteCallback, VoterSettings};
 use crate::ops::sign::{SigningMethod, SigningSetup};
-use crate::policy::{Builder, Policy};
 use crate::process::hide_open_files_from_children;
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;
@@ -43,9 +46,6 @@ use crate::report::rebuild::RebuildReport;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::SigningServices;
 use crate::{clock, files, report};
-use machine::BuildMachineArgs;
-use scope::RebuildScopeArgs;
-use secrets::SecretLocations;
 
 /// Be a second builder: build each release again, and vote
 ///
@@ -263,7 +263,7 @@ impl RebuildArgs {
                 .transpose()?,
             dry_run: self.dry_run,
             retry,
-            progress: &|text| session.printer.print_message(&crate::text::to_printable_line(text)),
+            progress: &|text| session.printer.print_message(&quorate_types::text::to_printable_line(text)),
         };
         let (report, jobs) = rebuild.run(folder).await?;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {

@@ -5,18 +5,18 @@ use std::num::NonZeroU8;
 
 use clap::Args;
 use jiff::{SignedDuration, Span, SpanRelativeTo};
+use quorate_types::error::Error;
+use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::{NixSystem, Reference, Repository};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::source::to_source_uri;
+use quorate_verify::policy::model::git_refs::expand_short_ref;
+use quorate_verify::policy::{Builder, Glob, Policy};
 
-use crate::attestation::source::to_source_uri;
 use crate::cli::value_parsers::{
     NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, normalize_image_name,
 };
-use crate::error::Error;
-use crate::oci::reference::ReferenceError;
-use crate::oci::{NixSystem, Reference, Repository};
 use crate::ops::rebuild::{RebuildProject, RebuildScope};
-use crate::policy::git_refs::expand_short_ref;
-use crate::policy::{Builder, Glob, Policy};
-use crate::reason::Reason;
 
 #[derive(Args)]
 pub(super) struct RebuildScopeArgs {

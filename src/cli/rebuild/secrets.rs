@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::attestation::pem;
+use quorate_verify::attestation::pem;
+
 use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// Variables with which a build could sign as the CI job.

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::attestation::{CommitHash, NamedTrusts};
-use crate::error::Error;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
+use quorate_verify::attestation::{CommitHash, NamedTrusts};
+use quorate_verify::policy::plan::moves::{ExpectedTagTarget, MoveAllowances};
+use quorate_verify::policy::{Policy, RequiredQuorum};
+
 use crate::interrupt::Interrupt;
-use crate::oci::{Digest, Reference, Repository, Tag};
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::promote::{PromoteRequest, promote_release};
 use crate::ops::record::PromotionRecordSigner;
-use crate::policy::moves::{ExpectedTagTarget, MoveAllowances};
-use crate::policy::{Policy, RequiredQuorum};
 use crate::registry::Registry;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::promote::PromoteReport;

@@ -6,6 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use quorate_cluster::Workload;
+use quorate_cluster::review::DecidedImage;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference};
 
 use crate::admission::AdmissionWebhook;
 use crate::admission::admit::AdmissionGuard;
@@ -14,11 +18,8 @@ use crate::admission::metrics::WebhookMetrics;
 use crate::admission::rules::AdmissionRules;
 use crate::admission::server::{HttpServer, ServerIdentity, ServerRequest, ServerResponse};
 use crate::admission::vote_store::VoteFolder;
-use crate::cluster::Workload;
-use crate::cluster::review::DecidedImage;
-use crate::error::Error;
-use crate::oci::{Digest, Reference};
 
+#[doc(hidden)]
 impl AdmissionGuard {
     /// The released name of [`Self::take_storage_error`].
     pub fn trouble(&self) -> Option<Error> {
@@ -46,6 +47,7 @@ impl AdmissionGuard {
     }
 }
 
+#[doc(hidden)]
 impl CertificateFolder {
     /// The released name of [`Self::file_path`].
     pub fn file(&self, name: &str) -> PathBuf {
@@ -58,6 +60,7 @@ impl CertificateFolder {
     }
 }
 
+#[doc(hidden)]
 impl WebhookMetrics {
     /// The released name of [`Self::count_review`].
     pub fn count(&self, path: &'static str, kind: &str, answer: &str, duration: Duration) {
@@ -80,6 +83,7 @@ impl WebhookMetrics {
     }
 }
 
+#[doc(hidden)]
 impl AdmissionWebhook {
     /// The released name of [`Self::mark_not_ready`].
     pub fn retire(&self) {
@@ -102,6 +106,7 @@ impl AdmissionWebhook {
     }
 }
 
+#[doc(hidden)]
 impl ServerIdentity {
     /// The released name of [`Self::replace_certificate`].
     pub fn replace(&self, certificate: &[u8], key: &[u8]) -> Result<(), Error> {
@@ -109,6 +114,7 @@ impl ServerIdentity {
     }
 }
 
+#[doc(hidden)]
 impl HttpServer {
     /// The released name of [`Self::local_address`].
     pub fn address(&self) -> std::io::Result<SocketAddr> {
@@ -116,6 +122,7 @@ impl HttpServer {
     }
 }
 
+#[doc(hidden)]
 impl VoteFolder {
     /// The released name of [`Self::find_tag_digest`].
     pub fn named(&self, tag: &Reference) -> Option<(Digest, Timestamp)> {

@@ -1,8 +1,10 @@
 //! The released names of renamed items of `ci`.
 
-use crate::ci::CiOutput;
-use crate::error::Error;
+use quorate_types::error::Error;
 
+use crate::ci::CiOutput;
+
+#[doc(hidden)]
 impl CiOutput {
     /// The released name of [`Self::check_writable`].
     pub fn ready(&self) -> Result<(), Error> {

@@ -2,6 +2,7 @@
 
 use crate::credentials::{CredentialSource, Secret};
 
+#[doc(hidden)]
 impl CredentialSource {
     /// The released name of [`Self::from_login`].
     pub fn login(host: &str, user: &str, password: Secret) -> Self {

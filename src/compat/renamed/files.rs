@@ -1,11 +1,12 @@
 //! The released names of renamed items of `files`.
 
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Tag};
 use serde_json::Value;
 
-use crate::error::Error;
 use crate::files::journal::Journal;
-use crate::oci::{Digest, Tag};
 
+#[doc(hidden)]
 impl Journal {
     /// The released name of [`Self::append_step`].
     pub fn note(&mut self, step: &str, fields: Value) -> Result<(), Error> {

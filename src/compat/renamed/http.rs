@@ -1,11 +1,12 @@
 //! The released names of renamed items of `http`.
 
+use quorate_types::error::Error;
 use url::Url;
 
 use crate::credentials::Secret;
-use crate::error::Error;
 use crate::http::service::{RequestBody, ServiceClient, ServiceFailureKind, ServiceResponse};
 
+#[doc(hidden)]
 impl ServiceClient {
     /// The released name of [`Self::post_to_secret_url`].
     pub async fn post_unnamed(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
@@ -18,6 +19,7 @@ impl ServiceClient {
     }
 }
 
+#[doc(hidden)]
 impl ServiceFailureKind {
     /// The released name of [`Self::from_status`].
     pub fn of(status: u16) -> Self {

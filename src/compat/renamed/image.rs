@@ -3,14 +3,16 @@
 use std::fs::File;
 use std::io;
 
-use crate::error::Error;
+use quorate_image::place::ImageSelector;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, NixSystem, Repository, Tag};
+
 use crate::image::build_output::BuildOutput;
 use crate::image::layout::ImageLayout;
 use crate::image::outgoing_image::{OutgoingImage, PrepareOptions};
-use crate::oci::place::ImageSelector;
-use crate::oci::{Descriptor, Digest, ImageConfig, NixSystem, Repository, Tag};
 use crate::registry::{RawManifest, Registry};
 
+#[doc(hidden)]
 impl BuildOutput {
     /// The released name of [`Self::read_config`].
     pub async fn config(
@@ -27,6 +29,7 @@ impl BuildOutput {
     }
 }
 
+#[doc(hidden)]
 impl ImageLayout {
     /// The released name of [`Self::find_image`].
     pub fn find(&self, entry: &ImageSelector) -> Result<Option<Descriptor>, Error> {
@@ -64,6 +67,7 @@ impl ImageLayout {
     }
 }
 
+#[doc(hidden)]
 impl OutgoingImage {
     /// The released name of [`Self::from_build_output`].
     pub async fn of(

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use crate::error::Error;
+use quorate_types::error::Error;
+
 use crate::interrupt::Interrupt;
 
+#[doc(hidden)]
 impl Interrupt {
     /// The released name of [`Self::run_until_interrupted`].
     pub async fn run<T>(&self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {

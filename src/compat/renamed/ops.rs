@@ -1,9 +1,10 @@
 //! The released names of renamed items of `ops`.
 
-use crate::attestation::PublicKey;
+use quorate_verify::attestation::PublicKey;
+use quorate_verify::policy::ReleaseLogRule;
+
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::sign::SigningMethod;
-use crate::policy::ReleaseLogRule;
 
 pub(crate) mod anchor {
     pub use crate::ops::anchor::{
@@ -72,6 +73,7 @@ pub(crate) mod withdraw {
     pub use crate::ops::withdraw::fetch_config_digests as run;
 }
 
+#[doc(hidden)]
 impl ReleaseLogKeys {
     /// The released name of [`Self::has_key_for_any`].
     pub fn signs(&self, anchors: &[&ReleaseLogRule]) -> bool {
@@ -79,6 +81,7 @@ impl ReleaseLogKeys {
     }
 }
 
+#[doc(hidden)]
 impl SigningMethod {
     /// The released name of [`Self::public_key`].
     pub fn key(&self) -> Option<&PublicKey> {

@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::error::Error;
-use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository, Slot, Tag};
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository, Slot, Tag};
+
 use crate::registry::tag_writer::{RollbackResult, TagRollback};
 use crate::registry::{
     Access, BundleAttachment, CollectedBundles, HeldManifests, RawManifest, Referrers, Registry,
     RegistryError,
 };
 
+#[doc(hidden)]
 impl Registry {
     /// The released name of [`Self::fetch_blob`].
     pub async fn blob(
@@ -175,6 +177,7 @@ impl Registry {
     }
 }
 
+#[doc(hidden)]
 impl RegistryError {
     /// The released name of [`Self::is_bad_content`].
     pub fn is_of_content(&self) -> bool {
@@ -187,6 +190,7 @@ impl RegistryError {
     }
 }
 
+#[doc(hidden)]
 impl TagRollback {
     /// The released name of [`Self::roll_back`].
     pub async fn put_back(&self, registry: &Registry) -> Result<RollbackResult, Error> {

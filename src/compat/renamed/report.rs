@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::ImageUse;
-use crate::error::Error;
-use crate::oci::Tag;
-use crate::oci::difference::DifferenceCauseCode;
+use quorate_cluster::ImageUse;
+use quorate_diagnosis::difference::DifferenceCauseCode;
+use quorate_types::error::Error;
+use quorate_types::oci::Tag;
+
 use crate::report::assemble::AssembledIndex;
 use crate::report::audit::{AuditResult, AuditedImage};
 use crate::report::monitor::{LogScanReport, MonitorReport};
@@ -139,6 +140,7 @@ pub(crate) mod webhook {
     };
 }
 
+#[doc(hidden)]
 impl AssembledIndex {
     /// The released name of [`Self::digest_reference`].
     pub fn image(&self) -> String {
@@ -146,6 +148,7 @@ impl AssembledIndex {
     }
 }
 
+#[doc(hidden)]
 impl AuditResult {
     /// The released name of [`Self::image_uses`].
     pub fn uses(&self) -> impl Iterator<Item = (&ImageUse, &AuditedImage)> {
@@ -158,6 +161,7 @@ impl AuditResult {
     }
 }
 
+#[doc(hidden)]
 impl LogScanReport {
     /// The released name of [`Self::from_read_error`].
     pub fn unread(name: &str, error: &Error) -> Self {
@@ -165,6 +169,7 @@ impl LogScanReport {
     }
 }
 
+#[doc(hidden)]
 impl MonitorReport {
     /// The released name of [`Self::finding_ids`].
     pub fn names(&self) -> BTreeSet<String> {
@@ -192,6 +197,7 @@ impl MonitorReport {
     }
 }
 
+#[doc(hidden)]
 impl PromotionOutcome {
     /// The released name of [`Self::is_success`].
     pub fn is_yes(self) -> bool {
@@ -199,6 +205,7 @@ impl PromotionOutcome {
     }
 }
 
+#[doc(hidden)]
 impl PromoteReport {
     /// The released name of [`Self::tags_on_release`].
     pub fn naming(&self) -> Vec<&str> {
@@ -211,6 +218,7 @@ impl PromoteReport {
     }
 }
 
+#[doc(hidden)]
 impl PushedImage {
     /// The released name of [`Self::digest_reference`].
     pub fn image(&self) -> String {
@@ -218,6 +226,7 @@ impl PushedImage {
     }
 }
 
+#[doc(hidden)]
 impl PlatformDifferences {
     /// The released name of [`Self::most_severe_cause`].
     pub fn cause(&self) -> DifferenceCauseCode {

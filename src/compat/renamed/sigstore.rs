@@ -5,10 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_verify::attestation::{
+    CertificateIdentity, LogOperators, SigstoreTrust, TransparencyRequirement,
+};
+use quorate_verify::tlog::merkle::MerkleFrontier;
 use url::Url;
 
-use crate::attestation::{CertificateIdentity, LogOperators, SigstoreTrust, TransparencyRequirement};
-use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::sigstore::fulcio::{CertifiedKey, KeylessSigner};
 use crate::sigstore::oidc::{IdentityToken, IdentityTokenSource};
@@ -16,8 +19,8 @@ use crate::sigstore::reader::{EntryBatch, RekorReader, UnverifiedTreeHead};
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::SigningServices;
 use crate::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
-use crate::tlog::merkle::MerkleFrontier;
 
+#[doc(hidden)]
 impl KeylessSigner {
     /// The released name of [`Self::obtain_certified_key`].
     pub async fn certified(
@@ -29,6 +32,7 @@ impl KeylessSigner {
     }
 }
 
+#[doc(hidden)]
 impl KeySource {
     /// The released name of [`Self::is_inline_token`].
     pub fn is_token(&self) -> bool {
@@ -41,6 +45,7 @@ impl KeySource {
     }
 }
 
+#[doc(hidden)]
 impl IdentityTokenSource {
     /// The released name of [`Self::obtain_token`].
     pub async fn get_for(&self, service: &ServiceClient, audience: &str) -> Result<IdentityToken, Error> {
@@ -48,6 +53,7 @@ impl IdentityTokenSource {
     }
 }
 
+#[doc(hidden)]
 impl IdentityToken {
     /// The released name of [`Self::matches_identity`].
     pub fn is(&self, identity: &CertificateIdentity) -> bool {
@@ -55,6 +61,7 @@ impl IdentityToken {
     }
 }
 
+#[doc(hidden)]
 impl RekorReader {
     /// The released name of [`Self::from_log_url`].
     pub fn of(service: &ServiceClient, address: &Url, is_v2: bool) -> Result<Self, Error> {
@@ -91,6 +98,7 @@ impl RekorReader {
     }
 }
 
+#[doc(hidden)]
 impl SigningServices {
     /// The released name of [`Self::from_instance`].
     pub fn of(instance: BuiltInInstance, now: Timestamp) -> Result<Self, Error> {
@@ -103,6 +111,7 @@ impl SigningServices {
     }
 }
 
+#[doc(hidden)]
 impl BuiltInInstance {
     /// The released name of [`Self::is_built_in_fulcio`].
     pub fn of_fulcio(url: &Url) -> bool {
@@ -110,6 +119,7 @@ impl BuiltInInstance {
     }
 }
 
+#[doc(hidden)]
 impl TrustedRootLoader {
     /// The released name of [`Self::with_cache`].
     #[must_use]

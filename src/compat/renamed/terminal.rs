@@ -4,10 +4,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::error::Error;
+use quorate_types::error::Error;
+
 use crate::interrupt::Interrupt;
 use crate::terminal::Printer;
 
+#[doc(hidden)]
 impl Printer {
     /// The released name of [`Self::enable_tracing`].
     pub fn trace(&self) {
@@ -50,6 +52,7 @@ impl Printer {
     }
 }
 
+#[doc(hidden)]
 impl Interrupt {
     /// The released name of [`Self::listen_with_time_limit`].
     pub fn listen_until(self: &Arc<Self>, printer: Printer, limit: Option<Duration>) -> io::Result<()> {

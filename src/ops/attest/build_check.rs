@@ -1,15 +1,16 @@
 //! Checks that a pushed image is the result of a build.
 
-use crate::attestation::{BuildContent, BuildPredicate};
-use crate::error::Error;
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::{
+    Descriptor, ImageConfig, ImageIndex, Manifest, NixSystem, Platform, Reference, Repository, media_type,
+};
+use quorate_types::reason::BuildMismatchCode;
+use quorate_verify::attestation::{BuildContent, BuildPredicate};
+
 use crate::image::layer_cache::LayerCache;
 use crate::image::layers;
-use crate::oci::{
-    Descriptor, ImageConfig, ImageIndex, ImageStore, Manifest, NixSystem, Platform, Reference, Repository,
-    media_type,
-};
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::reason::BuildMismatchCode;
 use crate::registry::{RawManifest, Registry};
 use crate::report::attest::BuildMismatch;
 

@@ -1,12 +1,13 @@
 //! Finds what a signer has stated before, so that it neither repeats nor contradicts a vote.
 
+use quorate_types::oci::{Descriptor, Digest, media_type};
+use quorate_types::reason::BuildMismatchCode;
+use quorate_verify::attestation::bundle::Bundle;
+use quorate_verify::attestation::verify::verify_attestation;
+use quorate_verify::attestation::{AcceptedSigner, BuildContent, BuildRemarks, SigstoreTrust, Statement};
+use quorate_verify::policy::AgreementLevel;
+
 use super::to_signed_vote_report;
-use crate::attestation::bundle::Bundle;
-use crate::attestation::verify::verify_attestation;
-use crate::attestation::{AcceptedSigner, BuildContent, BuildRemarks, SigstoreTrust, Statement};
-use crate::oci::{Descriptor, Digest, media_type};
-use crate::policy::AgreementLevel;
-use crate::reason::BuildMismatchCode;
 use crate::registry::CollectedBundles;
 use crate::report::attest::{BuildMismatch, SignedVoteReport};
 

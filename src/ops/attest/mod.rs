@@ -8,6 +8,14 @@ mod signed_bundle;
 use std::path::PathBuf;
 
 use futures_util::future::{join, join_all, try_join, try_join_all};
+use quorate_types::error::Error;
+use quorate_types::limits::MAX_ATTESTATIONS;
+use quorate_types::oci::{Descriptor, Reference, Repository, Slot, Tag};
+use quorate_verify::anchor::release::hash_image_leaf;
+use quorate_verify::attestation::{
+    AcceptedSigner, Attestation, BuildPredicate, PublicKey, SigstoreTrust, Statement, StatementClaim,
+};
+use quorate_verify::policy::{AgreementLevel, Policy};
 use sigstore_crypto::KeyAlgorithm;
 
 use self::build_check::compare_build_with_image;
@@ -17,16 +25,9 @@ use self::new_bundle::{sign_and_store_vote, write_bundle_file};
 pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
 use super::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
 use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
-use crate::anchor::release::hash_image_leaf;
-use crate::attestation::{
-    AcceptedSigner, Attestation, BuildPredicate, PublicKey, SigstoreTrust, Statement, StatementClaim,
-};
+#[doc(hidden)]
 pub use crate::compat::renamed::ops::attest::*;
-use crate::error::Error;
 use crate::image::layer_cache::LayerCache;
-use crate::limits::MAX_ATTESTATIONS;
-use crate::oci::{Descriptor, Reference, Repository, Slot, Tag};
-use crate::policy::{AgreementLevel, Policy};
 use crate::registry::{CollectedBundles, RawManifest, Registry};
 use crate::report::attest::{AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport};
 

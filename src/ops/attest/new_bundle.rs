@@ -1,18 +1,19 @@
 //! Signs a vote, and keeps its bundle until it is attached, so that a later run can complete it.
 
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::reason::Reason;
+use quorate_verify::anchor::release::hash_image_leaf;
+use quorate_verify::anchor::vote;
+use quorate_verify::attestation::bundle::Bundle;
+use quorate_verify::attestation::envelope::pre_auth_encoding;
+use quorate_verify::attestation::verify::verify_attestation;
+use quorate_verify::attestation::{AcceptedSigner, Attestation, RawBundle, SigstoreTrust};
+
 use super::earlier_vote::strip_run_details;
 use super::{AttestRequest, PreparedVote, to_signed_vote_report};
-use crate::anchor::release::hash_image_leaf;
-use crate::anchor::vote;
-use crate::attestation::bundle::Bundle;
-use crate::attestation::envelope::pre_auth_encoding;
-use crate::attestation::verify::verify_attestation;
-use crate::attestation::{AcceptedSigner, Attestation, RawBundle, SigstoreTrust};
-use crate::error::Error;
 use crate::files;
-use crate::oci::Digest;
 use crate::ops::sign::SigningSetup;
-use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::attest::{AttestOutcome, UnfinishedVote};
 use crate::sigstore::pending_bundle::PendingBundleFile;

@@ -1,18 +1,19 @@
 //! Attaches a bundle that was signed elsewhere.
 
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::bundle::Bundle;
+use quorate_verify::attestation::verify::verify_attestation;
+use quorate_verify::attestation::{AcceptedSigner, SigstoreTrust, StatementClaim};
+use quorate_verify::policy::decision::collected_votes::RECOMPRESSED_HINT;
+use quorate_verify::policy::{AgreementLevel, Policy};
+
 use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, conflicting_vote_mismatch, find_earlier_vote};
 use super::{PreparedVote, slot_for_builder, to_signed_vote_report};
-use crate::attestation::bundle::Bundle;
-use crate::attestation::verify::verify_attestation;
-use crate::attestation::{AcceptedSigner, SigstoreTrust, StatementClaim};
-use crate::error::Error;
 use crate::image::layer_cache::LayerCache;
-use crate::oci::{Reference, Repository, Slot};
 use crate::ops::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
-use crate::policy::collected_votes::RECOMPRESSED_HINT;
-use crate::policy::{AgreementLevel, Policy};
-use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::attest::AttestOutcome;
 

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use crate::attestation::PublicKey;
+use quorate_init::ForgeRepository;
+use quorate_types::error::Error;
+use quorate_verify::attestation::PublicKey;
+
 use crate::credentials::Secret;
-use crate::error::Error;
 use crate::files;
-use crate::project::ForgeRepository;
 use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// A private key, and its file. The file is outside the checkout, so that no commit and no image can contain it.

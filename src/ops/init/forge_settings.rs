@@ -4,15 +4,15 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_init::{BUILDER_KEY_SECRET, ForgeRepository, ProjectSettings, REGISTRY_TOKEN_SECRET};
+use quorate_types::error::Error;
 use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;
 
 use crate::clock;
 use crate::credentials::Secret;
-use crate::error::Error;
 use crate::http::service::{ServiceClient, ServiceFailureKind, unexpected_response_error};
-use crate::project::{BUILDER_KEY_SECRET, ForgeRepository, ProjectSettings, REGISTRY_TOKEN_SECRET};
 use crate::report::init::ForgeChanges;
 
 /// A repository with more pages of secrets is not changed.

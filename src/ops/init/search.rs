@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_init::{ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, find_flake_images};
+use quorate_types::text::decode_byte_order_mark;
+
 use crate::files;
-use crate::project::{ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, find_flake_images};
-use crate::text::decode_byte_order_mark;
 
 /// Larger files, and further files and folders, are not searched.
 const MAX_FILE_BYTES: usize = 256 << 10;

@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::{join, try_join_all};
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Tag};
+use quorate_verify::policy::plan::moves::CurrentTagTarget;
+use quorate_verify::policy::plan::{
+    CurrentTag, TagMoveOptions, TagStep, list_needed_searches, needs_higher_version_tag, plan_tags,
+    stays_on_newer_release,
+};
+use quorate_verify::policy::{ReleaseExpectations, TagKind, Verdict};
 
 use super::newer_release::{MAX_RIVAL_TAGS, NewerRelease, NewerReleaseSearch, RepositoryTagList};
 use super::version_tags::fetch_tag_digests;
 use super::{ApprovedImage, PromotionRun};
 use crate::clock;
-use crate::error::Error;
-use crate::oci::{Digest, Tag};
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
-use crate::policy::moves::CurrentTagTarget;
-use crate::policy::plan::{
-    CurrentTag, TagMoveOptions, TagStep, list_needed_searches, needs_higher_version_tag, plan_tags,
-    stays_on_newer_release,
-};
-use crate::policy::{ReleaseExpectations, TagKind, Verdict};
 use crate::registry::{HeldManifests, RawManifest};
 
 /// A tag, and the image that it names before the promotion.

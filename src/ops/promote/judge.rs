@@ -3,22 +3,22 @@
 
 use std::sync::Arc;
 
-use quorate_core::unread_votes::is_valid_without_unread_votes;
+use quorate_types::error::Error;
+use quorate_types::oci::Tag;
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::{ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
+use quorate_verify::unread_votes::is_valid_without_unread_votes;
 use serde_json::json;
 
 use super::version_tags::VersionTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::attestation::CommitHash;
 use crate::clock;
-use crate::error::Error;
 use crate::files::journal::Journal;
-use crate::oci::Tag;
-use crate::ops::attachment_copy::copy_attachments;
+use crate::ops::attachments::copy_attachments;
 use crate::ops::context::{ImageRepositories, JudgedImage, JudgingContext};
-use crate::ops::copy;
 use crate::ops::image_parts::fetch_required_manifest;
+use crate::ops::promote::copy;
 use crate::ops::requirements::refuse_quorum_below_policy;
-use crate::policy::{ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::RawManifest;
 use crate::report::promote::PromoteReport;
 use crate::report::verdict::VerdictNoteCode;

@@ -13,6 +13,7 @@
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
 //! | `untag`, `wait` | the options of these names |
 
+mod copy;
 mod current_tags;
 mod judge;
 mod newer_release;
@@ -25,23 +26,21 @@ mod version_tags;
 mod wait;
 
 use futures_util::future::join;
-use serde_json::json;
-
+use quorate_types::error::Error;
+use quorate_types::oci::Tag;
+use quorate_verify::attestation::NamedTrusts;
+use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::{Approval, Candidate, Policy, ReleaseExpectations, TagKind, VerdictPurpose};
 pub(crate) use request::PromoteRequest;
-
-pub use crate::compat::ops::promote::*;
+use serde_json::json;
 
 use self::request::ProgressCallback;
 use self::wait::PromotionWait;
 use super::context::JudgingContext;
 use super::requirements::build_requirements;
-use crate::attestation::NamedTrusts;
-use crate::error::Error;
+pub use crate::compat::ops::promote::*;
 use crate::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
 use crate::image::images::missing_image_error;
-use crate::oci::Tag;
-use crate::policy::promotion::CommitHints;
-use crate::policy::{Approval, Candidate, Policy, ReleaseExpectations, TagKind, VerdictPurpose};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::PromoteReport;
 

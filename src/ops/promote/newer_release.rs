@@ -6,15 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Tag};
+use quorate_verify::policy::plan::moves::CurrentTagTarget;
+use quorate_verify::policy::{
+    Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide,
+};
+
 use super::{ApprovedImage, PromotionRun};
 use crate::clock;
-use crate::error::Error;
-use crate::oci::{Digest, Tag};
 use crate::ops::context::{JudgedImage, JudgingContext};
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
-use crate::policy::moves::CurrentTagTarget;
-use crate::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide};
 use crate::registry::tag_writer::is_attachment_tag;
 use crate::registry::{self, is_registry_limit_error};
 use crate::report::verdict::describe_refusal;

@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::attestation::CommitHash;
-use crate::error::Error;
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::plan::TagMoveOptions;
+use quorate_verify::policy::plan::moves::ExpectedTagTarget;
+use quorate_verify::policy::{Policy, RequiredQuorum, TagKind};
+
 use crate::interrupt::Interrupt;
-use crate::oci::image_name::ImageName;
-use crate::oci::{Digest, Reference, Repository, Tag};
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::PromotionRecordSigner;
-use crate::policy::moves::ExpectedTagTarget;
-use crate::policy::plan::TagMoveOptions;
-use crate::policy::promotion::CommitHints;
-use crate::policy::{Policy, RequiredQuorum, TagKind};
 use crate::registry::tag_writer::{self, CandidateTag};
 
 /// A receiver of progress messages and notes.

@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, Tag};
+use quorate_verify::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
+use quorate_verify::policy::{Refusal, TagKind, TagSearchScope};
 use serde_json::{Value, json};
 
 use super::current_tags::CurrentTags;
@@ -12,14 +16,10 @@ use super::tag_write::TagWrite;
 use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_platform_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::error::Error;
 use crate::files::journal::Journal;
-use crate::oci::{Descriptor, Digest, Tag};
 use crate::ops::anchor::ensure_release_logged;
 use crate::ops::record::sign_and_attach_record;
 use crate::ops::withdraw::find_tags_on_withdrawn_images;
-use crate::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
-use crate::policy::{Refusal, TagKind, TagSearchScope};
 use crate::report::promote::{PromoteReport, PromotionRecordOutcome};
 
 /// A release whose tags have a plan that no rule forbids.

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::policy::plan::moves::{CurrentTagTarget, TagMove};
+use quorate_verify::policy::plan::{CurrentTag, TagStep};
+use quorate_verify::policy::{Refusal, TagKind};
+
 use super::ApprovedImage;
 use super::current_tags::ImageUnderTag;
-use crate::error::Error;
 use crate::interrupt::Interrupt;
-use crate::oci::{Digest, Reference, Tag};
-use crate::policy::moves::{CurrentTagTarget, TagMove};
-use crate::policy::plan::{CurrentTag, TagStep};
-use crate::policy::{Refusal, TagKind};
-use crate::reason::Reason;
 use crate::registry::tag_writer::{self, RollbackResult, TagRollback};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::{TagAction, TagReport, UnapprovedImage};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all, try_join_all};
+use quorate_types::error::{Error, ErrorKind};
 
 use super::ApprovedImage;
 use super::tag_write::{ReadBackAfter, TagWrite, tag_write_interrupted_error};
-use crate::error::{Error, ErrorKind};
 use crate::files::journal::Journal;
 use crate::interrupt::Interrupt;
 use crate::registry::Registry;

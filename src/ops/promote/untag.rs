@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_types::error::Error;
+use quorate_verify::policy::Candidate;
 
 use super::request::PromoteRequest;
-use crate::error::Error;
-use crate::policy::Candidate;
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{Registry, UntagResult};
 use crate::report::promote::{PromoteReport, TagRemoval, UntagReport};

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{try_join, try_join_all};
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::policy::decision::ownership::list_version_tags_to_read;
+use quorate_verify::policy::{Candidate, OtherVersion};
 
 use super::PromotionRun;
-use crate::error::Error;
-use crate::oci::{Digest, Repository, Tag};
 use crate::ops::context::JudgedImage;
 use crate::ops::image_parts::GatheredImage;
-use crate::policy::ownership::list_version_tags_to_read;
-use crate::policy::{Candidate, OtherVersion};
 use crate::registry::Registry;
 
 /// The version tags of one image that exist.

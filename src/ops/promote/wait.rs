@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ConstantBuilder};
 use jiff::SignedDuration;
+use quorate_types::error::Error;
 use tokio::time::Instant;
 
 use super::request::{ProgressCallback, PromoteRequest};
-use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::registry::find_retry_after;
 use crate::report::promote::PromoteReport;

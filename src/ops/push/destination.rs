@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use futures_util::future::{join, try_join, try_join_all};
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::{Manifest, Repository, Tag};
 use tokio::sync::OnceCell;
 
-use crate::error::Error;
 use crate::image::images;
 use crate::image::outgoing_image::OutgoingImage;
-use crate::oci::{ImageStore, Manifest, Repository, Tag};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{RawManifest, Registry, RegistryError};
 

@@ -4,18 +4,19 @@
 //! this machine has checked its layers.
 
 use futures_util::future::{join, join_all};
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::{Manifest, Tag, media_type};
 use tokio::sync::SetOnce;
 
 use super::destination::{ImageToPush, PushDestination, may_hide_an_image};
 use super::request::PushRequest;
-use crate::error::Error;
 use crate::image::compression::CompressionPlan;
 use crate::image::compressor::Compressor;
 use crate::image::layer_cache::LayerCache;
 use crate::image::layers::{self, LayerCheck, LayerCheckDepth};
 use crate::image::outgoing_image::OutgoingImage;
 use crate::image::sending::EarlyUpload;
-use crate::oci::{ImageStore, Manifest, Tag, media_type};
 use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
 use crate::registry::Registry;
 

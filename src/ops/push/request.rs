@@ -1,9 +1,10 @@
 //! The inputs of `push`.
 
+use quorate_types::oci::{NixSystem, Repository, Tag};
+use quorate_verify::policy::Policy;
+
 use crate::image::build_output::BuildOutput;
 use crate::image::outgoing_image::PrepareOptions;
-use crate::oci::{NixSystem, Repository, Tag};
-use crate::policy::Policy;
 
 /// An image to push, and its targets.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]

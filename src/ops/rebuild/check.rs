@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
+use quorate_diagnosis::{CauseGroup, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers};
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, NixSystem, Reference};
 
-use crate::diagnosis::{CauseGroup, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers};
-use crate::error::Error;
 use crate::image::build_output::BuildOutput;
-use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
-use crate::oci::{Digest, NixSystem, Reference};
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
 use crate::ops::image_parts::fetch_required_manifest;

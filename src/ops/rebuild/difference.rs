@@ -3,14 +3,16 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_diagnosis::CauseGroup;
+use quorate_image::ImageStore;
+use quorate_types::error::Error;
+use quorate_types::oci::Manifest;
+
 use super::RebuildRun;
-use crate::diagnosis::CauseGroup;
-use crate::error::Error;
 use crate::files;
 use crate::image::build_output::BuildOutput;
 use crate::image::images;
 use crate::image::layout::ImageLayout;
-use crate::oci::{ImageStore, Manifest};
 use crate::ops::compare::{CompareSource, compare_images};
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::rebuild::job::RebuildJob;

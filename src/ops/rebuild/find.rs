@@ -5,20 +5,19 @@ use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt as _};
 use jiff::Timestamp;
-
-use super::{RebuildProject, RebuildRun, RebuildTask};
-use crate::attestation::CommitHash;
-use crate::clock;
-use crate::error::Error;
-use crate::oci::{Digest, NixSystem, Reference, Tag};
-use crate::ops::attest::fetch_platform_manifest;
-use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
-use crate::policy::AgreementLevel;
-use crate::policy::Glob;
-use crate::policy::rebuild::{
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, NixSystem, Reference, Tag};
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
 };
-use crate::policy::rejected_votes::find_rejected_votes;
+use quorate_verify::policy::rejected_votes::find_rejected_votes;
+use quorate_verify::policy::{AgreementLevel, Glob};
+
+use super::{RebuildProject, RebuildRun, RebuildTask};
+use crate::clock;
+use crate::ops::attest::fetch_platform_manifest;
+use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::mirror::{GitMirror, GitRef};
 use crate::report::rebuild::{RebuildRow, RebuildStatus};

@@ -15,12 +15,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use quorate_types::error::Error;
+use quorate_types::oci::{NixSystem, Reference, Repository};
+use quorate_verify::policy::{AgreementLevel, Glob};
+pub(crate) use vote::{SignVoteCallback, VoterSettings};
 
 use super::context::JudgingContext;
 use crate::clock;
-use crate::error::Error;
-use crate::oci::{NixSystem, Reference, Repository};
-use crate::policy::{AgreementLevel, Glob};
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;
 use crate::rebuild::mirror::GitMirror;
@@ -28,7 +29,6 @@ use crate::rebuild::output::force_remove_folder;
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
 use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus};
-pub(crate) use vote::{SignVoteCallback, VoterSettings};
 
 /// A build that no run has needed for this long is removed, with its images.
 const REMOVE_UNUSED_BUILD_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);

@@ -1,9 +1,10 @@
 //! Builds one job, and builds it again if the result differs.
 
+use quorate_types::error::{Error, ErrorKind};
+use quorate_verify::attestation::BuildContent;
+
 use super::RebuildRun;
-use crate::attestation::BuildContent;
 use crate::clock;
-use crate::error::{Error, ErrorKind};
 use crate::rebuild::job::{RebuildJob, ResultRefScope};
 use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
 use crate::rebuild::mirror::GitMirror;

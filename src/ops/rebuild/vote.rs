@@ -1,16 +1,16 @@
 //! Signs the result of a build, with the code of `attest`.
 
 use futures_util::future::LocalBoxFuture;
+use quorate_types::error::Error;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, Repository, Slot};
+use quorate_types::reason::BuildMismatchCode;
+use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
+use quorate_verify::policy::decision::vote::predict_vote_rejection;
 
 use super::RebuildRun;
-use crate::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
 use crate::clock;
-use crate::error::Error;
-use crate::nix::NarHash;
-use crate::oci::{Digest, Repository, Slot};
 use crate::ops::attest::{AttestRequest, needs_contract_signature};
-use crate::policy::vote::predict_vote_rejection;
-use crate::reason::BuildMismatchCode;
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::mirror::GitMirror;
 use crate::registry::is_denied;

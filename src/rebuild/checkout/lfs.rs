@@ -4,8 +4,9 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
+use quorate_types::error::Error;
+
 use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
-use crate::error::Error;
 use crate::rebuild::git::{
     find_git_setting, git_command_with_user_settings, isolated_git_command_in, read_committed_git_config,
     run_fetch,

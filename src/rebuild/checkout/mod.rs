@@ -8,12 +8,12 @@ mod submodules;
 
 use std::path::{Path, PathBuf};
 
-use quorate_core::git_address::{GitAddress, GitAddressError, GitHost};
+use quorate_types::error::Error;
+use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 
 use super::git::create_bare_repository;
 use super::output::force_remove_folder;
 use super::programs::{command_with_umask, run_for_text};
-use crate::error::Error;
 
 /// The working tree of the project or of a submodule.
 pub(super) struct WorkingTree {

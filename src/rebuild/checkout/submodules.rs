@@ -3,10 +3,10 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use quorate_core::git_address::GitAddress;
+use quorate_types::error::Error;
+use quorate_types::git_address::GitAddress;
 
 use super::{CheckoutCompletion, MissingSubmodules, WorkingTree, redacted_fetch_error};
-use crate::error::Error;
 use crate::rebuild::git::{
     FETCHED_REFS, find_git_setting, git_command_with_user_settings, isolated_git_command,
     isolated_git_command_in, read_committed_git_config, run_fetch,

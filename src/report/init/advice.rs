@@ -3,15 +3,16 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::attestation::summary::SUMMARY_V1;
-use crate::oci::NixSystem;
-use crate::project::{
+use quorate_init::{
     BUILDER_KEY_SECRET, BUILDKIT_VERSION, DerivedSetting, ExistingBuild, ExistingCiJobs, Forge,
     LatestTagState, POLICY_PATH, ProjectSettings, PushingLineKind, SIGNING_RUNNER_LABEL,
     SubmodulesAndLfsFiles,
 };
+use quorate_types::oci::NixSystem;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::summary::SUMMARY_V1;
+
 use crate::report::style::push_line_wrapped_at;
-use crate::text::to_printable_line;
 
 /// The most lines of old jobs that are listed.
 const MAX_OLD_JOB_LINES: usize = 30;

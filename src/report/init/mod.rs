@@ -6,6 +6,7 @@ mod second_builder;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
+use quorate_init::GeneratedFile;
 use serde_json::Value;
 
 #[cfg(feature = "cli")]
@@ -14,9 +15,9 @@ pub(crate) use self::advice::{ForgeChanges, InitAdvice};
 use super::json::{json_types, to_json_document};
 use super::render::RenderReport;
 use super::style::TextStyle;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::init::*;
 pub use crate::compat::report::init::*;
-use crate::project::GeneratedFile;
 
 /// The media type of `init`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.init.v1+json";

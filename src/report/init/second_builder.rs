@@ -2,11 +2,12 @@
 
 use std::fmt::Write as _;
 
-use super::advice::{AdviceParagraph, InitAdvice};
-use crate::oci::NixSystem;
-use crate::project::{
+use quorate_init::{
     BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, Forge, POLICY_PATH, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH,
 };
+use quorate_types::oci::NixSystem;
+
+use super::advice::{AdviceParagraph, InitAdvice};
 
 /// The placeholder for a repository that belongs to the second builder.
 const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";

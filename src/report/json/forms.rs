@@ -1,10 +1,9 @@
 //! The forms of fields that their Rust types do not show, for the generated schemas.
 
+use quorate_types::reason::CodeTopic;
 use schemars::Schema;
 use schemars::transform::Transform;
 use serde_json::{Value, json};
-
-use crate::reason::CodeTopic;
 
 /// The schema with the definitions that several documents use.
 pub(super) const COMMON_SCHEMA_FILE: &str = "common.v1.json";

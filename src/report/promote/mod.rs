@@ -6,6 +6,11 @@ mod render;
 mod unapproved_image;
 
 use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::policy::Verdict;
+use quorate_verify::policy::model::version::ReleaseVersion;
 use serde_json::Value;
 
 #[cfg(test)]
@@ -22,12 +27,8 @@ use super::json::to_json_value;
 use super::render::{RenderReport, StepOutputs};
 use super::style::TextStyle;
 use super::verify::verdict_step_outputs;
+#[doc(hidden)]
 pub use crate::compat::renamed::report::promote::*;
-use crate::error::Error;
-use crate::oci::{Digest, Repository, Tag};
-use crate::policy::Verdict;
-use crate::policy::version::ReleaseVersion;
-use crate::reason::Reason;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.promote.v1+json";

@@ -1,9 +1,10 @@
 //! The notes of `promote`: what users should know about the tags, and what to do next.
 
+use quorate_types::oci::Tag;
+use quorate_verify::policy::TagKind;
+use quorate_verify::policy::model::version::ReleaseVersion;
+
 use super::{PromoteReport, TagAction, TagReport};
-use crate::oci::Tag;
-use crate::policy::TagKind;
-use crate::policy::version::ReleaseVersion;
 use crate::report::attachments;
 
 /// The tag rules for a policy in which `1.4` and `1` follow the newest release.

@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
+use quorate_types::oci::Digest;
+use quorate_types::reason::Reason;
+use quorate_types::text::to_printable_line;
+
 use super::{
     CopySummary, PromoteReport, PromotionOutcome, PromotionRecordOutcome, TagAction, TagRemoval, TagReport,
     UntagReport,
 };
-use crate::oci::Digest;
-use crate::reason::Reason;
 use crate::report::anchor::LoggedReleaseReport;
 use crate::report::document::{ReportTable, TableCell, VerdictDocument};
 use crate::report::html::{HtmlWriter, format_page_title};
@@ -16,7 +18,6 @@ use crate::report::style::{
     shorten_digests,
 };
 use crate::report::{attachments, markdown, text, verdict};
-use crate::text::to_printable_line;
 
 /// The result as text: the headline, the votes, then the tags.
 pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use quorate_types::oci::Digest;
+use quorate_types::reason::Reason;
+use quorate_verify::policy::Verdict;
+use quorate_verify::policy::plan::CurrentTag;
+use quorate_verify::policy::plan::former_release::suggest_repair;
+use quorate_verify::policy::plan::moves::CurrentTagTarget;
+
 use super::{PromoteReport, TagAction, TagReport};
-use crate::oci::Digest;
-use crate::policy::Verdict;
-use crate::policy::former_release::suggest_repair;
-use crate::policy::moves::CurrentTagTarget;
-use crate::policy::plan::CurrentTag;
-use crate::reason::Reason;
 use crate::report::style::format_short_digest;
 use crate::report::verdict::describe_refusal;
 

@@ -13,7 +13,7 @@
 //! | [`TokenService`] | a registry's external token service |
 //!
 //! Each server listens on a free loopback port until it is dropped. It records its requests, and a [`Fault`]
-//! makes it fail. [`trusted_root`] and [`keyless_root`] make the trusted root for these servers. [`image`]
+//! makes it fail. [`trusted_root()`] and [`keyless_root`] make the trusted root for these servers. [`image`]
 //! makes images, and [`Tree`] makes log proofs.
 //!
 //! Tests that choose the order of requests, or go back to an earlier state, use a [`ManualServer`] with a

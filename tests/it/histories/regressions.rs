@@ -1,5 +1,7 @@
 //! Histories that are written by hand: the test of the test, and the faults that random histories found.
 
+use quorate_bed::StoreKind;
+
 use super::faults::{Failure, Fault, Requests, Trigger};
 use super::find_program;
 use super::fixtures::Fixtures;
@@ -11,7 +13,6 @@ use super::steps::{
     Action, BUILDERS, Build, Checker, Content, History, PLATFORMS, PolicyEdit, PromoteOption, Promotion,
     PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
-use quorate_bed::StoreKind;
 
 fn build_of(commit: u64, git_ref: &str, content: Content) -> Build {
     Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content, has_optional_platforms: false }

@@ -1,6 +1,6 @@
 //! The `CacheEntry` objects in which the webhook keeps votes and trusted roots.
 //!
-//! A stand-in replaces the Kubernetes API. `tests/peers/vote_store.rs` uses a real API server.
+//! A stand-in replaces the Kubernetes API. `tests/peers/admission/vote_store.rs` uses a real API server.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-// Every public item that the library had at the release, by each of its paths; `paths.py` wrote it there. It
+// Every public item that the library had at the release, by each of its paths. It
 // compiles as long as all of them are there, take what they took, and give what they gave.
 
 #![allow(mismatched_lifetime_syntaxes, unused_imports, unused_variables, non_snake_case, clippy::all, clippy::pedantic, reason = "nothing here is run")]

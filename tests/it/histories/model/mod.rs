@@ -9,15 +9,14 @@ mod tags;
 
 use std::collections::BTreeSet;
 
+pub use holder::Holder;
+pub use image::{Completeness, Image};
 use quorate_bed::{Store, StoredRepository};
+pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote};
+pub use tags::{Fit, Position, TagKind, TagRules};
 
 use super::git::{Commit, Version};
 use super::steps::{RepositoryRole, Setup};
-
-pub use holder::Holder;
-pub use image::{Completeness, Image};
-pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote};
-pub use tags::{Fit, Position, TagKind, TagRules};
 
 #[derive(Clone, PartialEq)]
 pub struct Policy {

@@ -120,7 +120,7 @@ impl Player<'_> {
     }
 
     /// An image that got a tag must no longer depend on its candidate tags. If no tag moves, `promote` only writes to a
-    /// registry that it recognises as Gitea: `tests/peers/forge.rs` checks that.
+    /// registry that it recognises as Gitea: `tests/peers/jobs/forge.rs` checks that.
     fn remember_release(&mut self, before: &Model, request: &Request<'_>, outcome: &Outcome) {
         let Some(release) = request.find_release(before) else { return };
         let place = request.promotion.target;

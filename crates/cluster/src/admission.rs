@@ -1,0 +1,44 @@
+//! Combines the exemptions of a cluster with the verdict of the policy. The webhook, nodes and `audit` all decide here.
+
+use jiff::Timestamp;
+use quorate_types::oci::{Digest, Repository};
+use quorate_verify::policy::{Policy, Verdict};
+
+use crate::answer::AdmissionDecision;
+use crate::file::{ClusterSettings, ImageCoverage, find_image_coverage};
+
+/// The rules of a cluster for the images of one repository.
+#[derive(Clone, Copy)]
+pub struct RepositoryAdmission<'a> {
+    pub policy: &'a Policy,
+    pub cluster: Option<&'a ClusterSettings>,
+    pub repository: &'a Repository,
+    pub now: Timestamp,
+}
+
+impl RepositoryAdmission<'_> {
+    /// The decision and its reason, if they do not depend on votes. `digest` is `None` if only a tag is known.
+    pub fn decide_without_votes(&self, digest: Option<Digest>) -> Option<(AdmissionDecision, String)> {
+        match find_image_coverage(self.policy, self.cluster, self.repository, digest, self.now) {
+            ImageCoverage::Judged => None,
+            ImageCoverage::Exempt(exemption) => {
+                Some((AdmissionDecision::Exempt(exemption.digest), exemption.reason.clone()))
+            }
+            ImageCoverage::Uncovered => {
+                let reason = "neither the policy nor an exemption of the cluster matches it";
+                Some((AdmissionDecision::Uncovered, reason.to_owned()))
+            }
+        }
+    }
+
+    /// The decision about a judged image, and its reason. `description` is the reason if the verdict decides.
+    pub fn decide_by_verdict(&self, verdict: &Verdict, description: String) -> (AdmissionDecision, String) {
+        if verdict.approval().is_some() {
+            return (AdmissionDecision::Met(verdict.digest), description);
+        }
+
+        // The digest behind a tag is known only now, and may have an exemption.
+        self.decide_without_votes(Some(verdict.digest))
+            .unwrap_or((AdmissionDecision::Refused(verdict.digest), description))
+    }
+}

@@ -1,0 +1,52 @@
+//! Kubernetes objects, their images, and the settings of a cluster.
+//!
+//! ```text
+//! bytes ─ document ─ object      workloads and their images
+//!                       │
+//!         name ─────────┘        image names, expanded as the kubelet does
+//!
+//!         file                   `cluster.toml`: modes and exemptions
+//!         admission, answer      the decision about an image
+//!         pin                    writes approved digests into manifests
+//!         review                 requests of the API server, and responses
+//!         provider               requests of Gatekeeper, and responses
+//!         kept                   cached votes, for registry outages
+//!         kubeconfig             logins for the API server
+//!         listed_pod             Pods from the API server, and Events about them
+//!         install, yaml          the objects that install the webhook
+//!         yaml_reader            YAML for `document`, as `kubectl` reads it
+//!         json_with_comments     settings of other tools, which are not Kubernetes objects
+//!         containerd             whether a node calls image verifiers
+//! ```
+//!
+//! Images get the same verdict as in `verify`.
+//!
+//! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
+
+#![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
+
+mod admission;
+pub mod answer;
+pub mod containerd;
+mod document;
+pub mod file;
+pub mod install;
+mod json_with_comments;
+pub mod kept;
+pub mod kubeconfig;
+pub mod listed_pod;
+pub mod name;
+pub mod object;
+pub mod pin;
+pub mod provider;
+mod released;
+pub mod review;
+pub mod yaml;
+mod yaml_reader;
+
+pub use admission::RepositoryAdmission;
+pub use answer::AdmissionDecision;
+pub use document::DocumentError;
+pub use file::{ClusterSettings, EnforcementMode, Exemption, ImageCoverage, find_image_coverage};
+pub use name::ImagePull;
+pub use object::{ImageRole, ImageUse, KubernetesObjectError, KubernetesObjects, RunningImageId, Workload};

@@ -1,0 +1,614 @@
+//! Requests of the API server (`AdmissionReview`, `admission.k8s.io/v1`) and their responses.
+
+use std::collections::HashSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_types::oci::Digest;
+use quorate_types::text::{to_printable_line, truncate_explanation};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::document::DocumentNode;
+use crate::object::parse_workload;
+use crate::{AdmissionDecision, EnforcementMode, ImageUse, Workload};
+
+/// The API version and kind of requests and responses.
+const API_VERSION_AND_KIND: (&str, &str) = ("admission.k8s.io/v1", "AdmissionReview");
+/// The maximum length of a warning, in characters. The API server may truncate longer warnings.
+const MAX_WARNING_CHARS: usize = 250;
+/// The maximum number of images with a warning. It keeps the total length below the limit of the API server.
+const MAX_WARNINGS: usize = 12;
+
+/// An admission request of the API server.
+#[derive(Debug)]
+pub struct AdmissionRequest {
+    /// The ID of the request, which the response repeats.
+    pub uid: String,
+    /// The namespace of the object.
+    pub namespace: String,
+    /// The images to check.
+    pub subject: AdmissionSubject,
+    /// What happens if the object is admitted.
+    pub effect: AdmissionEffect,
+}
+
+/// What happens if an object is admitted. It decides which of its images the mode `enforce` refuses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AdmissionEffect {
+    /// A node starts the images.
+    StartsContainers,
+    /// A controller creates Pods from the template, and may delete running Pods first.
+    CreatesPods {
+        /// The images of the previous template, as they are written.
+        old_images: HashSet<String>,
+    },
+    /// Nothing starts or stops: the object is scaled to zero, or is the mirror of a static Pod.
+    Harmless,
+}
+
+impl AdmissionEffect {
+    /// This effect for a webhook that refuses only Pods.
+    #[must_use]
+    pub fn restrict_to_pods(self) -> Self {
+        if self == Self::StartsContainers { self } else { Self::Harmless }
+    }
+
+    /// Whether the mode `enforce` refuses the object because of an image that may not run.
+    fn is_refused_for(&self, DecidedImage { one: image_use, answer, .. }: &DecidedImage<'_>) -> bool {
+        match self {
+            Self::StartsContainers => true,
+            Self::CreatesPods { old_images } => {
+                // Another webhook may replace such an image in the Pod, as Istio does with `auto`.
+                let may_be_placeholder = *answer == AdmissionDecision::Uncovered || image_use.image.is_err();
+                !may_be_placeholder && !old_images.contains(&image_use.written)
+            }
+            Self::Harmless => false,
+        }
+    }
+}
+
+/// The images to check for an admission request.
+#[derive(Debug)]
+pub enum AdmissionSubject {
+    /// No check is needed, for this reason.
+    Nothing(&'static str),
+    /// The images that the object would start.
+    Images(Workload),
+}
+
+/// Why an admission request is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum AdmissionReviewError {
+    /// Not the JSON of a review.
+    #[error("this is not an AdmissionReview: {0}")]
+    Malformed(#[from] serde_json::Error),
+    /// Another kind or version.
+    #[error("`{0}` is not supported: `admissionReviewVersions` must name `v1`")]
+    Version(String),
+    /// The review has no `request`.
+    #[error("the review has no `request`")]
+    Empty,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RawAdmissionReview<R> {
+    #[serde(default)]
+    api_version: String,
+    #[serde(default)]
+    kind: String,
+    request: Option<R>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RawAdmissionRequest {
+    uid: String,
+    operation: String,
+    #[serde(default)]
+    namespace: String,
+    #[serde(default)]
+    object: DocumentNode,
+    #[serde(default)]
+    old_object: DocumentNode,
+    #[serde(default)]
+    user_info: RawUserInfo,
+}
+
+#[derive(Deserialize, Default)]
+struct RawUserInfo {
+    #[serde(default)]
+    username: String,
+}
+
+/// A request with its whole object. Only few requests need more than [`DocumentNode`] has.
+#[derive(Deserialize)]
+struct RawRequestWithObject {
+    object: Value,
+}
+
+impl AdmissionRequest {
+    /// Parses an admission request.
+    ///
+    /// # Errors
+    /// See [`AdmissionReviewError`].
+    pub fn parse(bytes: &[u8]) -> Result<Self, AdmissionReviewError> {
+        let RawAdmissionReview { api_version, kind, request } = serde_json::from_slice(bytes)?;
+        if (api_version.as_str(), kind.as_str()) != API_VERSION_AND_KIND {
+            return Err(AdmissionReviewError::Version(truncate_explanation(to_printable_line(&format!(
+                "{api_version} {kind}"
+            )))));
+        }
+        let request: RawAdmissionRequest = request.ok_or(AdmissionReviewError::Empty)?;
+        let subject = match request.operation.as_str() {
+            "CREATE" => select_images_to_check(&request.object, None),
+            "UPDATE" => select_images_to_check(&request.object, Some(&request.old_object)),
+            _ => AdmissionSubject::Nothing("the operation starts no container"),
+        };
+        let effect = match &subject {
+            AdmissionSubject::Nothing(_) => AdmissionEffect::Harmless,
+            AdmissionSubject::Images(workload) => determine_effect(&workload.kind, &request, bytes),
+        };
+        Ok(Self { uid: request.uid, namespace: request.namespace, subject, effect })
+    }
+}
+
+/// The effect of a request about an object of this `kind`. `review` is the whole text of the request.
+fn determine_effect(kind: &str, request: &RawAdmissionRequest, review: &[u8]) -> AdmissionEffect {
+    let read_object = || {
+        let review = serde_json::from_slice::<RawAdmissionReview<RawRequestWithObject>>(review).ok();
+        review.and_then(|review| review.request).map(|request| request.object).unwrap_or_default()
+    };
+    if kind == "Pod" {
+        let node = request.user_info.username.strip_prefix("system:node:");
+        let is_mirror = node.is_some_and(|node| is_mirror_pod(&read_object(), node));
+        return if is_mirror { AdmissionEffect::Harmless } else { AdmissionEffect::StartsContainers };
+    }
+    if read_object().pointer("/spec/replicas").is_some_and(|replicas| replicas == 0) {
+        return AdmissionEffect::Harmless;
+    }
+    let old_uses = workload_from_object(&request.old_object).into_iter().flat_map(|old| old.uses);
+    AdmissionEffect::CreatesPods { old_images: old_uses.map(|image_use| image_use.written).collect() }
+}
+
+/// Whether a Pod only shows a static Pod of `node` in the API. No kubelet starts a Pod with this annotation.
+fn is_mirror_pod(pod: &Value, node: &str) -> bool {
+    pod.pointer("/metadata/annotations/kubernetes.io~1config.mirror").is_some_and(Value::is_string)
+        && pod.pointer("/spec/nodeName").is_some_and(|name| name == node)
+}
+
+fn workload_from_object(object: &DocumentNode) -> Option<Workload> {
+    parse_workload(object.get("kind").as_text().unwrap_or_default(), object)
+}
+
+fn select_images_to_check(object: &DocumentNode, old: Option<&DocumentNode>) -> AdmissionSubject {
+    // Only for updates: a client can set `deletionTimestamp` in a new object.
+    if old.is_some() && !matches!(object.get_path(&["metadata", "deletionTimestamp"]), DocumentNode::Null) {
+        return AdmissionSubject::Nothing("the object is being deleted");
+    }
+    let Some(mut workload) = workload_from_object(object) else {
+        return AdmissionSubject::Nothing("the object uses no image");
+    };
+    let old_workload = old.and_then(workload_from_object);
+    let old_uses = old_workload.iter().flat_map(|old_uses| &old_uses.uses);
+    let old_uses: HashSet<_> = old_uses
+        .map(|image_use| (image_use.role, image_use.name.as_str(), image_use.written.as_str()))
+        .collect();
+    let is_new = |image_use: &ImageUse| {
+        !old_uses.contains(&(image_use.role, image_use.name.as_str(), image_use.written.as_str()))
+    };
+    if !workload.uses.iter().any(is_new) {
+        return AdmissionSubject::Nothing("no image changes");
+    }
+    if workload.kind == "Pod" {
+        // Unchanged containers already run, so their current verdict must not block the update.
+        workload.uses.retain(is_new);
+    }
+    AdmissionSubject::Images(workload)
+}
+
+/// The decision about one image of an object.
+#[derive(Debug)]
+pub struct DecidedImage<'a> {
+    /// The image.
+    pub one: &'a ImageUse,
+    /// Whether the image may run.
+    pub answer: AdmissionDecision,
+    /// The reason, in one line.
+    pub why: String,
+    /// Whether the decision used cached votes because the registry is down.
+    pub late: bool,
+}
+
+/// The response to an admission request.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct AdmissionResponse {
+    /// Why the object is refused; `None` if it is admitted.
+    pub refused: Option<String>,
+    /// Warnings for the client.
+    pub warnings: Vec<String>,
+    /// Annotations for the audit log.
+    pub annotations: Vec<(&'static str, String)>,
+    /// The images to replace, each as a JSON pointer and the new name.
+    pub patches: Vec<(String, String)>,
+}
+
+impl AdmissionResponse {
+    /// Admits the object, and records the reason in the audit log.
+    pub fn admit_with_reason(reason: &str) -> Self {
+        Self { annotations: vec![("passed", reason.to_owned())], ..Self::default() }
+    }
+
+    /// The response of the validating webhook.
+    #[doc(hidden)]
+    pub fn for_validation(
+        mode: EnforcementMode,
+        effect: &AdmissionEffect,
+        policy_digest: Digest,
+        decisions: &[DecidedImage<'_>],
+    ) -> Self {
+        let is_pod = *effect == AdmissionEffect::StartsContainers;
+        let problems: Vec<String> =
+            decisions.iter().filter_map(|decided| describe_problem(decided, is_pod)).collect();
+        let most_severe = decisions.iter().max_by_key(|decided| decided.answer.severity());
+        let answer = most_severe.map_or("met", |decided| decided.answer.as_str()).to_owned();
+        let mut annotations = vec![("answer", answer), ("policy", policy_digest.to_string())];
+        if !problems.is_empty() {
+            annotations.push(("detail", truncate_explanation(problems.join("; "))));
+        }
+        let refused =
+            (mode == EnforcementMode::Enforce).then(|| describe_refusal(effect, decisions)).flatten();
+        let warns = refused.is_none() && mode != EnforcementMode::Audit;
+        let outage_warnings = decisions.iter().filter(|decided| decided.late).map(|decided| {
+            to_printable_line(&format!(
+                "{}: its registry does not answer: cached votes were used",
+                decided.one.written
+            ))
+        });
+        let warnings = if warns {
+            limit_warnings(&problems.into_iter().chain(outage_warnings).collect::<Vec<_>>())
+        } else {
+            Vec::new()
+        };
+        Self { refused, warnings, annotations, patches: Vec::new() }
+    }
+
+    /// The response of the mutating webhook, which pins the images of a Pod to the checked digests.
+    pub fn for_mutation(decisions: &[DecidedImage<'_>]) -> Self {
+        let to_patch = |decided: &DecidedImage<'_>| match decided.answer {
+            AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))
+                if decided.one.is_named_by_tag() =>
+            {
+                Some((decided.one.json_pointer(), format!("{}@{digest}", decided.one.written)))
+            }
+            _ => None,
+        };
+        Self { patches: decisions.iter().filter_map(to_patch).collect(), ..Self::default() }
+    }
+
+    /// The `AdmissionReview` that responds to the request `uid`.
+    pub fn to_review_json(&self, uid: &str) -> Value {
+        let mut response = json!({ "uid": uid, "allowed": self.refused.is_none() });
+        if let Some(message) = &self.refused {
+            response["status"] = json!({ "code": 403, "reason": "Forbidden", "message": message });
+        }
+        if !self.warnings.is_empty() {
+            response["warnings"] = json!(self.warnings);
+        }
+        if !self.annotations.is_empty() {
+            let fields =
+                self.annotations.iter().map(|(key, value)| ((*key).to_owned(), value.as_str().into()));
+            response["auditAnnotations"] = Value::Object(fields.collect());
+        }
+        if !self.patches.is_empty() {
+            let to_operation = |(pointer, image): &(String, String)| json!({ "op": "replace", "path": pointer, "value": image });
+            let patch = Value::Array(self.patches.iter().map(to_operation).collect());
+            response["patchType"] = "JSONPatch".into();
+            response["patch"] = STANDARD.encode(patch.to_string()).into();
+        }
+        json!({ "apiVersion": API_VERSION_AND_KIND.0, "kind": API_VERSION_AND_KIND.1, "response": response })
+    }
+}
+
+/// Why the mode `enforce` refuses an object, with the next step. `None` if it admits the object.
+fn describe_refusal(effect: &AdmissionEffect, decisions: &[DecidedImage<'_>]) -> Option<String> {
+    let is_pod = *effect == AdmissionEffect::StartsContainers;
+    let refused = decisions.iter().filter(|decided| effect.is_refused_for(decided));
+    let (refused, lines): (Vec<_>, Vec<_>) =
+        refused.filter_map(|decided| Some((decided, describe_problem(decided, is_pod)?))).unzip();
+    let most_severe = refused.into_iter().max_by_key(|decided| decided.answer.severity())?;
+    // An approved image still has its tag if the mutating webhook ran out of time.
+    let hint = most_severe.answer.hint_text(&most_severe.one.written);
+    let hint = hint.as_deref().unwrap_or("try again, or name the digest");
+    Some(truncate_explanation(format!("{}\nnext: {hint}", lines.join("\n"))))
+}
+
+/// Why an image may not run, in one line.
+fn describe_problem(
+    DecidedImage { one: image_use, answer, why, .. }: &DecidedImage<'_>,
+    is_pod: bool,
+) -> Option<String> {
+    let name = if image_use.written.is_empty() {
+        format!("container {}", image_use.name)
+    } else {
+        image_use.written.clone()
+    };
+    let reason = match answer {
+        // The kubelet resolves the tag again later, and may get another image.
+        AdmissionDecision::Met(_) if is_pod && image_use.is_named_by_tag() => {
+            "the image is approved, but its tag can move before it is pulled: name the digest"
+        }
+        AdmissionDecision::Exempt(Some(_)) if is_pod && image_use.is_named_by_tag() => {
+            "only this digest is exempt, and its tag can move: name the digest"
+        }
+        AdmissionDecision::Met(_) | AdmissionDecision::Exempt(_) => return None,
+        _ => why,
+    };
+    Some(to_printable_line(&format!("{name}: {reason}")))
+}
+
+/// Limits the number and the length of warnings.
+fn limit_warnings(problems: &[String]) -> Vec<String> {
+    let truncate = |line: &String| match line.char_indices().nth(MAX_WARNING_CHARS) {
+        Some((end, _)) => format!("{}…", line.get(..end).unwrap_or_default()),
+        None => line.clone(),
+    };
+    let mut warnings: Vec<String> = problems.iter().take(MAX_WARNINGS).map(truncate).collect();
+    if problems.len() > MAX_WARNINGS {
+        warnings.push(format!("and {} more images", problems.len() - MAX_WARNINGS));
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::error::ErrorKind;
+
+    use super::*;
+    use crate::ImageRole;
+
+    const POD_EFFECT: &AdmissionEffect = &AdmissionEffect::StartsContainers;
+
+    fn review_json(operation: &str, object: &Value, old: &Value) -> Vec<u8> {
+        json!({
+            "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
+            "request": {
+                "uid": "u1", "operation": operation, "namespace": "shop", "dryRun": false,
+                "kind": { "group": "", "version": "v1", "kind": "Pod" },
+                "object": object, "oldObject": old, "options": null,
+            },
+        })
+        .to_string()
+        .into_bytes()
+    }
+
+    fn pod_json(containers: &[(&str, &str)]) -> Value {
+        let containers = containers.iter().map(|(name, image)| json!({ "name": name, "image": image }));
+        json!({ "apiVersion": "v1", "kind": "Pod", "spec": { "containers": containers.collect::<Vec<_>>() } })
+    }
+
+    fn images_to_check(operation: &str, object: &Value, old: &Value) -> Result<Vec<String>, &'static str> {
+        match AdmissionRequest::parse(&review_json(operation, object, old)).unwrap().subject {
+            AdmissionSubject::Nothing(why) => Err(why),
+            AdmissionSubject::Images(workload) => {
+                Ok(workload.uses.into_iter().map(|image_use| image_use.written).collect())
+            }
+        }
+    }
+
+    #[test]
+    fn only_images_that_would_start_are_checked() {
+        let (one, two) = (pod_json(&[("a", "app:1")]), pod_json(&[("a", "app:1"), ("b", "app:2")]));
+        assert_eq!(images_to_check("CREATE", &two, &Value::Null).unwrap(), ["app:1", "app:2"]);
+        assert_eq!(images_to_check("UPDATE", &two, &one).unwrap(), ["app:2"]);
+        assert_eq!(images_to_check("UPDATE", &two, &two), Err("no image changes"));
+        assert_eq!(images_to_check("DELETE", &Value::Null, &two), Err("the operation starts no container"));
+        let mut ending = two.clone();
+        ending["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
+        assert_eq!(images_to_check("UPDATE", &ending, &one), Err("the object is being deleted"));
+        assert_eq!(
+            images_to_check("CREATE", &json!({ "kind": "Scale" }), &Value::Null),
+            Err("the object uses no image")
+        );
+        // A container that was added to a running Pod.
+        let mut debugged = one.clone();
+        debugged["spec"]["ephemeralContainers"] = json!([{ "name": "debug", "image": "busybox" }]);
+        assert_eq!(images_to_check("UPDATE", &debugged, &one).unwrap(), ["busybox"]);
+        // A changed Pod template restarts all containers.
+        let deployment = |pod: &Value| json!({ "apiVersion": "apps/v1", "kind": "Deployment", "spec": { "template": { "spec": pod["spec"] } } });
+        assert_eq!(
+            images_to_check("UPDATE", &deployment(&two), &deployment(&one)).unwrap(),
+            ["app:1", "app:2"]
+        );
+    }
+
+    /// The refusal of the mode `enforce`, and the number of warnings. The name of each image selects its answer.
+    fn validate_enforcing(review: &[u8]) -> (Option<String>, usize) {
+        let AdmissionRequest { subject, effect, .. } = AdmissionRequest::parse(review).unwrap();
+        let AdmissionSubject::Images(workload) = subject else { return (None, 0) };
+        let digest = Digest::of(b"");
+        let answer = |image: &str| match image.split(':').next() {
+            Some("good") => AdmissionDecision::Met(digest),
+            Some("bad") => AdmissionDecision::Refused(digest),
+            Some("down") => AdmissionDecision::Undecided(ErrorKind::Undecided),
+            Some("auto") => AdmissionDecision::Uncovered,
+            _ => AdmissionDecision::Undecided(ErrorKind::Request),
+        };
+        let all = workload.uses.iter().map(|one| DecidedImage {
+            one,
+            answer: answer(&one.written),
+            why: "why".to_owned(),
+            late: false,
+        });
+        let all: Vec<_> = all.collect();
+        let response = AdmissionResponse::for_validation(EnforcementMode::Enforce, &effect, digest, &all);
+        (response.refused, response.warnings.len())
+    }
+
+    fn stateful_set(replicas: u32, containers: &[(&str, &str)]) -> Value {
+        let spec = json!({ "replicas": replicas, "template": { "spec": pod_json(containers)["spec"] } });
+        json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": spec })
+    }
+
+    #[test]
+    fn a_template_is_refused_for_a_new_image_with_a_rule() {
+        let old = stateful_set(1, &[("a", "good:1"), ("b", "bad:1")]);
+        let update = |replicas, containers: &[(&str, &str)]| {
+            validate_enforcing(&review_json("UPDATE", &stateful_set(replicas, containers), &old))
+        };
+        let refusal = "bad:2: why\nnext: `quorate verify bad:2` shows the votes".to_owned();
+        assert_eq!(update(1, &[("a", "bad:2"), ("b", "bad:1"), ("c", "auto")]), (Some(refusal.clone()), 0));
+        assert!(update(1, &[("a", "down:2")]).0.is_some());
+        assert!(update(1, &[("a", "misspelled:2")]).0.is_some());
+        let created = review_json("CREATE", &stateful_set(1, &[("a", "bad:2")]), &Value::Null);
+        assert_eq!(validate_enforcing(&created).0, Some(refusal));
+
+        assert_eq!(update(1, &[("a", "good:2")]), (None, 0));
+        assert_eq!(update(3, &[("a", "good:1"), ("b", "bad:1")]), (None, 0));
+        assert_eq!(update(1, &[("a", "good:2"), ("renamed", "bad:1")]), (None, 1));
+        assert_eq!(update(0, &[("a", "bad:2")]), (None, 1));
+        assert_eq!(update(1, &[("a", "auto"), ("b", " "), ("c", "${IMAGE}")]), (None, 3));
+    }
+
+    #[test]
+    fn only_a_node_can_create_the_mirror_of_a_refused_static_pod() {
+        let create = |user: &str, annotations: Value| {
+            let mut object = pod_json(&[("a", "bad:1")]);
+            object["metadata"] = json!({ "annotations": annotations });
+            object["spec"]["nodeName"] = "one".into();
+            let mut review: Value =
+                serde_json::from_slice(&review_json("CREATE", &object, &Value::Null)).unwrap();
+            review["request"]["userInfo"] = json!({ "username": user });
+            review.to_string().into_bytes()
+        };
+        let mirror = || json!({ "kubernetes.io/config.mirror": "5f1c" });
+        let of_node = create("system:node:one", mirror());
+        assert_eq!(validate_enforcing(&of_node), (None, 1));
+        for other in [
+            create("admin", mirror()),
+            create("system:node:two", mirror()),
+            create("system:node:one", json!({})),
+        ] {
+            assert!(validate_enforcing(&other).0.is_some());
+        }
+    }
+
+    #[test]
+    fn invalid_requests_are_errors() {
+        let error_for = |text: &str| AdmissionRequest::parse(text.as_bytes()).unwrap_err().to_string();
+        assert!(error_for("{").starts_with("this is not an AdmissionReview"));
+        assert!(error_for("{}").contains("`v1`"));
+        assert!(
+            error_for(r#"{"apiVersion":"admission.k8s.io/v1beta1","kind":"AdmissionReview"}"#)
+                .contains("v1beta1")
+        );
+        assert!(
+            error_for(r#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview"}"#)
+                .contains("no `request`")
+        );
+    }
+
+    #[test]
+    fn the_response_depends_on_the_mode() {
+        let digest = Digest::of(b"");
+        let object = pod_json(&[("a", "app:1"), ("b", &format!("app@{digest}")), ("c", "old:1")]);
+        let AdmissionSubject::Images(workload) =
+            AdmissionRequest::parse(&review_json("CREATE", &object, &Value::Null)).unwrap().subject
+        else {
+            panic!("it has images")
+        };
+        let answers = [
+            AdmissionDecision::Met(digest),
+            AdmissionDecision::Met(digest),
+            AdmissionDecision::Refused(digest),
+        ];
+        let answered = |count: usize| -> Vec<DecidedImage<'_>> {
+            let pairs = workload.uses.iter().zip(answers).take(count);
+            pairs
+                .map(|(one, answer)| DecidedImage { one, answer, why: "because\nof".to_owned(), late: false })
+                .collect()
+        };
+        let validate = |mode, effect: &AdmissionEffect, count| {
+            AdmissionResponse::for_validation(mode, effect, digest, &answered(count))
+        };
+        let refused = validate(EnforcementMode::Enforce, POD_EFFECT, 3);
+        let message = refused.refused.as_deref().unwrap();
+        assert!(message.starts_with("app:1: the image is approved, but its tag can move"), "{message}");
+        assert!(
+            message.ends_with("\nold:1: because of\nnext: `quorate verify old:1` shows the votes"),
+            "{message}"
+        );
+        assert_eq!(refused.to_review_json("u1")["response"]["allowed"], false);
+        assert_eq!(refused.to_review_json("u1")["response"]["status"]["message"], message);
+        for (mode, effect, warnings) in [
+            (EnforcementMode::Warn, POD_EFFECT, 2),
+            (EnforcementMode::Enforce, &AdmissionEffect::Harmless, 1),
+            (EnforcementMode::Audit, POD_EFFECT, 0),
+        ] {
+            let passed = validate(mode, effect, 3);
+            assert_eq!(
+                (passed.refused.as_ref(), passed.warnings.len()),
+                (None, warnings),
+                "{mode:?} {effect:?}"
+            );
+            assert!(passed.annotations.contains(&("answer", "refused".to_owned())));
+            assert!(passed.warnings.iter().all(|line| !line.contains('\n')));
+        }
+        let patched = AdmissionResponse::for_mutation(&answered(3)).to_review_json("u1");
+        let patch = STANDARD.decode(patched["response"]["patch"].as_str().unwrap()).unwrap();
+        let expected = json!([{ "op": "replace", "path": "/spec/containers/0/image", "value": format!("app:1@{digest}") }]);
+        assert_eq!(serde_json::from_slice::<Value>(&patch).unwrap(), expected);
+        assert!(
+            AdmissionResponse::for_mutation(&answered(3)[1..]).to_review_json("u1")["response"]
+                .get("patch")
+                .is_none()
+        );
+        // An exemption for one digest does not cover the tag, which can move.
+        let exempt = |digest| {
+            [DecidedImage {
+                one: &workload.uses[0],
+                answer: AdmissionDecision::Exempt(digest),
+                why: String::new(),
+                late: false,
+            }]
+        };
+        let refused = |digest| {
+            AdmissionResponse::for_validation(
+                EnforcementMode::Enforce,
+                POD_EFFECT,
+                Digest::of(b""),
+                &exempt(digest),
+            )
+            .refused
+        };
+        assert!(refused(Some(digest)).unwrap().contains("only this digest is exempt"));
+        assert_eq!(refused(None), None);
+        assert_eq!(AdmissionResponse::for_mutation(&exempt(Some(digest))).patches.len(), 1);
+    }
+
+    #[test]
+    fn a_hundred_images_make_a_few_warnings() {
+        let names: Vec<String> = (0..100).map(|number| format!("{}:{number}", "a".repeat(300))).collect();
+        let object = pod_json(&names.iter().map(|name| ("a", name.as_str())).collect::<Vec<_>>());
+        let workload =
+            parse_workload("Pod", &serde_json::from_value::<DocumentNode>(object).unwrap()).unwrap();
+        let answer = AdmissionDecision::Undecided(ErrorKind::Undecided);
+        let all: Vec<_> = workload
+            .uses
+            .iter()
+            .map(|one| DecidedImage { one, answer, why: String::new(), late: false })
+            .collect();
+        let warnings =
+            AdmissionResponse::for_validation(EnforcementMode::Warn, POD_EFFECT, Digest::of(b""), &all)
+                .warnings;
+        assert_eq!((warnings.len(), warnings.last().map(String::as_str)), (13, Some("and 88 more images")));
+        assert!(warnings.iter().map(String::len).sum::<usize>() < 4_096);
+        let refused =
+            AdmissionResponse::for_validation(EnforcementMode::Enforce, POD_EFFECT, Digest::of(b""), &all)
+                .refused
+                .unwrap();
+        assert!(refused.len() < 4_096);
+        assert_eq!(workload.uses[3].role, ImageRole::Container);
+    }
+}

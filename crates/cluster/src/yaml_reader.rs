@@ -1,0 +1,473 @@
+//! Reads YAML documents, and refuses those that `kubectl` would read as other objects.
+//!
+//! The parser follows YAML 1.2. `kubectl` follows YAML 1.1, with rules of its own for documents and merges.
+
+use std::collections::HashMap;
+use std::iter::Peekable;
+use std::rc::Rc;
+use std::str::MatchIndices;
+
+use granit_parser::{Event, Options, Parser, ScalarStyle, Span, StructureStyle, Tag, options};
+
+use crate::document::{DocumentError, DocumentNode, MapEntries, ScalarNode, contains_key, is_parsed_key};
+
+/// The deepest nesting that is read.
+const MAX_DEPTH: usize = 100;
+
+/// Characters that end a line in YAML 1.1 only.
+const YAML_1_1_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
+
+/// The documents in a text, with the place of each scalar.
+///
+/// # Errors
+/// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
+pub(super) fn parse_yaml_documents(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
+    parse_yaml_with_keys(text, is_parsed_key)
+}
+
+/// Like [`parse_yaml_documents`], with the values of the keys that `keeps_key` selects.
+pub(super) fn parse_yaml_with_keys(
+    text: &str,
+    keeps_key: fn(&str) -> bool,
+) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
+    let start = text.trim_start_matches('\u{feff}');
+    let object = start.trim_start();
+    if object.starts_with('{') && !start.trim_end_matches(object).is_ascii() {
+        let why = "line 1: `kubectl` skips the invisible characters before `{`, but other tools do not: delete them";
+        return Err(DocumentError(why.to_owned()));
+    }
+    let mut reader = YamlDocumentReader {
+        text,
+        keeps_key,
+        yaml_1_1_breaks: text.match_indices(YAML_1_1_LINE_BREAKS).peekable(),
+        line: 0,
+        open_collections: Vec::new(),
+        anchors: HashMap::new(),
+        ambiguity: None,
+        documents: Vec::new(),
+    };
+    let options: Options = options! { emit_comments: false, emit_anchor_events: true };
+    for event in Parser::new_from_str_with_options(text, options) {
+        let (event, span) = event.map_err(|error| {
+            // An old line break explains the error better than what the parser found behind it.
+            let before = reader.check_line_breaks(error.marker().byte_offset().map_or(0, |at| at + 1));
+            before.err().unwrap_or_else(|| DocumentError(error.to_string()))
+        })?;
+        reader.handle_event(event, &span)?;
+    }
+    reader.check_line_breaks(text.len())?;
+    Ok(reader.documents)
+}
+
+/// A list or an object that is being read.
+struct OpenCollection {
+    anchor: usize,
+    /// Whether it is written in brackets.
+    is_flow: bool,
+    /// Whether it is read, or only passed.
+    is_needed: bool,
+    content: CollectionContent,
+}
+
+enum CollectionContent {
+    List(Vec<Rc<DocumentNode>>),
+    Map { entries: MapEntries, merged: MapEntries, expected: ExpectedMapItem },
+}
+
+/// What comes next in an object.
+enum ExpectedMapItem {
+    Key,
+    /// The value of a key that is needed.
+    Value(String),
+    /// The value of a key that is not.
+    SkippedValue,
+    /// The objects that `<<` merges.
+    MergeValue,
+}
+
+struct YamlDocumentReader<'a> {
+    text: &'a str,
+    keeps_key: fn(&str) -> bool,
+    yaml_1_1_breaks: Peekable<MatchIndices<'a, [char; 3]>>,
+    line: usize,
+    open_collections: Vec<OpenCollection>,
+    anchors: HashMap<usize, Rc<DocumentNode>>,
+    /// Why this document is refused if it is an object of Kubernetes.
+    ambiguity: Option<DocumentError>,
+    documents: Vec<Rc<DocumentNode>>,
+}
+
+impl YamlDocumentReader<'_> {
+    fn handle_event(&mut self, event: Event<'_>, span: &Span) -> Result<(), DocumentError> {
+        self.line = span.start.line();
+        match event {
+            Event::DocumentStart { .. } => {
+                self.anchors.clear();
+                self.check_document_start(span)?;
+            }
+            Event::Scalar { value, style, anchor_id, tag, .. } => {
+                let is_needed = self.is_next_node_needed(anchor_id);
+                self.check_scalar(&value, style, span, is_needed)?;
+                if is_needed {
+                    self.check_tag(tag.as_deref())?;
+                }
+                let is_plain = matches!(style, ScalarStyle::Plain { .. });
+                if is_needed && is_plain && tag.is_none() && value == "<<" && self.try_begin_merge() {
+                    return Ok(());
+                }
+                let is_null = is_plain && matches!(&*value, "" | "~" | "null" | "Null" | "NULL");
+                let node = if is_null || !is_needed {
+                    DocumentNode::Null
+                } else {
+                    let at = span.byte_range().filter(|_| anchor_id == 0);
+                    DocumentNode::Scalar(ScalarNode { text: value.into_owned(), span: at })
+                };
+                self.add_node(Rc::new(node), anchor_id)?;
+            }
+            Event::Anchor { name, .. } => self.check_anchor_name(&name)?,
+            Event::Alias { anchor_id, .. } => {
+                self.check_anchor_name(span.slice(self.text).unwrap_or_default().trim_start_matches('*'))?;
+                let Some(node) = self.anchors.get(&anchor_id).cloned() else {
+                    return Err(self.error_at_line("an alias names an object that it is a part of"));
+                };
+                self.add_node(node, 0)?;
+            }
+            Event::SequenceStart { anchor_id, style, .. } => {
+                self.begin_collection(anchor_id, style, CollectionContent::List(Vec::new()))?;
+            }
+            Event::MappingStart { anchor_id, style, .. } => {
+                let map = CollectionContent::Map {
+                    entries: Vec::new(),
+                    merged: Vec::new(),
+                    expected: ExpectedMapItem::Key,
+                };
+                self.begin_collection(anchor_id, style, map)?;
+            }
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
+                if let Some(OpenCollection { anchor, content, .. }) = self.open_collections.pop() {
+                    let node = match content {
+                        CollectionContent::List(list) => DocumentNode::List(list),
+                        CollectionContent::Map { entries, merged, .. } => {
+                            DocumentNode::Map(add_missing_entries(entries, &merged))
+                        }
+                    };
+                    self.add_node(Rc::new(node), anchor)?;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn error_at_line(&self, reason: &str) -> DocumentError {
+        DocumentError(format!("line {}: {reason}", self.line))
+    }
+
+    /// Notes a reason to refuse this document. Files that are not for Kubernetes may have it.
+    fn record_ambiguity(&mut self, reason: &str) {
+        let error = self.error_at_line(reason);
+        self.ambiguity.get_or_insert(error);
+    }
+
+    /// Refuses an old line break before the byte `end`.
+    fn check_line_breaks(&mut self, end: usize) -> Result<(), DocumentError> {
+        let Some((at, found)) = self.yaml_1_1_breaks.next_if(|(at, _)| *at < end) else { return Ok(()) };
+        let line = self.text.get(..at).unwrap_or_default().matches('\n').count() + 1;
+        let code = found.chars().next().map_or(0, u32::from);
+        Err(DocumentError(format!(
+            "line {line}: `kubectl` begins a new line at the invisible character U+{code:04X}: delete it, or \
+             write it as `\\u{code:04x}` in double quotes"
+        )))
+    }
+
+    /// `kubectl` splits a text at lines that begin with `---`, and reads one document of each part.
+    fn check_document_start(&self, span: &Span) -> Result<(), DocumentError> {
+        let (before, after) = self.text.split_at(span.start.byte_offset().unwrap_or_default());
+        if self.documents.is_empty() || (before.ends_with('\n') && after.starts_with("---")) {
+            return Ok(());
+        }
+        Err(self.error_at_line("`kubectl` ignores this document: write a line `---` above it"))
+    }
+
+    fn check_scalar(
+        &mut self,
+        value: &str,
+        style: ScalarStyle,
+        span: &Span,
+        is_needed: bool,
+    ) -> Result<(), DocumentError> {
+        if matches!(style, ScalarStyle::SingleQuoted { .. } | ScalarStyle::DoubleQuoted { .. }) {
+            let at = span.byte_range().unwrap_or_default();
+            self.check_line_breaks(if is_needed { at.end } else { at.start })?;
+            while self.yaml_1_1_breaks.next_if(|(found, _)| *found < at.end).is_some() {}
+        }
+        let is_flow = self.open_collections.last().is_some_and(|open| open.is_flow);
+        if is_needed && is_flow && value.starts_with('?') && matches!(style, ScalarStyle::Plain { .. }) {
+            return Err(
+                self.error_at_line("`kubectl` reads `?` as the mark of a key: write the text in quotes")
+            );
+        }
+        Ok(())
+    }
+
+    /// For `kubectl`, a name ends at any other character, and text begins.
+    fn check_anchor_name(&self, name: &str) -> Result<(), DocumentError> {
+        if name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')) {
+            return Ok(());
+        }
+        Err(self.error_at_line(
+            "`kubectl` takes only letters, digits, `-` and `_` in the name of an anchor: rename it",
+        ))
+    }
+
+    /// `kubectl` decodes text with the tag `!!binary`, and `! "<<"` is a merge for it.
+    fn check_tag(&mut self, tag: Option<&Tag>) -> Result<(), DocumentError> {
+        if tag.is_none_or(|tag| tag.is_yaml_core_schema_tag("str")) {
+            return Ok(());
+        }
+        let why = "`kubectl` may read other text because of the tag (`!`): write the text without a tag";
+        if self.expects_key() {
+            return Err(self.error_at_line(why));
+        }
+        self.record_ambiguity(why);
+        Ok(())
+    }
+
+    fn expects_key(&self) -> bool {
+        matches!(
+            self.open_collections.last(),
+            Some(OpenCollection {
+                content: CollectionContent::Map { expected: ExpectedMapItem::Key, .. },
+                ..
+            })
+        )
+    }
+
+    /// Whether the next node is read. An alias can put one with an anchor anywhere.
+    fn is_next_node_needed(&self, anchor: usize) -> bool {
+        anchor != 0
+            || self.open_collections.last().is_none_or(|open| {
+                open.is_needed
+                    && !matches!(
+                        open.content,
+                        CollectionContent::Map { expected: ExpectedMapItem::SkippedValue, .. }
+                    )
+            })
+    }
+
+    /// Whether a plain `<<` is a key.
+    fn try_begin_merge(&mut self) -> bool {
+        match self.open_collections.last_mut() {
+            Some(OpenCollection {
+                content: CollectionContent::Map { expected: next @ ExpectedMapItem::Key, .. },
+                ..
+            }) => {
+                *next = ExpectedMapItem::MergeValue;
+                true
+            }
+            _ => false,
+        }
+    }
+
+    fn begin_collection(
+        &mut self,
+        anchor: usize,
+        style: StructureStyle,
+        content: CollectionContent,
+    ) -> Result<(), DocumentError> {
+        if self.open_collections.len() >= MAX_DEPTH {
+            return Err(self.error_at_line(&format!("it is nested deeper than {MAX_DEPTH} levels")));
+        }
+        let is_flow = matches!(style, StructureStyle::Flow);
+        self.open_collections.push(OpenCollection {
+            anchor,
+            is_flow,
+            is_needed: self.is_next_node_needed(anchor),
+            content,
+        });
+        Ok(())
+    }
+
+    /// Puts a complete node where it belongs.
+    fn add_node(&mut self, node: Rc<DocumentNode>, anchor: usize) -> Result<(), DocumentError> {
+        if anchor != 0 {
+            self.anchors.insert(anchor, node.clone());
+        }
+        let Some(open) = self.open_collections.last_mut() else { return self.end_document(node) };
+        let ambiguity = match &mut open.content {
+            CollectionContent::List(list) => {
+                list.push(node);
+                None
+            }
+            CollectionContent::Map { entries, merged, expected } => {
+                match std::mem::replace(expected, ExpectedMapItem::Key) {
+                    // `kubectl` reads a JSON object, and nothing behind it.
+                    ExpectedMapItem::Key
+                        if open.is_needed
+                            && matches!(*node, DocumentNode::Map(_) | DocumentNode::List(_)) =>
+                    {
+                        return Err(self
+                            .error_at_line("an object or a list cannot be a key: delete the `:` behind it"));
+                    }
+                    ExpectedMapItem::Key => {
+                        let key = node.as_text().filter(|key| open.is_needed && (self.keeps_key)(key));
+                        *expected = key.map_or(ExpectedMapItem::SkippedValue, |key| {
+                            ExpectedMapItem::Value(key.to_owned())
+                        });
+                        key.filter(|key| contains_key(entries, key))
+                            .map(|key| format!("the key `{key}` appears twice in one object: delete one"))
+                    }
+                    ExpectedMapItem::Value(key) => {
+                        entries.push((key, node));
+                        None
+                    }
+                    ExpectedMapItem::MergeValue => {
+                        let inherited = entries_to_merge(&node);
+                        let replaced = inherited
+                            .iter()
+                            .find(|(key, _)| contains_key(entries, key) || contains_key(merged, key));
+                        let doubt = replaced.map(|(key, _)| {
+                        format!(
+                            "for `kubectl`, but not for other tools, `<<` replaces the `{key}` above it: write `<<` \
+                             first in its object"
+                        )
+                    });
+                        merged.extend(inherited);
+                        doubt
+                    }
+                    ExpectedMapItem::SkippedValue => None,
+                }
+            }
+        };
+        if let Some(why) = ambiguity {
+            self.record_ambiguity(&why);
+        }
+        Ok(())
+    }
+
+    /// Ends a document. Only objects of Kubernetes have to be without doubt.
+    fn end_document(&mut self, document: Rc<DocumentNode>) -> Result<(), DocumentError> {
+        let is_object = |node: &DocumentNode| node.has_key("kind");
+        let is_for_kubernetes = is_object(&document)
+            || document.as_list().is_some_and(|items| items.iter().any(|node| is_object(node)));
+        if let Some(doubt) = self.ambiguity.take().filter(|_| is_for_kubernetes) {
+            return Err(doubt);
+        }
+        self.documents.push(document);
+        Ok(())
+    }
+}
+
+/// The entries of an object, or of several, of which the first with a key counts.
+fn entries_to_merge(node: &DocumentNode) -> MapEntries {
+    match node {
+        DocumentNode::Map(entries) => entries.clone(),
+        DocumentNode::List(items) => items.iter().fold(Vec::new(), |merged, node| match &**node {
+            DocumentNode::Map(entries) => add_missing_entries(merged, entries),
+            _ => merged,
+        }),
+        _ => Vec::new(),
+    }
+}
+
+/// The entries, and those of `defaults` whose keys are not among them.
+fn add_missing_entries(mut entries: MapEntries, defaults: &MapEntries) -> MapEntries {
+    for (key, value) in defaults {
+        if !contains_key(&entries, key) {
+            entries.push((key.clone(), value.clone()));
+        }
+    }
+    entries
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The images of the first container, or why the text is refused.
+    fn parse_images(container: &str) -> Result<Vec<String>, String> {
+        let text =
+            format!("next: &next {{image: other}}\nkind: Pod\nspec:\n  containers:\n  - {container}\n");
+        let documents = parse_yaml_documents(&text).map_err(|error| error.to_string())?;
+        let containers = documents[0].get_path(&["spec", "containers"]);
+        let images =
+            containers.as_list().unwrap().iter().map(|one| one.get("image").as_text().unwrap_or_default());
+        Ok(images.map(str::to_owned).collect())
+    }
+
+    #[test]
+    fn text_that_kubectl_reads_as_another_object_is_refused() {
+        for (container, why) in [
+            (
+                "image: app # shop\u{2028}  - image: other",
+                "line 5: `kubectl` begins a new line at the invisible character U+2028",
+            ),
+            ("image: app # shop\u{85}  - image: other", "U+0085"),
+            ("image: app\u{2029}    name: a", "U+2029"),
+            ("image: \"app\u{2028}\"", "U+2028"),
+            (
+                "image: app\n    <<: *next",
+                "line 6: for `kubectl`, but not for other tools, `<<` replaces the `image`",
+            ),
+            (
+                "<<: {image: app}\n    <<: *next",
+                "line 6: for `kubectl`, but not for other tools, `<<` replaces the `image`",
+            ),
+            ("image: app\n    ! \"<<\": *next", "because of the tag"),
+            (
+                "image: app\n    !!binary aW1hZ2U=: other",
+                "line 6: `kubectl` may read other text because of the tag",
+            ),
+            ("image: !!binary b3RoZXI=", "because of the tag"),
+            ("{image: app, ?\"image\": other}", "the mark of a key"),
+            ("image: &a:b app", "the name of an anchor"),
+            ("{image: app, image: other}", "the key `image` appears twice"),
+            ("{image: app, {image: other}: }", "cannot be a key"),
+            ("image: app\n...\nkind: Pod", "line 7: `kubectl` ignores this document"),
+        ] {
+            let error = parse_images(container).unwrap_err();
+            assert!(error.contains(why), "{container:?}: {error}");
+        }
+    }
+
+    #[test]
+    fn json_with_text_around_it_is_refused() {
+        let pod = r#"{"kind":"Pod"}"#;
+        assert_eq!(parse_yaml_documents(&format!("\u{feff} \n{pod}\n")).unwrap().len(), 1);
+        for text in
+            [format!("\u{a0}{pod}"), format!("\u{3000}\n{pod}"), format!("{pod}:"), format!("{pod}\n: a")]
+        {
+            assert!(parse_yaml_documents(&text).is_err(), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn text_that_kubectl_reads_as_well_is_accepted() {
+        for (container, expected) in [
+            ("<<: *next\n    image: app", &["app"][..]),
+            ("name: a\n    <<: *next", &["other"]),
+            ("<<: [{image: app}, *next]", &["app"]),
+            ("<<: {name: a}\n    <<: *next", &["other"]),
+            // No merge for `kubectl` either.
+            ("image: app\n    \"<<\": *next", &["app"]),
+            ("image: app\n    args: [\"a\u{2028}b\", \"?\"]", &["app"]),
+            ("image: !!str app\n    data: !!binary YQ==", &["app"]),
+            ("image: &a-b_1 app\n  - image: *a-b_1", &["app", "app"]),
+            ("image: app\n...\n---\nkind: Pod\n...\n", &["app"]),
+        ] {
+            assert_eq!(
+                parse_images(container).as_deref(),
+                Ok(&expected.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>()[..]),
+                "{container:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn files_of_other_tools_may_differ() {
+        for text in ["spec: {image: a, <<: {image: b}}", "name: !Ref a", "spec: {name: b, name: c}"] {
+            assert!(parse_yaml_documents(text).is_ok(), "{text}");
+            assert!(parse_yaml_documents(&format!("kind: Job\n{text}")).is_err(), "{text}");
+        }
+    }
+}

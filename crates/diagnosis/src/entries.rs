@@ -1,0 +1,332 @@
+//! The rules that find the causes of one entry that differs.
+
+use std::collections::HashSet;
+
+use jiff::Timestamp;
+use quorate_types::oci::Digest;
+
+use crate::content::{FileFacts, JAVA_ARCHIVES, extension_of};
+use crate::difference::DifferenceCauseCode;
+use crate::fix::FixAction;
+use crate::groups::CauseFinding;
+use crate::listing::{EntryType, LayerListing, ListedEntry, list_folders_above};
+use crate::packages::ChangedPackages;
+use crate::table::{DifferenceCause, EPOCH_ARGUMENT, FixLine, PathMatch, find_path_rule};
+use crate::timeless::TimedFormat;
+
+/// The bits that a umask usually clears.
+const GROUP_AND_OTHER_BITS: u64 = 0o077;
+const SET_ID_BITS: u64 = 0o6000;
+/// An empty folder with such a path, or below one, is not a submodule.
+const SYSTEM_FOLDERS: [&str; 13] = [
+    "bin",
+    "dev",
+    "etc",
+    "lib",
+    "lib64",
+    "run",
+    "sbin",
+    "usr/bin",
+    "usr/lib",
+    "usr/local/bin",
+    "usr/local/sbin",
+    "usr/sbin",
+    "var/spool",
+];
+/// The permissions of these files protect the accounts. No umask changes them.
+const ACCOUNT_FILES: [&str; 5] = ["etc/group", "etc/gshadow", "etc/passwd", "etc/shadow", "etc/sudoers"];
+/// What a build tool mounts during a `RUN` step. Some tools leave an empty entry behind.
+const MOUNT_POINTS: [&str; 9] =
+    ["dev", "etc", "etc/hostname", "etc/hosts", "etc/resolv.conf", "proc", "run", "run/.containerenv", "sys"];
+/// The `adduser` of Alpine does not read `SOURCE_DATE_EPOCH`.
+const REMOVE_SHADOW_DAYS: FixLine =
+    (FixAction::AppendToStep, r"&& sed -i -E 's/^([^:]*:[^:]*:)[1-9][0-9]*/\1/' /etc/shadow*");
+
+/// The fix for the day in `/etc/shadow` that a command writes.
+pub(super) fn choose_shadow_fix(command: &str) -> FixLine {
+    let is_busybox =
+        command.contains("adduser") && command.split(' ').any(|word| matches!(word, "-D" | "-S"));
+    if is_busybox { REMOVE_SHADOW_DAYS } else { EPOCH_ARGUMENT }
+}
+
+/// An entry of one or both layers.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct EntryPair<'a> {
+    pub(super) path: &'a str,
+    pub(super) sides: [Option<&'a ListedEntry>; 2],
+}
+
+impl<'a> EntryPair<'a> {
+    fn both(&self) -> Option<(&'a ListedEntry, &'a ListedEntry)> {
+        self.sides[0].zip(self.sides[1])
+    }
+
+    fn present(&self) -> impl Iterator<Item = &'a ListedEntry> {
+        self.sides.into_iter().flatten()
+    }
+
+    /// The side that lacks the entry, and the entry of the other side.
+    pub(super) fn find_missing_side(&self) -> Option<(usize, &'a ListedEntry)> {
+        match self.sides {
+            [None, Some(entry)] => Some((0, entry)),
+            [Some(entry), None] => Some((1, entry)),
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_program(&self) -> bool {
+        self.present().any(|entry| entry.is_program)
+    }
+
+    fn has_same_content(&self) -> bool {
+        self.both().is_some_and(|(ours, theirs)| {
+            // If a listing lacks the target of a hard link, the target is compared under its own path.
+            let is_unresolved = ours.kind == EntryType::HardLink || theirs.kind == EntryType::HardLink;
+            let is_hard_link = |entry: &ListedEntry| entry.kind != EntryType::Symlink;
+            let is_same_link =
+                ours.link_target() == theirs.link_target() && is_hard_link(ours) && is_hard_link(theirs);
+            (ours.kind, ours.content) == (theirs.kind, theirs.content) || is_unresolved && is_same_link
+        })
+    }
+
+    /// The most severe kind of difference. `None` if the entries are equal.
+    pub(super) fn find_severity(&self) -> Option<DifferenceCauseCode> {
+        let Some((ours, theirs)) = self.both().filter(|_| self.has_same_content()) else {
+            return Some(DifferenceCauseCode::Files);
+        };
+        if (ours.mode, ours.owner, ours.attributes) != (theirs.mode, theirs.owner, theirs.attributes) {
+            Some(DifferenceCauseCode::Permissions)
+        } else if ours.mtime != theirs.mtime {
+            Some(DifferenceCauseCode::Timestamps)
+        } else {
+            (ours.format != theirs.format).then_some(DifferenceCauseCode::Headers)
+        }
+    }
+
+    /// The value of each side for a kind of difference.
+    pub(super) fn describe(&self, kind: DifferenceCauseCode) -> [String; 2] {
+        let has_other_attributes =
+            self.both().is_some_and(|(ours, theirs)| ours.attributes != theirs.attributes);
+        let describe_entry = |entry: &ListedEntry| match (kind, entry.kind) {
+            (DifferenceCauseCode::Permissions, _) => {
+                let (mode, (user, group)) = (entry.mode, entry.owner);
+                let has_attributes = has_other_attributes && entry.attributes.iter().any(|byte| *byte != 0);
+                let more = if has_attributes { ", further attributes" } else { "" };
+                format!("mode {mode:o}, owner {user}:{group}{more}")
+            }
+            (DifferenceCauseCode::Timestamps, _) => {
+                let (seconds, nanoseconds) = entry.mtime;
+                let time =
+                    i32::try_from(nanoseconds).ok().and_then(|part| Timestamp::new(seconds, part).ok());
+                time.map_or_else(|| format!("mtime {seconds}"), |time| format!("mtime {time}"))
+            }
+            (DifferenceCauseCode::Headers, _) => {
+                format!("header format {:02x}{:02x}", entry.format[0], entry.format[1])
+            }
+            (_, EntryType::File) => format!("{} bytes, {}", entry.size, entry.content),
+            (_, EntryType::Symlink) => format!("a link to {}", entry.link_target().unwrap_or_default()),
+            (_, EntryType::HardLink) => format!("the file {}", entry.link_target().unwrap_or_default()),
+            (_, EntryType::Folder) => "a folder".to_owned(),
+            (_, EntryType::Special) => "a device or pipe".to_owned(),
+        };
+        self.sides.map(|entry| entry.map_or_else(|| "no such file".to_owned(), describe_entry))
+    }
+}
+
+/// A cause of an entry, with the value of each side.
+pub(super) type EntryCause = (CauseFinding, [String; 2]);
+
+/// The rules, with what they know about all entries of two listings.
+#[derive(Debug)]
+pub(super) struct EntryRules<'a> {
+    listings: [&'a LayerListing; 2],
+    packages: ChangedPackages,
+    /// The names and contents of the programs that only one side has, below the paths of the table.
+    moved_programs: [HashSet<(&'a str, Digest)>; 2],
+    /// Whether each side has one owner for all entries, and the owners differ.
+    has_builder_owners: bool,
+    has_other_tools: bool,
+}
+
+impl<'a> EntryRules<'a> {
+    pub(super) fn new(listings: [&'a LayerListing; 2], has_other_tools: bool) -> Self {
+        let moved_programs = [0, 1].map(|side| {
+            let programs = listings[side].entries().filter(|(path, entry)| {
+                entry.is_program && listings[1 - side].get(path).is_none() && find_path_rule(path).is_some()
+            });
+            programs.map(|(path, entry)| (file_name_of(path), entry.content)).collect()
+        });
+        let [ours, theirs] = listings.map(|listing| {
+            let mut owners = listing.entries().map(|(_, entry)| entry.owner);
+            let (first, second) = (owners.next()?, owners.next()?);
+            (first == second && owners.all(|owner| owner == first)).then_some(first)
+        });
+        let has_builder_owners = ours.zip(theirs).is_some_and(|(ours, theirs)| ours != theirs);
+        let packages = ChangedPackages::find(listings);
+        Self { listings, packages, moved_programs, has_builder_owners, has_other_tools }
+    }
+
+    /// The causes of all differences between two entries. `None` if a difference has no cause.
+    pub(super) fn find_causes(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<Vec<EntryCause>> {
+        let mut causes = self.find_header_causes(pair)?;
+        if pair.has_same_content() {
+            return Some(causes);
+        }
+        let of_content = |finding: CauseFinding| (finding, pair.describe(DifferenceCauseCode::Files));
+        if let Some(finding) = self.match_path(pair, step) {
+            // The fix removes the file, so its headers do not matter.
+            return Some(vec![of_content(finding)]);
+        }
+        let cause = find_time_cause(pair, step).or_else(|| find_lfs_cause(pair)).map(of_content);
+        let cause =
+            cause.or_else(|| find_go_cause(pair)).or_else(|| self.packages.find_cause(pair.path, pair.sides));
+        causes.push(cause.or_else(|| self.find_leftover_cause(pair, step).map(of_content))?);
+        Some(causes)
+    }
+
+    fn find_header_causes(&self, pair: EntryPair<'_>) -> Option<Vec<EntryCause>> {
+        let Some((ours, theirs)) = pair.both() else { return Some(Vec::new()) };
+        let follows_owner = |mode: u64| (mode >> 3 | mode) & 0o7 & !(mode >> 6) == 0;
+        let is_umask = (ours.mode ^ theirs.mode) & !GROUP_AND_OTHER_BITS == 0
+            && (ours.mode | theirs.mode) & SET_ID_BITS == 0
+            && follows_owner(ours.mode)
+            && follows_owner(theirs.mode)
+            && !ACCOUNT_FILES.contains(&pair.path);
+        let is_builder = self.has_builder_owners && ours.mode & SET_ID_BITS == 0;
+        let (has_other_mode, has_other_owner) = (ours.mode != theirs.mode, ours.owner != theirs.owner);
+        if ours.attributes != theirs.attributes
+            || has_other_mode && !is_umask
+            || has_other_owner && !is_builder
+        {
+            return None;
+        }
+        let differences = [
+            (has_other_mode, DifferenceCause::UmaskModes, DifferenceCauseCode::Permissions),
+            (has_other_owner, DifferenceCause::FileOwners, DifferenceCauseCode::Permissions),
+            (ours.mtime != theirs.mtime, DifferenceCause::FileTimes, DifferenceCauseCode::Timestamps),
+            (
+                ours.format != theirs.format && !has_other_owner,
+                DifferenceCause::TarHeaders,
+                DifferenceCauseCode::Headers,
+            ),
+        ];
+        let present = differences.into_iter().filter(|(differs, ..)| *differs);
+        Some(present.map(|(_, cause, kind)| (CauseFinding::from_cause(cause), pair.describe(kind))).collect())
+    }
+
+    /// The cause by the paths of the table. It never applies to a link, a device or a changed program.
+    fn match_path(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
+        let is_harmless = match pair.find_missing_side() {
+            Some((side, entry)) if entry.is_program => {
+                // Git never runs its sample hooks. Caches keep equal programs in folders with random names.
+                entry.is_script && pair.path.contains(".git/hooks/") && extension_of(pair.path) == "sample"
+                    || self.moved_programs[side].contains(&(file_name_of(pair.path), entry.content))
+            }
+            _ => !pair.is_program(),
+        };
+        if !is_harmless || !pair.present().all(is_plain_file_or_folder) {
+            return None;
+        }
+        let PathMatch { rule, target } = find_path_rule(pair.path)?;
+        Some(if rule.cause == DifferenceCause::GitFolder && !runs_command(step) {
+            CauseFinding::with_lines(rule.cause, &[(FixAction::AddToDockerignore, "**/.git")])
+        } else if rule.lines.is_empty() {
+            CauseFinding {
+                removal: Some(target.unwrap_or_else(|| "PATH".to_owned())),
+                ..CauseFinding::from_cause(rule.cause)
+            }
+        } else {
+            CauseFinding::with_lines(rule.cause, rule.lines)
+        })
+    }
+
+    /// The cause of a data file or folder that only one side has.
+    fn find_leftover_cause(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
+        let (_, entry) = pair
+            .find_missing_side()
+            .filter(|(_, entry)| is_plain_file_or_folder(entry) && !entry.is_program)?;
+        if self.has_other_tools && entry.size == 0 && MOUNT_POINTS.contains(&pair.path) {
+            return Some(CauseFinding::from_cause(DifferenceCause::BuildTool));
+        }
+        self.find_empty_folder(pair, step)
+            .map(|_| CauseFinding::from_cause(DifferenceCause::MissingSubmodule))
+    }
+
+    /// The folder above an entry that is empty on the side that lacks the entry, as a submodule would be.
+    pub(super) fn find_empty_folder<'p>(&self, pair: EntryPair<'p>, step: Option<&str>) -> Option<&'p str> {
+        let (side, _) = pair.find_missing_side().filter(|_| !runs_command(step))?;
+        let listing = self.listings[side];
+        // `0` follows `/`.
+        let has_no_entries = |folder: &&str| {
+            listing.covers(folder)
+                && listing.covers(&format!("{folder}0"))
+                && listing.entries_with_prefix(&format!("{folder}/")).next().is_none()
+        };
+        let folder = list_folders_above(pair.path).take_while(has_no_entries).last()?;
+        let is_submodule = if let Some(entry) = listing.get(folder) {
+            entry.kind == EntryType::Folder
+        } else {
+            // Some tools leave out empty folders.
+            let mut lists = list_folders_above(folder).map(|project| format!("{project}/.gitmodules"));
+            listing.get(".gitmodules").is_some() || lists.any(|path| listing.get(&path).is_some())
+        };
+        (is_submodule && !is_below_any(folder, &SYSTEM_FOLDERS)).then_some(folder)
+    }
+}
+
+fn is_plain_file_or_folder(entry: &ListedEntry) -> bool {
+    match entry.kind {
+        EntryType::Folder => true,
+        EntryType::File => entry.mode & SET_ID_BITS == 0,
+        EntryType::Symlink | EntryType::HardLink | EntryType::Special => false,
+    }
+}
+
+fn is_below_any(path: &str, folders: &[&str]) -> bool {
+    [path].into_iter().chain(list_folders_above(path)).any(|folder| folders.contains(&folder))
+}
+
+fn runs_command(step: Option<&str>) -> bool {
+    step.is_some_and(|step| step.starts_with("RUN "))
+}
+
+fn file_name_of(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
+    let (ours, theirs) = pair.both().filter(|(ours, theirs)| ours.kind == theirs.kind)?;
+    let (format, _) = ours.timeless.filter(|_| ours.timeless == theirs.timeless)?;
+    Some(match format {
+        TimedFormat::Pyc => CauseFinding::from_cause(DifferenceCause::PycTimes),
+        TimedFormat::Zip if JAVA_ARCHIVES.contains(&extension_of(pair.path)) => {
+            CauseFinding::from_cause(DifferenceCause::JarTimes)
+        }
+        TimedFormat::Zip => CauseFinding::from_cause(DifferenceCause::ZipTimes),
+        TimedFormat::Gzip => CauseFinding::from_cause(DifferenceCause::GzipTimes),
+        TimedFormat::Ar => CauseFinding::from_cause(DifferenceCause::ArTimes),
+        TimedFormat::Text if pair.is_program() => return None,
+        TimedFormat::Text => CauseFinding::from_cause(DifferenceCause::TextTimes),
+        TimedFormat::Shadow => CauseFinding::with_lines(
+            DifferenceCause::ShadowDay,
+            &[choose_shadow_fix(step.unwrap_or_default())],
+        ),
+    })
+}
+
+fn find_lfs_cause(pair: EntryPair<'_>) -> Option<CauseFinding> {
+    let (ours, theirs) = pair.both()?;
+    let points_to = |pointer: &ListedEntry, file: &ListedEntry| {
+        file.kind == EntryType::File
+            && pointer.facts.as_deref() == Some(&FileFacts::LfsPointer(file.content, file.size))
+    };
+    (points_to(ours, theirs) || points_to(theirs, ours))
+        .then(|| CauseFinding::from_cause(DifferenceCause::LfsPointer))
+}
+
+fn find_go_cause(pair: EntryPair<'_>) -> Option<EntryCause> {
+    match pair.sides.map(|entry| entry?.facts.as_deref()) {
+        [Some(FileFacts::GoProgram(ours)), Some(FileFacts::GoProgram(theirs))] => ours.find_cause(theirs),
+        _ => None,
+    }
+}

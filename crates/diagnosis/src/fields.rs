@@ -1,0 +1,247 @@
+//! The causes of differences between two configurations.
+
+use jiff::Timestamp;
+use quorate_types::oci::Digest;
+use serde_json::{Map, Value};
+
+use crate::difference::visit_differing_fields;
+use crate::fix::{FixAction, SuggestedFix, is_safe_word};
+use crate::groups::{CauseFinding, DifferingEntry, GroupCollector};
+use crate::history::{BASE_DIGEST, BASE_NAME, BUILDAH_LABEL, BuildTool, BuiltImage, ImagePair};
+use crate::layer_origin::LayerOrigin;
+use crate::table::{COMMIT_DATE, DifferenceCause};
+
+const LABELS: &str = "config/config/Labels/";
+/// Words in the names of labels that describe the checkout.
+const STAMP_WORDS: [&str; 9] =
+    ["version", "revision", "commit", "describe", "ref", "sha", "build", "release", "tag"];
+/// Fields that only some tools write. No runtime on Linux reads them.
+const TOOL_FIELDS: [&str; 8] = [
+    "config/author",
+    "config/config/ArgsEscaped",
+    "config/config/Hostname",
+    "config/config/Image",
+    "config/container",
+    "config/container_config",
+    "config/docker_version",
+    "config/moby.buildkit.buildinfo.v1",
+];
+/// The most labels whose values are also looked for in variables and steps.
+const MAX_STAMPS: usize = 16;
+
+/// A label that differs.
+struct BuildStamp {
+    finding: CauseFinding,
+    values: [String; 2],
+}
+
+/// Adds each field that differs to the group of its cause.
+pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector) {
+    let mut add =
+        |finding: CauseFinding, entry: DifferingEntry| groups.add(&LayerOrigin::default(), finding, entry);
+    if pair.has_moved_base {
+        let [ours, theirs] = pair.images.map(|image| describe_base(&image));
+        add(find_base_fix(pair), DifferingEntry::of_field("base image", &ours, &theirs));
+    }
+    let has_other_tools = pair.has_other_tools();
+    if has_other_tools {
+        let [ours, theirs] = pair.images.map(|image| describe_tool(&image));
+        add(
+            CauseFinding::from_cause(DifferenceCause::BuildTool),
+            DifferingEntry::of_field("config/history", &ours, &theirs),
+        );
+    }
+    let [ours, theirs] = [0, 1].map(|side| select_compared_fields(pair, side, has_other_tools));
+    let mut stamps = Vec::new();
+    visit_differing_fields("config", &ours, &theirs, &mut |field_path, ours, theirs| {
+        let texts =
+            ours.as_str().zip(theirs.as_str()).filter(|(one, other)| !one.is_empty() && !other.is_empty());
+        if let (Some(finding), Some((one, other))) = (classify_label(field_path, ours, theirs), texts)
+            && stamps.len() < MAX_STAMPS
+        {
+            stamps.push(BuildStamp { finding, values: [one.to_owned(), other.to_owned()] });
+        }
+    });
+    let has_other_layers = pair.images[0].diff_ids != pair.images[1].diff_ids;
+    visit_differing_fields("config", &ours, &theirs, &mut |field_path, ours, theirs| {
+        let is_checksum = field_path.ends_with("/created_by") && differs_in_checksum(ours, theirs);
+        // The checksum of copied files follows from the layer, whose entries have the cause.
+        if is_checksum && has_other_layers {
+            return;
+        }
+        let finding = if is_checksum {
+            CauseFinding::with_lines(
+                DifferenceCause::BuildTool,
+                &[(FixAction::AddBuildahOption, "--omit-history")],
+            )
+        } else {
+            let finding = classify_label(field_path, ours, theirs)
+                .or_else(|| classify_field(field_path, ours, theirs, pair));
+            let finding = finding.or_else(|| find_repeated_stamp(field_path, ours, theirs, &stamps));
+            finding.unwrap_or_else(|| CauseFinding::from_cause(DifferenceCause::Unexplained))
+        };
+        add(finding, DifferingEntry::of_field(field_path, &ours.to_string(), &theirs.to_string()));
+    });
+    let [ours, theirs] = pair.images.map(|image| image.diff_ids.len());
+    if ours != theirs && !pair.has_moved_base {
+        let cause = if has_other_tools { DifferenceCause::BuildTool } else { DifferenceCause::Unexplained };
+        add(
+            CauseFinding::from_cause(cause),
+            DifferingEntry::of_field("layers", &ours.to_string(), &theirs.to_string()),
+        );
+    }
+    if groups.is_empty() && !has_other_layers && pair.images[0].config != pair.images[1].config {
+        let entry = DifferingEntry::of_field("config", "the same values", "written in another form");
+        groups.add(&LayerOrigin::default(), CauseFinding::from_cause(DifferenceCause::BuildTool), entry);
+    }
+}
+
+/// The configuration without its layers, and without the steps that another base image or tool explains.
+fn select_compared_fields(pair: &ImagePair<'_>, side: usize, has_other_tools: bool) -> Value {
+    let image = pair.images[side];
+    let mut fields = image.config.as_object().cloned().unwrap_or_default();
+    fields.remove("rootfs");
+    let base_steps = if pair.has_moved_base { pair.base_steps[side] } else { 0 };
+    let steps = image.history().iter().skip(base_steps).filter(|_| !has_other_tools);
+    fields.insert("history".to_owned(), steps.cloned().collect());
+    // Each label is a field of its own, even if the other image has no labels.
+    if let Some(Value::Object(config)) = fields.get_mut("config")
+        && config.get("Labels").is_none_or(Value::is_null)
+    {
+        config.insert("Labels".to_owned(), Map::new().into());
+    }
+    fields.into()
+}
+
+fn describe_base(image: &BuiltImage<'_>) -> String {
+    match (image.annotation(BASE_NAME), image.annotation(BASE_DIGEST)) {
+        (Some(name), Some(digest)) => format!("{name}, {digest}"),
+        (None, Some(digest)) => digest.to_owned(),
+        (_, None) => {
+            let created = image.history().first().and_then(|step| step["created"].as_str());
+            format!("first layer of {}", created.unwrap_or("an unknown time"))
+        }
+    }
+}
+
+fn find_base_fix(pair: &ImagePair<'_>) -> CauseFinding {
+    let image = pair.images[0];
+    let name =
+        image.annotation(BASE_NAME).and_then(|name| name.split('@').next()).filter(|name| is_safe_word(name));
+    let digest = image.annotation(BASE_DIGEST).and_then(|digest| digest.parse::<Digest>().ok());
+    let digest = digest.map_or_else(|| "sha256:DIGEST".to_owned(), |digest| digest.to_string());
+    let line = format!("FROM {}@{digest}", name.unwrap_or("IMAGE"));
+    CauseFinding::with_fixes(
+        DifferenceCause::BaseImage,
+        vec![SuggestedFix::new(FixAction::ReplaceFrom, line)],
+    )
+}
+
+fn describe_tool(image: &BuiltImage<'_>) -> String {
+    match (image.find_tool(), image.annotation(BUILDAH_LABEL)) {
+        (Some(BuildTool::Buildah), Some(version)) => format!("buildah {version}"),
+        (Some(tool), _) => tool.name().to_owned(),
+        (None, _) if image.history().is_empty() => "no history".to_owned(),
+        (None, _) => "another tool".to_owned(),
+    }
+}
+
+fn classify_label(field_path: &str, ours: &Value, theirs: &Value) -> Option<CauseFinding> {
+    let name = field_path.strip_prefix(LABELS)?;
+    let lower_case = name.to_ascii_lowercase();
+    let mut words = lower_case.split(|c: char| !c.is_ascii_alphabetic());
+    if name == BUILDAH_LABEL {
+        Some(CauseFinding::from_cause(DifferenceCause::BuildTool))
+    } else if name == BASE_DIGEST || name == BASE_NAME {
+        Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]))
+    } else if is_timestamp(ours) && is_timestamp(theirs) {
+        Some(CauseFinding::with_lines(DifferenceCause::ImageTimes, &[COMMIT_DATE]))
+    } else {
+        words
+            .any(|word| STAMP_WORDS.contains(&word))
+            .then(|| CauseFinding::from_cause(DifferenceCause::VersionStamp))
+    }
+}
+
+fn classify_field(
+    field_path: &str,
+    ours: &Value,
+    theirs: &Value,
+    pair: &ImagePair<'_>,
+) -> Option<CauseFinding> {
+    let is_history = field_path.starts_with("config/history/");
+    let is_created = field_path == "config/created" || is_history && field_path.ends_with("/created");
+    let is_other_epoch =
+        || is_history && remove_epoch(ours).is_some_and(|text| Some(text) == remove_epoch(theirs));
+    if is_created && [ours, theirs].iter().all(|value| is_timestamp(value) || value.is_null())
+        || is_other_epoch()
+    {
+        return Some(CauseFinding::from_cause(DifferenceCause::ImageTimes));
+    }
+    if is_history && field_path.ends_with("/comment") && pair.has_moved_base {
+        return Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]));
+    }
+    let is_within = |field: &&str| {
+        field_path.strip_prefix(*field).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    let folder = |value: &'_ Value| value.as_str().unwrap_or_default().trim_end_matches('/').to_owned();
+    let is_other_spelling = is_empty(ours) && is_empty(theirs) && field_path.matches('/').count() <= 2
+        || field_path == "config/config/WorkingDir" && folder(ours) == folder(theirs);
+    (is_other_spelling || pair.has_other_tools() && TOOL_FIELDS.iter().any(is_within))
+        .then(|| CauseFinding::from_cause(DifferenceCause::BuildTool))
+}
+
+/// The cause of a step, or of a variable, that only differs in the values of labels.
+fn find_repeated_stamp(
+    field_path: &str,
+    ours: &Value,
+    theirs: &Value,
+    stamps: &[BuildStamp],
+) -> Option<CauseFinding> {
+    let (ours, theirs) = ours.as_str().zip(theirs.as_str())?;
+    if field_path.starts_with("config/config/Env/") {
+        let ((name, one), (other_name, other)) = ours.split_once('=').zip(theirs.split_once('='))?;
+        let is_stamp_name = name.to_ascii_lowercase().split('_').any(|word| STAMP_WORDS.contains(&word));
+        let stamp = stamps.iter().find(|stamp| stamp.values == [one, other])?;
+        return (name == other_name && is_stamp_name).then(|| stamp.finding.clone());
+    }
+    let stamp = stamps.iter().find(|stamp| ours.contains(&stamp.values[0]))?;
+    let remove_stamps = |text: &str, side: usize| {
+        stamps.iter().fold(text.to_owned(), |text, stamp| text.replace(&stamp.values[side], "\0"))
+    };
+    (field_path.starts_with("config/history/") && remove_stamps(ours, 0) == remove_stamps(theirs, 1))
+        .then(|| stamp.finding.clone())
+}
+
+fn is_timestamp(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| text.parse::<Timestamp>().is_ok())
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => true,
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
+        Value::Bool(true) | Value::Number(_) => false,
+    }
+}
+
+/// A step without the value of the argument `SOURCE_DATE_EPOCH`. `None` if it does not have the argument.
+fn remove_epoch(step: &Value) -> Option<(&str, &str)> {
+    let (before, rest) = step.as_str()?.split_once("SOURCE_DATE_EPOCH=")?;
+    Some((before, rest.trim_start_matches(|c: char| c.is_ascii_digit())))
+}
+
+/// Whether two steps only differ in a checksum, as in `COPY file:HEX in /app`.
+fn differs_in_checksum(ours: &Value, theirs: &Value) -> bool {
+    let is_checksum = |word: &&str| {
+        word.split_once(':').is_some_and(|(kind, hex)| {
+            ["file", "dir", "multi"].contains(&kind) && Digest::from_hex(hex).is_ok()
+        })
+    };
+    let other_words = |step: &'_ Value| -> Option<Vec<String>> {
+        Some(step.as_str()?.split(' ').filter(|word| !is_checksum(word)).map(str::to_owned).collect())
+    };
+    other_words(ours).is_some_and(|words| Some(words) == other_words(theirs))
+}

@@ -1,0 +1,112 @@
+//! The build information in a program of Go 1.18 or later, as `go version -m` prints it.
+
+use memchr::memmem;
+
+use crate::fix::{FixAction, SuggestedFix, is_safe_word, pick_later_version};
+use crate::groups::CauseFinding;
+use crate::table::DifferenceCause;
+
+const MAGIC: &[u8] = b"\xff Go buildinf:";
+/// The magic, the size of a pointer, the flags, and 16 zeros.
+const HEADER_BYTES: usize = 32;
+/// The flag for strings that follow the header.
+const HAS_INLINE_STRINGS: u8 = 2;
+/// The most bytes of the information that are read.
+const MAX_INFORMATION_BYTES: usize = 256 << 10;
+const MAX_VERSION_BYTES: usize = 100;
+const MAX_SETTINGS: usize = 40;
+const MAX_SETTING_BYTES: usize = 500;
+
+/// How a program was compiled.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct GoBuild {
+    version: String,
+    /// Flags, variables and the git state, as `KEY=VALUE`.
+    settings: Vec<String>,
+}
+
+/// Searches the pieces of a program for its build information.
+#[derive(Debug, Default)]
+pub(super) struct GoBuildScanner {
+    /// The last bytes, or the bytes after the header.
+    buffer: Vec<u8>,
+    has_header: bool,
+}
+
+impl GoBuildScanner {
+    pub(super) fn update(&mut self, bytes: &[u8]) {
+        if self.has_header {
+            let room = MAX_INFORMATION_BYTES - self.buffer.len();
+            return self.buffer.extend_from_slice(&bytes[..room.min(bytes.len())]);
+        }
+        self.buffer.extend_from_slice(bytes);
+        let is_header = |at: &usize| match self.buffer.get(at + MAGIC.len()..at + HEADER_BYTES) {
+            Some([4 | 8, flags, zeros @ ..]) => {
+                flags & HAS_INLINE_STRINGS != 0 && zeros.iter().all(|byte| *byte == 0)
+            }
+            _ => false,
+        };
+        let header = memmem::find_iter(&self.buffer, MAGIC).find(is_header);
+        self.has_header = header.is_some();
+        let searched = header.map_or(self.buffer.len().saturating_sub(HEADER_BYTES), |at| at + HEADER_BYTES);
+        self.buffer.drain(..searched);
+        self.buffer.truncate(MAX_INFORMATION_BYTES);
+    }
+
+    pub(super) fn finish(self) -> Option<GoBuild> {
+        let (version, rest) = split_string(&self.buffer).filter(|_| self.has_header)?;
+        let version =
+            std::str::from_utf8(version).ok().filter(|text| (1..=MAX_VERSION_BYTES).contains(&text.len()))?;
+        let modules = String::from_utf8_lossy(split_string(rest).map_or(&[], |(modules, _)| modules));
+        let settings = modules.lines().filter_map(|line| line.strip_prefix("build\t"));
+        let settings = settings.filter(|setting| setting.len() <= MAX_SETTING_BYTES).take(MAX_SETTINGS);
+        Some(GoBuild { version: version.to_owned(), settings: settings.map(str::to_owned).collect() })
+    }
+}
+
+/// Splits off a string that begins with its length as a varint.
+fn split_string(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let last = bytes.iter().take(4).position(|byte| *byte < 0x80)?;
+    let (digits, rest) = bytes.split_at(last + 1);
+    rest.split_at_checked(digits.iter().rev().fold(0, |length, byte| length << 7 | usize::from(byte & 0x7f)))
+}
+
+impl GoBuild {
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.settings.iter().map(|setting| setting.len() + 48).sum::<usize>() + self.version.len()
+    }
+
+    /// The cause if two programs were compiled in different ways, and how each was compiled.
+    pub(super) fn find_cause(&self, other: &Self) -> Option<(CauseFinding, [String; 2])> {
+        let set_variable =
+            |variable: &str| SuggestedFix::new(FixAction::AddToBuildStage, format!("ENV {variable}"));
+        if self.version != other.version {
+            let version = pick_later_version(&self.version, &other.version);
+            let version = version.split(' ').next().filter(|version| is_safe_word(version));
+            let fix = set_variable(&format!("GOTOOLCHAIN={}", version.unwrap_or("VERSION")));
+            let finding = CauseFinding::with_fixes(DifferenceCause::GoVersion, vec![fix]);
+            return Some((finding, [self.version.clone(), other.version.clone()]));
+        }
+        let [ours, theirs] = [(self, other), (other, self)].map(|(one, other)| {
+            one.settings
+                .iter()
+                .filter(|setting| !other.settings.contains(setting))
+                .cloned()
+                .collect::<Vec<_>>()
+        });
+        if ours.is_empty() && theirs.is_empty() {
+            return None;
+        }
+        let is_variable = |setting: &&String| {
+            setting.split_once('=').is_some_and(|(name, value)| {
+                (name == "CGO_ENABLED" || name.starts_with("GO")) && is_safe_word(name) && is_safe_word(value)
+            })
+        };
+        let mut fixes = vec![set_variable("GOFLAGS=\"-trimpath -buildvcs=false\"")];
+        fixes.extend(ours.iter().filter(is_variable).map(|variable| set_variable(variable)));
+        let describe = |settings: Vec<String>| {
+            if settings.is_empty() { "not set".to_owned() } else { settings.join(" ") }
+        };
+        Some((CauseFinding::with_fixes(DifferenceCause::GoSettings, fixes), [ours, theirs].map(describe)))
+    }
+}

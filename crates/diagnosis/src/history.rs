@@ -1,0 +1,253 @@
+//! What the configuration of an image tells about its build: the steps, the tool and the base image.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use jiff::{SignedDuration, Timestamp};
+use quorate_types::oci::{Digest, Manifest};
+use serde_json::Value;
+
+use crate::layer_origin::{LayerNumber, LayerOrigin};
+
+pub(super) const BASE_DIGEST: &str = "org.opencontainers.image.base.digest";
+pub(super) const BASE_NAME: &str = "org.opencontainers.image.base.name";
+pub(super) const BUILDAH_LABEL: &str = "io.buildah.version";
+/// If a build has no fixed time, steps that are this much older than the image belong to its base image.
+const BASE_STEP_AGE: SignedDuration = SignedDuration::from_hours(24);
+
+/// One of the two images of a diagnosis.
+#[derive(Debug, Clone, Copy)]
+pub struct BuiltImage<'a> {
+    /// The configuration.
+    pub config: &'a Value,
+    /// The digests of the uncompressed layers.
+    pub diff_ids: &'a [Digest],
+    /// The manifest, if it is known.
+    pub manifest: Option<&'a Manifest>,
+}
+
+/// The program that wrote an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum BuildTool {
+    BuildKit,
+    Buildah,
+    Kaniko,
+    Ko,
+    Jib,
+}
+
+impl BuildTool {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::BuildKit => "BuildKit",
+            Self::Buildah => "buildah, or Docker without BuildKit",
+            Self::Kaniko => "kaniko",
+            Self::Ko => "ko",
+            Self::Jib => "jib",
+        }
+    }
+}
+
+impl<'a> BuiltImage<'a> {
+    pub(super) fn history(&self) -> &'a [Value] {
+        self.config["history"].as_array().map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn annotation(&self, key: &str) -> Option<&'a str> {
+        let annotations: Option<&BTreeMap<String, String>> =
+            self.manifest.map(|manifest| &manifest.annotations);
+        let label = || self.config["config"]["Labels"][key].as_str();
+        annotations
+            .and_then(|all| all.get(key))
+            .map(String::as_str)
+            .or_else(label)
+            .filter(|text| !text.is_empty())
+    }
+
+    /// The tool, by the style of the last steps.
+    pub(super) fn find_tool(&self) -> Option<BuildTool> {
+        let history = self.history();
+        let of_step = |step: &Value| {
+            let [command, comment, author] =
+                ["created_by", "comment", "author"].map(|key| read_text(step, key));
+            if comment.starts_with("buildkit.") {
+                Some(BuildTool::BuildKit)
+            } else if author == "kaniko" {
+                Some(BuildTool::Kaniko)
+            } else if author == "Jib" {
+                Some(BuildTool::Jib)
+            } else if author.ends_with("ko") {
+                Some(BuildTool::Ko)
+            } else {
+                command.starts_with(['/', '|']).then_some(BuildTool::Buildah)
+            }
+        };
+        let has_label = self.annotation(BUILDAH_LABEL).is_some();
+        history.last().and_then(of_step).or(has_label.then_some(BuildTool::Buildah))
+    }
+
+    /// The instruction of each layer. It is empty if the history does not match the layers.
+    fn describe_layer_steps(&self) -> Vec<String> {
+        let steps = self.history().iter().filter(|step| has_layer(step));
+        let steps: Vec<String> = steps.map(|step| describe_step(read_text(step, "created_by"))).collect();
+        if steps.len() == self.diff_ids.len() { steps } else { Vec::new() }
+    }
+
+    /// The number of steps that the base image had.
+    fn count_base_steps(&self, has_fixed_time: bool) -> usize {
+        let history = self.history();
+        // buildah marks the first step after `FROM`.
+        if let Some(first) = history.iter().rposition(|step| read_text(step, "comment").contains("FROM ")) {
+            return first;
+        }
+        let time_of = |value: &Value| read_text(value, "created").parse::<Timestamp>().ok();
+        let Some(built) = time_of(self.config) else { return 0 };
+        let is_base = |step: &&Value| match time_of(step) {
+            Some(time) if has_fixed_time => time != built,
+            Some(time) => built.duration_since(time) > BASE_STEP_AGE,
+            None => false,
+        };
+        let steps = history.iter().take_while(is_base).count();
+        // A build has at least one step.
+        if steps == history.len() { 0 } else { steps }
+    }
+}
+
+fn read_text<'a>(object: &'a Value, key: &str) -> &'a str {
+    object[key].as_str().unwrap_or_default()
+}
+
+fn has_layer(step: &Value) -> bool {
+    step["empty_layer"] != true
+}
+
+/// A line of the history as the Dockerfile has it.
+fn describe_step(created_by: &str) -> String {
+    let line = created_by.trim_end().trim_end_matches("# buildkit");
+    let is_command = line.starts_with(['/', '|']) || line.starts_with("RUN ");
+    let line = match line.split_once("/bin/sh -c ").filter(|_| is_command) {
+        Some((_, command)) => {
+            command.strip_prefix("#(nop)").map_or_else(|| format!("RUN {command}"), str::to_owned)
+        }
+        None => line.to_owned(),
+    };
+    line.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Whether an instruction copies files that were made elsewhere.
+pub(super) fn copies_files(step: &str) -> bool {
+    step.starts_with("COPY ") || step.starts_with("ADD ")
+}
+
+/// Layers of the two images that correspond. If one side has several layers, their merged files are compared.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LayerPair {
+    /// The indexes of the layers in each image.
+    pub layers: [Range<usize>; 2],
+    /// Whether the configurations state different contents. If not, only the stored blobs differ.
+    pub has_other_diff_ids: bool,
+    /// Whether the layers belong to different base images.
+    pub(super) is_moved_base: bool,
+}
+
+/// Two images, and what their histories have in common.
+#[derive(Debug)]
+pub(super) struct ImagePair<'a> {
+    pub(super) images: [BuiltImage<'a>; 2],
+    layer_steps: [Vec<String>; 2],
+    pub(super) base_steps: [usize; 2],
+    pub(super) has_moved_base: bool,
+}
+
+impl<'a> ImagePair<'a> {
+    pub(super) fn new(images: [BuiltImage<'a>; 2]) -> Self {
+        let has_fixed_time = images[0].config["created"] == images[1].config["created"];
+        let mut pair = Self {
+            images,
+            layer_steps: images.map(|image| image.describe_layer_steps()),
+            base_steps: images.map(|image| image.count_base_steps(has_fixed_time)),
+            has_moved_base: false,
+        };
+        pair.has_moved_base = pair.detect_moved_base(has_fixed_time);
+        pair
+    }
+
+    fn detect_moved_base(&self, has_fixed_time: bool) -> bool {
+        let [ours, theirs] = self.images;
+        let layers = self.base_layer_count(0).min(self.base_layer_count(1));
+        let first_other = ours.diff_ids.iter().zip(theirs.diff_ids).position(|(one, other)| one != other);
+        let [our_steps, their_steps] =
+            [0, 1].map(|side| self.images[side].history().get(..self.base_steps[side]));
+        match (ours.annotation(BASE_DIGEST), theirs.annotation(BASE_DIGEST)) {
+            (Some(one), Some(other)) => {
+                one != other && (our_steps != their_steps || first_other.is_some_and(|at| at < layers.max(1)))
+            }
+            // Without a fixed time, an old step may also come from the build cache.
+            _ => {
+                our_steps != their_steps
+                    && first_other.is_some_and(|at| at < layers && (has_fixed_time || at == 0))
+            }
+        }
+    }
+
+    /// The number of layers that the history assigns to the base image of one side.
+    pub(super) fn base_layer_count(&self, side: usize) -> usize {
+        let steps = self.images[side].history().iter().take(self.base_steps[side]);
+        steps.filter(|step| has_layer(step)).count().min(self.images[side].diff_ids.len())
+    }
+
+    pub(super) fn common_tool(&self) -> Option<BuildTool> {
+        let [ours, theirs] = self.images.map(|image| image.find_tool());
+        ours.filter(|_| ours == theirs)
+    }
+
+    pub(super) fn has_other_tools(&self) -> bool {
+        let [ours, theirs] = self.images.map(|image| (image.find_tool(), image.annotation(BUILDAH_LABEL)));
+        ours != theirs
+    }
+
+    pub(super) fn origin(&self, side: usize, layer: usize) -> LayerOrigin<'_> {
+        let number = LayerNumber { number: layer + 1, total: self.images[side].diff_ids.len() };
+        let step = self.layer_steps[side].get(layer).filter(|step| !step.is_empty());
+        LayerOrigin { layer: Some(number), step: step.map(String::as_str) }
+    }
+
+    pub(super) fn pair_layers(&self) -> Vec<LayerPair> {
+        let totals = self.images.map(|image| image.diff_ids.len());
+        let base = [0, 1].map(|side| {
+            // Without a history, only the first layer is known to belong to the base image.
+            if self.has_moved_base { self.base_layer_count(side).max(1).min(totals[side]) } else { 0 }
+        });
+        let mut pairs = self.pair_ranges([0..base[0], 0..base[1]], true);
+        pairs.extend(self.pair_ranges([base[0]..totals[0], base[1]..totals[1]], false));
+        pairs
+    }
+
+    /// Pairs layers by position. If their numbers differ, all layers between the equal ends are one pair.
+    fn pair_ranges(&self, [ours, theirs]: [Range<usize>; 2], is_moved_base: bool) -> Vec<LayerPair> {
+        let has_same_diff_id = |&(one, other): &(usize, usize)| {
+            self.images[0].diff_ids.get(one) == self.images[1].diff_ids.get(other)
+        };
+        let blob = |side: usize, at: usize| Some(self.images[side].manifest?.layers.get(at)?.digest);
+        let by_position = |at: (usize, usize)| {
+            let has_other_blobs = blob(0, at.0).zip(blob(1, at.1)).is_some_and(|(one, other)| one != other);
+            let (layers, has_other_diff_ids) = ([at.0..at.0 + 1, at.1..at.1 + 1], !has_same_diff_id(&at));
+            (has_other_diff_ids || has_other_blobs).then_some(LayerPair {
+                layers,
+                has_other_diff_ids,
+                is_moved_base,
+            })
+        };
+        if ours.len() == theirs.len() {
+            return ours.zip(theirs).filter_map(by_position).collect();
+        }
+        let lower: Vec<_> = ours.clone().zip(theirs.clone()).take_while(has_same_diff_id).collect();
+        let [ours, theirs] = [ours, theirs].map(|range| range.start + lower.len()..range.end);
+        let upper: Vec<_> =
+            ours.clone().rev().zip(theirs.clone().rev()).take_while(has_same_diff_id).collect();
+        let layers = [ours, theirs].map(|range| range.start..range.end - upper.len());
+        let merged = LayerPair { layers, has_other_diff_ids: true, is_moved_base };
+        let (lower, upper) = (lower.into_iter(), upper.into_iter().rev());
+        lower.filter_map(by_position).chain([merged]).chain(upper.filter_map(by_position)).collect()
+    }
+}

@@ -1,0 +1,97 @@
+//! Why two builds differ, and which line fixes it. No vote, verdict or exit code depends on a diagnosis.
+//!
+//! ```text
+//! table                            every cause, with its paths and its fix
+//! history, fields                  the build steps, and the differences between two configurations
+//! listing                          the entries of a layer, in batches of bounded size
+//! content                          what the rules need to know about one file
+//! timeless, go_build, packages     readers of file formats
+//! layers, entries, lower_layers    the cause of each entry that differs
+//! groups, fix                      the result
+//! dockerfile, drift                inputs that will change between two builds
+//! ```
+//!
+//! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
+
+#![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
+
+mod content;
+pub mod difference;
+mod dockerfile;
+mod drift;
+mod entries;
+mod fields;
+mod fix;
+mod go_build;
+mod groups;
+mod history;
+mod layer_origin;
+mod layers;
+mod listing;
+mod lower_layers;
+mod package_records;
+mod packages;
+mod table;
+#[cfg(test)]
+mod tests;
+mod timeless;
+
+use std::ops::Range;
+
+pub use drift::{DriftWarning, check_shadow_day, find_drifting_inputs};
+pub use fix::{FixAction, SuggestedFix};
+use groups::{CauseFinding, GroupCollector};
+pub use groups::{CauseGroup, DifferingEntry};
+use history::ImagePair;
+pub use history::{BuiltImage, LayerPair};
+pub use layer_origin::LayerNumber;
+use layer_origin::LayerOrigin;
+pub use layers::LayerComparison;
+pub use listing::{LayerListing, PathSelection};
+pub use table::{CauseEvidence, DifferenceCause};
+
+/// The comparison of two images. The caller reads the layers that [`Self::layer_pairs`] names.
+#[derive(Debug)]
+pub struct DifferenceDiagnosis<'a> {
+    images: ImagePair<'a>,
+    groups: GroupCollector,
+}
+
+impl<'a> DifferenceDiagnosis<'a> {
+    /// Compares the configurations. All `comparisons` of one report share the limit for listed entries.
+    pub fn new(images: [BuiltImage<'a>; 2], comparisons: usize) -> Self {
+        let images = ImagePair::new(images);
+        let mut groups = GroupCollector::new(comparisons, images.common_tool());
+        fields::diagnose_fields(&images, &mut groups);
+        Self { images, groups }
+    }
+
+    /// The layers that may differ, from the lowest.
+    pub fn layer_pairs(&self) -> Vec<LayerPair> {
+        self.images.pair_layers()
+    }
+
+    /// Begins to compare the entries of a pair of layers.
+    pub fn compare_layers<'d>(&'d mut self, pair: &'d LayerPair) -> LayerComparison<'d> {
+        LayerComparison::new(&self.images, pair, &mut self.groups)
+    }
+
+    /// Notes a part of the images that differs, and whose entries are not known.
+    pub fn add_unexplained(&mut self, entry: DifferingEntry) {
+        self.groups.add(
+            &LayerOrigin::default(),
+            CauseFinding::from_cause(DifferenceCause::Unexplained),
+            entry,
+        );
+    }
+
+    /// The differences by cause. Unexplained programs come first.
+    pub fn finish(self) -> Vec<CauseGroup> {
+        self.groups.finish()
+    }
+}
+
+/// The layers of an image that its own build has added to the base image, as far as the history shows them.
+pub fn find_own_layers(image: BuiltImage<'_>) -> Range<usize> {
+    ImagePair::new([image, image]).base_layer_count(0)..image.diff_ids.len()
+}

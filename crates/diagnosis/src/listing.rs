@@ -1,0 +1,378 @@
+//! The entries of a layer, in bounded memory.
+//!
+//! A listing keeps the first paths in sorted order that fit. The caller reads a larger layer again for the next paths.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use quorate_types::oci::Digest;
+use quorate_types::oci::tar::{HeaderPart, TarEntry, TarEntryKind, Visit};
+use ring::digest::{Context, SHA256};
+
+use crate::content::{ContentReader, FileFacts, SHADOW_PATH};
+use crate::difference::cut_long_value;
+use crate::timeless::TimedFormat;
+
+/// The memory of one listing. It is enough for about 70,000 entries.
+const MAX_LISTING_BYTES: usize = 20 << 20;
+/// What the map and the allocator need for each entry.
+const ENTRY_OVERHEAD_BYTES: usize = 80;
+/// Longer paths are cut, and end in their digest.
+const MAX_PATH_CHARS: usize = 1_024;
+const PERMISSION_BITS: u64 = 0o7777;
+/// The pax records that the fields of an entry already have, or that only hold times.
+const KNOWN_PAX_KEYS: [&[u8]; 8] =
+    [b"path", b"linkpath", b"size", b"uid", b"gid", b"mtime", b"atime", b"ctime"];
+
+/// The paths that a listing keeps.
+#[derive(Debug, Clone)]
+pub struct PathSelection {
+    after: Option<Box<str>>,
+    /// The first path that no longer fitted.
+    before: Option<Box<str>>,
+    only: Option<Arc<BTreeSet<String>>>,
+    max_bytes: usize,
+}
+
+impl Default for PathSelection {
+    fn default() -> Self {
+        Self::with_max_bytes(MAX_LISTING_BYTES)
+    }
+}
+
+impl PathSelection {
+    /// The first paths that fit this memory.
+    pub fn with_max_bytes(max_bytes: usize) -> Self {
+        Self { after: None, before: None, only: None, max_bytes }
+    }
+
+    /// Only `/etc/shadow`.
+    pub fn of_shadow_file() -> Self {
+        Self::of_paths([SHADOW_PATH.to_owned()].into())
+    }
+
+    pub(super) fn of_paths(paths: BTreeSet<String>) -> Self {
+        Self { only: Some(Arc::new(paths)), ..Self::default() }
+    }
+
+    pub(super) fn contains(&self, path: &str) -> bool {
+        self.after.as_deref().is_none_or(|after| path > after)
+            && self.before.as_deref().is_none_or(|before| path < before)
+            && self.only.as_ref().is_none_or(|only| only.contains(path))
+    }
+
+    /// The paths after `last`.
+    pub(super) fn continue_after(&self, last: &str) -> Self {
+        Self { after: Some(last.into()), before: None, ..self.clone() }
+    }
+
+    /// Whether later paths were left out.
+    pub(super) fn is_cut(&self) -> bool {
+        self.before.is_some()
+    }
+}
+
+/// The type of an entry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum EntryType {
+    /// A file, or a hard link to a file of the listing.
+    File,
+    Folder,
+    Symlink,
+    /// A hard link whose target is not in the listing.
+    HardLink,
+    /// A device, a pipe or an unknown type.
+    Special,
+}
+
+/// The first bytes of a digest. One of the two builds is given, so a forger would need a second preimage.
+pub(super) type Fingerprint = [u8; 12];
+
+fn to_fingerprint(digest: Digest) -> Fingerprint {
+    digest.as_bytes().first_chunk().copied().unwrap_or_default()
+}
+
+/// What is known of an entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct ListedEntry {
+    pub(super) kind: EntryType,
+    /// The digest of the content, or of the target of a link.
+    pub(super) content: Digest,
+    pub(super) size: u64,
+    pub(super) timeless: Option<(TimedFormat, Fingerprint)>,
+    pub(super) is_program: bool,
+    pub(super) is_script: bool,
+    pub(super) mode: u64,
+    pub(super) owner: (u64, u64),
+    /// The modification time in seconds and nanoseconds.
+    pub(super) mtime: (i64, u32),
+    /// Everything else that changes the unpacked file: extended attributes, device numbers, entries that it replaces.
+    pub(super) attributes: Fingerprint,
+    /// Everything else in the headers: their format, names of owners, the spelling of the path.
+    pub(super) format: Fingerprint,
+    /// The index of the layer, and of the entry in the layer.
+    pub(super) position: (u32, u32),
+    pub(super) facts: Option<Box<FileFacts>>,
+}
+
+impl ListedEntry {
+    pub(super) fn link_target(&self) -> Option<&str> {
+        match self.facts.as_deref()? {
+            FileFacts::Link(target) => Some(target),
+            _ => None,
+        }
+    }
+
+    /// A copy of bounded size.
+    pub(super) fn copy_without_records(&self) -> Self {
+        Self { facts: self.link_target().map(|target| Box::new(FileFacts::Link(target.to_owned()))), ..*self }
+    }
+
+    pub(super) fn layer(&self) -> usize {
+        self.position.0 as usize
+    }
+
+    fn count_bytes(&self, path: &str) -> usize {
+        size_of::<Self>()
+            + ENTRY_OVERHEAD_BYTES
+            + path.len()
+            + self.facts.as_deref().map_or(0, FileFacts::heap_bytes)
+    }
+}
+
+/// The headers of the next entry.
+#[derive(Default)]
+struct PendingHeaders {
+    block: Vec<u8>,
+    attributes: Option<Context>,
+    format: Option<Context>,
+}
+
+fn add_to_hash(hash: &mut Option<Context>, bytes: &[u8]) {
+    let hash = hash.get_or_insert_with(|| Context::new(&SHA256));
+    hash.update(&(bytes.len() as u64).to_le_bytes());
+    hash.update(bytes);
+}
+
+fn finish_hash(hash: Option<Context>) -> Fingerprint {
+    hash.map(|hash| to_fingerprint(Digest::from_hasher(hash))).unwrap_or_default()
+}
+
+/// The selected entries of a layer, or of several merged layers. A tar reader fills it.
+#[derive(Default)]
+pub struct LayerListing {
+    entries: BTreeMap<Box<str>, Box<ListedEntry>>,
+    selection: PathSelection,
+    bytes: usize,
+    /// The position of the next entry.
+    position: (u32, u32),
+    headers: PendingHeaders,
+    reading: Option<(Box<str>, ListedEntry, Option<ContentReader>)>,
+}
+
+impl fmt::Debug for LayerListing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LayerListing").field("entries", &self.entries.len()).finish_non_exhaustive()
+    }
+}
+
+impl LayerListing {
+    /// An empty listing for the layer with this index.
+    pub fn new(layer: usize, selection: PathSelection) -> Self {
+        Self { selection, position: (u32::try_from(layer).unwrap_or(u32::MAX), 0), ..Self::default() }
+    }
+
+    /// The paths that this listing is complete for. The next layer only needs these.
+    pub fn selection(&self) -> PathSelection {
+        self.selection.clone()
+    }
+
+    /// Adds a higher layer that was read with [`Self::selection`]. Its entries replace those with the same paths.
+    pub fn merge_upper(&mut self, upper: Self) {
+        if self.entries.is_empty() {
+            *self = upper;
+            return;
+        }
+        if let Some(before) = &upper.selection.before {
+            let dropped = self.entries.split_off(before);
+            self.bytes -= dropped.iter().map(|(path, entry)| entry.count_bytes(path)).sum::<usize>();
+        }
+        self.selection = upper.selection;
+        for (path, entry) in upper.entries {
+            self.insert(path, entry);
+        }
+    }
+
+    pub(super) fn covers(&self, path: &str) -> bool {
+        self.selection.contains(path)
+    }
+
+    pub(super) fn get(&self, path: &str) -> Option<&ListedEntry> {
+        self.entries.get(path).map(AsRef::as_ref)
+    }
+
+    pub(super) fn entries(&self) -> impl DoubleEndedIterator<Item = (&str, &ListedEntry)> {
+        self.entries.iter().map(|(path, entry)| (path.as_ref(), entry.as_ref()))
+    }
+
+    pub(super) fn entries_with_prefix<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = (&'a str, &'a ListedEntry)> {
+        let later = self.entries.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+        later.map(|(path, entry)| (&**path, &**entry)).take_while(move |(path, _)| path.starts_with(prefix))
+    }
+
+    fn insert(&mut self, path: Box<str>, entry: Box<ListedEntry>) {
+        if !self.selection.contains(&path) {
+            return;
+        }
+        self.bytes += entry.count_bytes(&path);
+        self.bytes -= self.entries.get(&path).map_or(0, |replaced| replaced.count_bytes(&path));
+        self.entries.insert(path, entry);
+        while self.bytes > self.selection.max_bytes && self.entries.len() > 1 {
+            let Some((path, entry)) = self.entries.pop_last() else { break };
+            self.bytes -= entry.count_bytes(&path);
+            self.selection.before = Some(path);
+        }
+    }
+
+    fn describe_entry(&self, path: &str, entry: &TarEntry, headers: PendingHeaders) -> ListedEntry {
+        let PendingHeaders { block, mut attributes, mut format } = headers;
+        let field = |from: usize, to: usize| block.get(from..to).unwrap_or_default();
+        let (kind, target) = match &entry.kind {
+            TarEntryKind::File { .. } => (EntryType::File, None),
+            TarEntryKind::Symlink(target) => (EntryType::Symlink, Some(target.clone())),
+            TarEntryKind::Link(target) => (EntryType::HardLink, Some(normalize_path(target))),
+            TarEntryKind::Other if field(156, 157) == b"5" => (EntryType::Folder, None),
+            TarEntryKind::Other => (EntryType::Special, None),
+        };
+        if kind == EntryType::Special {
+            add_to_hash(&mut attributes, &[field(156, 157), field(329, 345)].concat());
+        }
+        // Names that are not UTF-8 may look equal.
+        if [Some(path), target.as_deref()]
+            .iter()
+            .flatten()
+            .any(|name| name.contains(char::REPLACEMENT_CHARACTER))
+        {
+            add_to_hash(&mut attributes, &[field(0, 100), field(157, 257), field(345, 500)].concat());
+        }
+        // A link may point to an earlier entry with the same path.
+        if let Some(ListedEntry { content, mode, owner, attributes: earlier, .. }) = self.get(path)
+            && (kind != EntryType::Folder || *content != Digest::of(b""))
+        {
+            add_to_hash(&mut attributes, format!("{content} {mode} {owner:?} {earlier:?}").as_bytes());
+        }
+        let mtime = parse_time(&entry.attributes.mtime).unwrap_or_else(|| {
+            add_to_hash(&mut attributes, entry.attributes.mtime.as_bytes());
+            (0, 0)
+        });
+        // The type, the magic and the names of the owners.
+        let type_bits = (entry.attributes.mode & !PERMISSION_BITS).to_le_bytes();
+        let spelling = [entry.path.starts_with(['.', '/']), entry.path.ends_with('/')].map(u8::from);
+        add_to_hash(&mut format, &[field(156, 157), field(257, 329), &type_bits, &spelling].concat());
+        ListedEntry {
+            kind,
+            content: Digest::of(target.as_deref().unwrap_or_default().as_bytes()),
+            size: entry.size,
+            timeless: None,
+            is_program: entry.kind == TarEntryKind::File { executable: true },
+            is_script: false,
+            mode: entry.attributes.mode & PERMISSION_BITS,
+            owner: entry.attributes.owner,
+            mtime,
+            attributes: finish_hash(attributes),
+            format: finish_hash(format),
+            position: self.position,
+            facts: target.map(|target| Box::new(FileFacts::Link(cut_long_path(target)))),
+        }
+    }
+
+    /// Gives a hard link the content of its target.
+    fn resolve_hard_link(&self, link: &mut ListedEntry) {
+        let target =
+            link.link_target().filter(|_| link.kind == EntryType::HardLink).and_then(|path| self.get(path));
+        link.is_program |= link.kind == EntryType::HardLink && link.mode & 0o111 != 0;
+        if let Some(target) = target.filter(|target| target.kind == EntryType::File) {
+            (link.kind, link.content, link.size) = (EntryType::File, target.content, target.size);
+            (link.timeless, link.is_program) = (target.timeless, link.is_program || target.is_program);
+        }
+    }
+}
+
+impl Visit for LayerListing {
+    fn header(&mut self, part: HeaderPart<'_>) {
+        let (HeaderPart::Block(bytes) | HeaderPart::PaxRecord(bytes) | HeaderPart::LongName(bytes)) = part;
+        let is_text = || std::str::from_utf8(bytes).is_ok();
+        match (part, bytes.split(|byte| *byte == b'=').next().unwrap_or_default()) {
+            (HeaderPart::Block(_), _) => bytes.clone_into(&mut self.headers.block),
+            (HeaderPart::LongName(_), _) if is_text() => {}
+            (HeaderPart::PaxRecord(_), key) if KNOWN_PAX_KEYS.contains(&key) && is_text() => {}
+            (HeaderPart::PaxRecord(_), b"uname" | b"gname") => add_to_hash(&mut self.headers.format, bytes),
+            _ => add_to_hash(&mut self.headers.attributes, bytes),
+        }
+    }
+
+    fn entry(&mut self, entry: TarEntry) {
+        let (path, headers) = (cut_long_path(normalize_path(&entry.path)), std::mem::take(&mut self.headers));
+        if self.selection.contains(&path) {
+            let mut listed = self.describe_entry(&path, &entry, headers);
+            self.resolve_hard_link(&mut listed);
+            let has_content = matches!(entry.kind, TarEntryKind::File { .. }) || entry.size > 0;
+            let reader = has_content.then(|| ContentReader::new(&path, entry.size));
+            self.reading = Some((path.into(), listed, reader));
+        }
+        self.position.1 = self.position.1.saturating_add(1);
+    }
+
+    fn content(&mut self, bytes: &[u8]) {
+        if let Some((_, _, Some(reader))) = &mut self.reading {
+            reader.update(bytes);
+        }
+    }
+
+    fn end(&mut self) {
+        let Some((path, mut entry, reader)) = self.reading.take() else { return };
+        if let Some(file) = reader.map(ContentReader::finish) {
+            entry.timeless = file.timeless.map(|(format, digest)| (format, to_fingerprint(digest)));
+            (entry.content, entry.facts) = (file.digest, file.facts.map(Box::new));
+            (entry.is_program, entry.is_script) = (entry.is_program || file.is_program, file.is_script);
+        }
+        self.insert(path, Box::new(entry));
+    }
+}
+
+/// A path as a runtime unpacks it, without a leading slash. So `var/log/../../bin/sh` is no log.
+fn normalize_path(path: &str) -> String {
+    let mut names = Vec::new();
+    for name in path.split('/') {
+        match name {
+            "" | "." => {}
+            ".." => drop(names.pop()),
+            _ => names.push(name),
+        }
+    }
+    if names.is_empty() { ".".to_owned() } else { names.join("/") }
+}
+
+fn cut_long_path(path: String) -> String {
+    if path.len() <= MAX_PATH_CHARS {
+        return path;
+    }
+    // Without its folders, the path matches no rule.
+    format!("{}{}", cut_long_value(&path).replace('/', "\\"), Digest::of(path.as_bytes()))
+}
+
+fn parse_time(text: &str) -> Option<(i64, u32)> {
+    let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let nanoseconds = if fraction.is_empty() { 0 } else { format!("{fraction:0<9.9}").parse().ok()? };
+    Some((seconds.parse().ok()?, nanoseconds))
+}
+
+/// The folders above a path, from the nearest.
+pub(super) fn list_folders_above(path: &str) -> impl Iterator<Item = &str> {
+    path.rmatch_indices('/').map(|(at, _)| &path[..at])
+}

@@ -1,0 +1,340 @@
+//! The table of all causes. A cause that paths identify only needs a row here.
+
+use quorate_types::reason::{CodeExplanation, CodeTopic};
+use serde::{Deserialize, Serialize};
+
+use crate::fix::FixAction::{
+    AddBeforeStep, AddBuildOption, AddBuildahOption, AddToGradle, AddToPom, AppendToStep, BuildWith,
+    ChangeCommand, CheckOutWith, RunBeforeBuild,
+};
+use crate::fix::{FixAction, is_safe_word};
+
+/// The place and the text of a fix.
+pub(super) type FixLine = (FixAction, &'static str);
+
+pub(super) const EPOCH_ARGUMENT: FixLine = (AddBeforeStep, "ARG SOURCE_DATE_EPOCH");
+pub(super) const COMMIT_DATE: FixLine = (ChangeCommand, "date -u -d \"@$SOURCE_DATE_EPOCH\"");
+const BUILDAH_TIMESTAMP: FixLine = (AddBuildahOption, "--timestamp \"$SOURCE_DATE_EPOCH\"");
+const ONE_BUILD_TOOL: FixLine = (BuildWith, "sh ./build-image");
+const RPM_FIXES: &[FixLine] = &[
+    EPOCH_ARGUMENT,
+    (AppendToStep, "&& rm -f /var/lib/rpm/*.sqlite-shm /usr/lib/sysimage/rpm/*.sqlite-shm"),
+];
+
+/// What was checked to assign a difference to its cause, the weakest first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CauseEvidence {
+    /// No rule matches.
+    None,
+    /// The images state different inputs. The content was not checked, and may include changed programs.
+    Metadata,
+    /// Only the path matches. No changed program has such a cause.
+    Path,
+    /// All bytes are equal, except for the bytes that the entry's causes name.
+    Bytes,
+}
+
+impl CauseEvidence {
+    /// The names of all kinds in JSON.
+    pub const CODES: [&str; 4] = ["none", "metadata", "path", "bytes"];
+
+    /// The name in JSON.
+    pub const fn code(self) -> &'static str {
+        Self::CODES[self as usize]
+    }
+}
+
+/// Defines `DifferenceCause`.
+///
+/// `lines` are the fixes for each entry of a cause. `remove` has the paths that the build should remove, and `paths`
+/// the paths with fixes of their own; the first match in the table applies. A pattern also matches everything below
+/// it. In a pattern, `**` is any folder, `?` is one name, and `*` is a part of a name. A fix only keeps `*`.
+macro_rules! causes {
+    ($(
+        $variant:ident = $code:literal, $evidence:ident,
+            meaning: $meaning:literal,
+            fix: $fix:literal
+            $(, lines: [$($line:expr),+ $(,)?])?
+            $(, remove: [$($removed:literal),+ $(,)?])?
+            $(, paths: [$($path:literal => $path_lines:expr),+ $(,)?])?;
+    )+) => {
+        /// Why a part of two builds differs.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub enum DifferenceCause {
+            $(#[doc = $meaning] $variant,)+
+        }
+
+        impl DifferenceCause {
+            /// All causes, in the order of the table.
+            pub const ALL: &[Self] = &[$(Self::$variant),+];
+
+            /// The explanations for `quorate explain`.
+            pub const TOPIC: CodeTopic = CodeTopic {
+                title: "Causes of differences",
+                introduction: Some("`compare`, `rebuild` and `verify --explain-split` group all differences by these causes."),
+                codes: &[$(CodeExplanation { code: $code, meaning: $meaning, cause: None, fix: $fix, manual_section: None }),+],
+            };
+
+            /// The code, in lower case with hyphens.
+            pub const fn code(self) -> &'static str {
+                match self { $(Self::$variant => $code,)+ }
+            }
+
+            /// The cause in one sentence.
+            pub const fn meaning(self) -> &'static str {
+                match self { $(Self::$variant => $meaning,)+ }
+            }
+
+            /// What the rule of this cause checks.
+            pub const fn evidence(self) -> CauseEvidence {
+                match self { $(Self::$variant => CauseEvidence::$evidence,)+ }
+            }
+
+            pub(super) const fn fix_lines(self) -> &'static [FixLine] {
+                match self { $(Self::$variant => &[$($($line),+)?],)+ }
+            }
+        }
+
+        const PATH_RULES: &[PathRule] = &[$(
+            $($(PathRule { cause: DifferenceCause::$variant, pattern: $path, lines: $path_lines },)+)?
+            $($(PathRule { cause: DifferenceCause::$variant, pattern: $removed, lines: &[] },)+)?
+        )+];
+    };
+}
+
+causes! {
+    Unexplained = "unexplained", None,
+        meaning: "No known cause matches. This may be another input, an embedded time or path, or an attack.",
+        fix: "compare the two files with `diffoscope`";
+
+    BaseImage = "base-image", Metadata,
+        meaning: "The two builds began with different base images.",
+        fix: "add the digest to `FROM`; `quorate resolve IMAGE` prints it";
+    PackageVersions = "package-versions", Metadata,
+        meaning: "The two builds installed different versions of a package.",
+        fix: "pin the version, or install from a lock file or a package snapshot";
+    GoVersion = "go-version", Metadata,
+        meaning: "Different versions of Go compiled the program.",
+        fix: "set `GOTOOLCHAIN` to one version";
+    GoSettings = "go-settings", Metadata,
+        meaning: "Go compiled the program with different flags, variables or git states.",
+        fix: "set the flags and variables in the build, and add `-trimpath -buildvcs=false`";
+    VersionStamp = "version-stamp", Metadata,
+        meaning: "A label has another version. The output of `git describe` depends on the tags and the depth of the checkout.",
+        fix: "use a shallow checkout with only the released ref on both machines",
+        lines: [(CheckOutWith, "git clone --depth 1 --no-tags --branch REF URL")];
+    BuildTool = "build-tool", Metadata,
+        meaning: "Different tools, or versions of a tool, wrote the images.",
+        fix: "use one version of one tool on both machines, such as the script `build-image` of `quorate init`",
+        lines: [ONE_BUILD_TOOL];
+
+    MissingSubmodule = "missing-submodule", Path,
+        meaning: "A folder is empty in one image, as if a submodule was not checked out.",
+        fix: "check out the submodules on both machines",
+        lines: [(RunBeforeBuild, "git submodule update --init --recursive")];
+    GitFolder = "git-folder", Path,
+        meaning: "The image contains a `.git` folder, which differs in each checkout.",
+        fix: "add `**/.git` to `.dockerignore`, or remove the folder in the step that clones it",
+        remove: ["**/.git"];
+    GeneratedKeys = "generated-keys", Path,
+        meaning: "The build generated a key. All containers would share it.",
+        fix: "remove the key in the same step, and generate it when the container starts",
+        remove: [
+            "etc/ssh/ssh_host_*",
+            "etc/dropbear/*_host_key",
+            "etc/ssl/private/ssl-cert-snakeoil.key",
+            "etc/ssl/certs/ssl-cert-snakeoil.pem",
+            "etc/pki/tls/private/localhost.key",
+            "etc/pki/tls/certs/localhost.crt",
+        ];
+    MachineId = "machine-id", Path,
+        meaning: "The build generated a random ID or seed for the machine.",
+        fix: "empty `/etc/machine-id` in the same step",
+        remove: ["var/lib/dbus/machine-id", "var/lib/systemd/random-seed"],
+        paths: ["etc/machine-id" => &[(AppendToStep, "&& : >/etc/machine-id")]];
+    InstallRecords = "install-records", Path,
+        meaning: "A package manager recorded the time of the installation.",
+        fix: "remove the record in the same step; for rpm, add `ARG SOURCE_DATE_EPOCH`",
+        remove: [
+            "**/node_modules/.modules.yaml",
+            "**/node_modules/.pnpm-workspace-state*",
+            "**/.yarn/install-state.gz",
+            "lib/apk/db/scripts.tar*",
+            "usr/lib/apk/db/scripts.tar*",
+            "var/lib/dnf/history.sqlite*",
+            "usr/lib/sysimage/libdnf5/transaction_history.sqlite*",
+            "var/lib/yum/history",
+            "var/lib/yum/yumdb",
+        ],
+        paths: [
+            "var/lib/rpm/*" => RPM_FIXES,
+            "usr/lib/sysimage/rpm/*" => RPM_FIXES,
+            "**/*.dist-info/uv_cache.json" => &[(AddBeforeStep, "ENV UV_NO_INSTALLER_METADATA=1")],
+        ];
+    LogFiles = "log-files", Path,
+        meaning: "Logs contain times, and the cache of ldconfig contains inode numbers.",
+        fix: "remove the files in the step that writes them",
+        remove: [
+            "var/log/*.log",
+            "var/log/?/*",
+            "var/log/?",
+            "var/cache/ldconfig/aux-cache",
+            "**/npm-debug.log",
+            "**/yarn-error.log",
+            "**/mkmf.log",
+            "**/gem_make.out",
+            "**/config.log",
+        ];
+    CacheFiles = "cache-files", Path,
+        meaning: "Caches and temporary files contain times and random names.",
+        fix: "remove them in the step that writes them, use `RUN --mount=type=cache`, or use an option such as pip's `--no-cache-dir`",
+        remove: [
+            "**/.cache/?",
+            "**/.cache",
+            "**/.npm",
+            "**/.yarn/berry",
+            "**/.pnpm-store",
+            "**/pnpm/store",
+            "**/.local/state/pnpm",
+            "**/.cargo/registry",
+            "**/.cargo/git",
+            "**/.cargo/.global-cache",
+            "usr/local/cargo/registry",
+            "usr/local/cargo/git",
+            "usr/local/cargo/.global-cache",
+            "**/.m2/repository",
+            "**/.gradle",
+            "**/.gem/specs",
+            "**/.local/share/gem/specs",
+            "**/.bundle/cache",
+            "**/.composer/cache",
+            "**/.config/go/telemetry",
+            "**/go/pkg/mod/cache",
+            "**/go/pkg/sumdb",
+            "**/.local/share/NuGet",
+            "**/.wget-hsts",
+            "var/lib/apt/lists/*",
+            "var/lib/dpkg/*-old",
+            "var/cache/apt/*.bin",
+            "var/cache/debconf/*-old",
+            "var/cache/?/*",
+            "tmp/node-compile-cache",
+            "tmp/*",
+            "var/tmp/*",
+        ];
+
+    LfsPointer = "lfs-pointer", Bytes,
+        meaning: "One image has a Git LFS pointer, and the other has the file that the pointer names.",
+        fix: "fetch the LFS files on both machines",
+        lines: [(RunBeforeBuild, "git lfs install --local && git lfs pull")];
+    PycTimes = "pyc-times", Bytes,
+        meaning: "Only the time of the source file differs in compiled Python files.",
+        fix: "add `ARG SOURCE_DATE_EPOCH` before the step, or install with `--no-compile`",
+        lines: [EPOCH_ARGUMENT];
+    JarTimes = "jar-times", Bytes,
+        meaning: "Only the times of the entries differ in Java archives.",
+        fix: "set `project.build.outputTimestamp` in Maven, or `preserveFileTimestamps = false` in Gradle",
+        lines: [
+            (AddToPom, "<project.build.outputTimestamp>2020-01-01T00:00:00Z</project.build.outputTimestamp>"),
+            (AddToGradle, "tasks.withType(AbstractArchiveTask).configureEach { preserveFileTimestamps = false }"),
+            (ChangeCommand, "jar --date=2020-01-01T00:00:00Z"),
+        ];
+    ZipTimes = "zip-times", Bytes,
+        meaning: "Only the times of the entries differ in zip archives or wheels.",
+        fix: "add `ARG SOURCE_DATE_EPOCH`; for `zip`, also set the times of the files, and use `-X`",
+        lines: [
+            EPOCH_ARGUMENT,
+            (ChangeCommand, "find . -exec touch -d \"@$SOURCE_DATE_EPOCH\" {} + && TZ=UTC zip -X"),
+        ];
+    GzipTimes = "gzip-times", Bytes,
+        meaning: "Only the time in the header differs in gzip files.",
+        fix: "compress with `gzip -n`",
+        lines: [(ChangeCommand, "gzip -n")];
+    ArTimes = "ar-times", Bytes,
+        meaning: "Only the times of the members differ in static libraries or other ar archives.",
+        fix: "use `ar -D` and `ranlib -D`",
+        lines: [(ChangeCommand, "ar -D")];
+    TextTimes = "text-times", Bytes,
+        meaning: "Only dates with a time of day differ in text files.",
+        fix: "write the time of the commit instead of the current time",
+        lines: [EPOCH_ARGUMENT, COMMIT_DATE];
+    ShadowDay = "shadow-day", Bytes,
+        meaning: "Only the day on which a user was added differs in `/etc/shadow`.",
+        fix: "add `ARG SOURCE_DATE_EPOCH` before the step; with the `adduser` of Alpine, remove the day";
+    StorageDriver = "storage-driver", Bytes,
+        meaning: "One layer repeats unchanged files of a lower layer.",
+        fix: "use one storage driver on both machines",
+        lines: [(RunBeforeBuild, "export STORAGE_DRIVER=vfs")];
+    UmaskModes = "umask-modes", Bytes,
+        meaning: "Only the permissions of the group and of other users differ.",
+        fix: "reset the permissions of the checkout, or use `COPY --chmod`",
+        lines: [(RunBeforeBuild, "chmod -R u=rwX,go=rX .")];
+    FileOwners = "file-owners", Bytes,
+        meaning: "All files of a layer belong to the user of the build machine.",
+        fix: "use `COPY --chown`, or write the layer with a fixed owner",
+        lines: [(ChangeCommand, "tar --owner=0 --group=0 --numeric-owner")];
+    FileTimes = "file-times", Bytes,
+        meaning: "Only the modification times of files differ.",
+        fix: "set `SOURCE_DATE_EPOCH`, and add `rewrite-timestamp=true` to the output of BuildKit",
+        lines: [(AddBuildOption, "rewrite-timestamp=true"), BUILDAH_TIMESTAMP];
+    ImageTimes = "image-times", Bytes,
+        meaning: "The configuration contains the time of the build.",
+        fix: "set `SOURCE_DATE_EPOCH` to the time of the commit, and use it for labels",
+        lines: [(RunBeforeBuild, "export SOURCE_DATE_EPOCH=\"$(git log -1 --format=%ct)\""), BUILDAH_TIMESTAMP];
+    FileOrder = "file-order", Bytes,
+        meaning: "The files of a layer are in another order.",
+        fix: "sort the files",
+        lines: [(ChangeCommand, "tar --sort=name")];
+    TarHeaders = "tar-headers", Bytes,
+        meaning: "Equal files have tar headers in different formats.",
+        fix: "use one version of one tool on both machines",
+        lines: [ONE_BUILD_TOOL];
+}
+
+/// A pattern of the table. Without `lines`, the fix removes the path.
+#[derive(Debug)]
+pub(super) struct PathRule {
+    pub(super) cause: DifferenceCause,
+    pattern: &'static str,
+    pub(super) lines: &'static [FixLine],
+}
+
+/// The rule for a path.
+#[derive(Debug)]
+pub(super) struct PathMatch {
+    pub(super) rule: &'static PathRule,
+    /// The absolute path to remove, for a shell. `None` if it has characters that a shell would interpret.
+    pub(super) target: Option<String>,
+}
+
+/// The first rule whose pattern matches a path without a leading slash.
+pub(super) fn find_path_rule(path: &str) -> Option<PathMatch> {
+    let names: Vec<&str> = path.split('/').collect();
+    PATH_RULES.iter().find_map(|rule| {
+        let (pattern, starts) = match rule.pattern.strip_prefix("**/") {
+            Some(pattern) => (pattern, names.len()),
+            None => (rule.pattern, 1),
+        };
+        let start = (0..starts).find(|start| matches_names(pattern, &names[*start..]))?;
+        let (above, below) = names.split_at(start);
+        let matched =
+            pattern.split('/').zip(below).map(|(part, name)| if part == "?" { *name } else { part });
+        let target = above.iter().copied().chain(matched).collect::<Vec<_>>().join("/");
+        // Only the stars of the pattern may reach a shell.
+        let is_safe = is_safe_word(&target.replace('*', "x"))
+            && target.matches('*').count() == pattern.matches('*').count()
+            && !target.contains("//")
+            && !target.ends_with('/');
+        Some(PathMatch { rule, target: is_safe.then(|| format!("/{target}")) })
+    })
+}
+
+fn matches_names(pattern: &str, names: &[&str]) -> bool {
+    let mut names = names.iter();
+    pattern.split('/').all(|part| {
+        names.next().is_some_and(|name| match part.split_once('*') {
+            Some((first, last)) => name.strip_prefix(first).is_some_and(|rest| rest.ends_with(last)),
+            None => part == "?" || part == *name,
+        })
+    })
+}

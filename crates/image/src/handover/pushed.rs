@@ -1,0 +1,91 @@
+//! The output of a build that pushes its image: the metadata file of buildx, or the `--iidfile` of buildah,
+//! podman and docker.
+
+use quorate_types::oci::json::JsonShape;
+use quorate_types::oci::{Digest, Reference, Repository, json};
+use quorate_types::text::decode_byte_order_mark;
+use serde::Deserialize;
+
+use super::HandoverFileError;
+use super::descriptor::{NOT_PUSHED_MESSAGE, is_metadata_without_image};
+
+/// An image that the build tool has pushed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PushedImageId {
+    /// The digest of the image config.
+    Config(Digest),
+    /// The digest of the manifest or index, and the repositories that it was pushed to.
+    Manifest(Digest, Vec<Repository>),
+}
+
+#[derive(Deserialize)]
+struct RawPushMetadata {
+    #[serde(rename = "containerimage.config.digest")]
+    config: Option<Digest>,
+    #[serde(rename = "containerimage.digest")]
+    digest: Option<Digest>,
+    #[serde(rename = "image.name", default)]
+    names: String,
+}
+
+impl PushedImageId {
+    /// Parses a metadata file or an image ID.
+    ///
+    /// # Errors
+    /// When the file has neither format, or names no image.
+    pub fn parse(bytes: Vec<u8>) -> Result<Self, HandoverFileError> {
+        let bytes = decode_byte_order_mark(bytes);
+        if let Some(id) = std::str::from_utf8(&bytes).ok().and_then(|text| text.trim().parse().ok()) {
+            return Ok(Self::Config(id));
+        }
+        let value = json::parse_strict(&bytes, &JsonShape::Any).map_err(HandoverFileError::new)?;
+        if is_metadata_without_image(&value) && value.get("containerimage.config.digest").is_none() {
+            return Err(HandoverFileError::new(NOT_PUSHED_MESSAGE));
+        }
+        let RawPushMetadata { config, digest, names } =
+            serde_json::from_value(value).map_err(HandoverFileError::new)?;
+        if let Some(config) = config {
+            return Ok(Self::Config(config));
+        }
+        let digest = digest.ok_or_else(|| {
+            HandoverFileError::new(
+                "it has neither `containerimage.config.digest` nor `containerimage.digest`",
+            )
+        })?;
+        // Docker Hub's names have no host.
+        let parse_repository = |name: &str| {
+            let tagged = name.parse::<Reference>().map(|reference| reference.repository);
+            tagged.or_else(|_| name.parse()).ok()
+        };
+        let names = names.split(',').map(str::trim);
+        let names = names
+            .filter_map(|name| {
+                parse_repository(name).or_else(|| parse_repository(&format!("docker.io/{name}")))
+            })
+            .collect();
+        Ok(Self::Manifest(digest, names))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_config_digest_or_the_pushed_manifest_is_found() {
+        let (one, other) = (Digest::of(b"1"), Digest::of(b"2"));
+        let parse = |text: String| PushedImageId::parse(text.into_bytes());
+        assert_eq!(parse(format!("{one}\n")), Ok(PushedImageId::Config(one)));
+        let whole = format!(
+            r#"{{"buildx.build.ref":"b/b0/1","containerimage.config.digest":"{one}","containerimage.digest":"{other}"}}"#
+        );
+        assert_eq!(parse(whole), Ok(PushedImageId::Config(one)));
+        let index =
+            format!(r#"{{"containerimage.digest":"{other}","image.name":"acme/app:1,ghcr.io/acme/app"}}"#);
+        let names = ["docker.io/acme/app", "ghcr.io/acme/app"].map(|name| name.parse().unwrap()).to_vec();
+        assert_eq!(parse(index), Ok(PushedImageId::Manifest(other, names)));
+        for bad in ["", "{}", "sha256:1", r#"{"containerimage.config.digest":"sha256:1"}"#] {
+            assert!(parse(bad.to_owned()).is_err(), "{bad}");
+        }
+    }
+}

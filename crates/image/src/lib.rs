@@ -1,0 +1,20 @@
+//! The formats in which builds leave their images, and the assembly of an index.
+//!
+//! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
+
+#![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
+
+pub mod annotations;
+pub mod attachment;
+pub mod choice;
+pub mod decompress;
+pub mod handover;
+pub mod hashing;
+pub mod nix;
+pub mod place;
+pub mod release;
+mod released;
+mod zstd;
+
+pub use annotations::Annotations;
+pub use place::{ImageLocation, ImageStore};

@@ -1,0 +1,101 @@
+//! The script that builds a Dockerfile, in the CI jobs and on the second builder.
+
+use crate::{BuildMethod, DerivedSetting, DockerfileBuild, GeneratedFile};
+
+/// The path of the script, from the top of the checkout.
+pub(super) const BUILD_SCRIPT: &str = "build-image";
+
+/// The command that runs the script.
+pub const BUILD_SCRIPT_COMMAND: &str = "sh ./build-image";
+
+/// The version of BuildKit that a new script requires.
+pub const BUILDKIT_VERSION: &str = "v0.35.1";
+
+const TEMPLATE: &str = include_str!("templates/build-image");
+/// The lines of the template that differ between projects.
+const DEFAULT_PATHS: &str = "\ndockerfile=Dockerfile\ncontext=.\n";
+const DEFAULT_OPTIONS: &str = "\nset --\n";
+
+/// The usual names of a project's own script. `build-go` of the manual runs `build`, so it comes first.
+const OWN_SCRIPTS: [&str; 5] = [BUILD_SCRIPT, "build-image.sh", "build-go", "build", "build.sh"];
+
+impl DockerfileBuild {
+    /// The script that builds this Dockerfile with BuildKit.
+    pub fn render_script(&self) -> GeneratedFile {
+        let target = self.target.iter().map(|target| format!(" --opt target={target}"));
+        let arguments = self.arguments.iter().map(|argument| format!(" --opt build-arg:{argument}"));
+        let options: String = target.chain(arguments).collect();
+        let text = TEMPLATE
+            .replacen(DEFAULT_PATHS, &format!("\ndockerfile={}\ncontext={}\n", self.file, self.context), 1)
+            .replacen(DEFAULT_OPTIONS, &format!("\nset --{options}\n"), 1);
+        GeneratedFile { path: BUILD_SCRIPT, text }
+    }
+}
+
+/// The script of a project that writes an image to `$RESULT`. `read_file` returns the text of a file in the checkout.
+pub(super) fn find_own_script(
+    read_file: impl Fn(&str) -> Option<String>,
+) -> Option<DerivedSetting<BuildMethod>> {
+    OWN_SCRIPTS.into_iter().find_map(|name| {
+        let text = read_file(name)?;
+        let runs_build =
+            || text.contains("./build\n") && read_file("build").is_some_and(|text| uses_given_result(&text));
+        (uses_given_result(&text) || runs_build()).then(|| run_own_script(name, &text))
+    })
+}
+
+/// Whether a script reads the variable `RESULT` of its caller, and not a variable of its own.
+fn uses_given_result(script: &str) -> bool {
+    let reads_result = |text: &str| {
+        let mut names = text.split('$').skip(1).map(|rest| rest.trim_start_matches('{'));
+        names
+            .any(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next() == Some("RESULT"))
+    };
+    let sets_result = |line: &str| line.split_whitespace().any(|word| word.starts_with("RESULT="));
+    reads_result(script) && !script.lines().any(|line| sets_result(line) && !reads_result(line))
+}
+
+/// The build that runs a script of the project with the interpreter in its first line.
+pub(super) fn run_own_script(name: &str, text: &str) -> DerivedSetting<BuildMethod> {
+    let interpreter = text.lines().next().and_then(|line| line.strip_prefix("#!")).unwrap_or("sh");
+    let has_word = |wanted: &str| interpreter.split(['/', ' ']).any(|word| word == wanted);
+    let shell = ["bash", "sh"].into_iter().find(|shell| has_word(shell));
+    let command = shell.map_or_else(|| format!("./{name}"), |shell| format!("{shell} ./{name}"));
+    DerivedSetting::new(BuildMethod::Command(command), format!("from the script {name}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_template_has_the_version_and_the_default_settings() {
+        for lines in [DEFAULT_PATHS, DEFAULT_OPTIONS, &format!("\nversion={BUILDKIT_VERSION}\n")] {
+            assert_eq!(TEMPLATE.matches(lines).count(), 1, "{lines}");
+        }
+    }
+
+    #[test]
+    fn only_a_script_that_writes_the_result_is_found() {
+        let find = |files: &[(&str, &str)]| {
+            let read_file =
+                |path: &str| files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned());
+            find_own_script(read_file).and_then(|build| build.value.command().map(str::to_owned))
+        };
+        let writes = "buildah push app \"oci:$RESULT\"\n";
+        for (files, command) in [
+            (&[("build", writes)][..], Some("sh ./build")),
+            (&[("build", writes), ("build-go", "go build\nsh ./build\n")], Some("sh ./build-go")),
+            (
+                &[("build", writes), ("build-image", "#!/usr/bin/env bash\n${RESULT}")],
+                Some("bash ./build-image"),
+            ),
+            (&[("build.sh", "RESULT=${RESULT:-out}\ncp a $RESULT")], Some("sh ./build.sh")),
+            (&[("build.sh", "RESULT=$(make)\necho $RESULT"), ("build", "echo $RESULTS")], None),
+            (&[("build.sh", "#!/bin/zsh\n$RESULT")], Some("./build.sh")),
+            (&[("build", "make\n"), ("build-go", "sh ./build\n")], None),
+        ] {
+            assert_eq!(find(files).as_deref(), command, "{files:?}");
+        }
+    }
+}

@@ -1,0 +1,424 @@
+//! The settings that `init` derives from a checkout, each with its source.
+//!
+//! A wrong setting silently changes the next release. So a setting differs from its default only on clear evidence, and
+//! has a doubt if the evidence is incomplete.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_types::oci::{NixSystem, Platform, Repository};
+
+use crate::build_script::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, find_own_script, run_own_script};
+use crate::existing::{CiImageJob, DockerfileBuild, ExistingBuild, ImagePush, PushedTagKind};
+use crate::flake::select_main_image;
+use crate::workflow::DEFAULT_SYSTEMS;
+use crate::{ExistingCiJobs, FileLine, FlakeImage, FlakePackage, Forge, ForgeRepository, PushingLineKind};
+
+/// The most sources or alternatives that a sentence names.
+const MAX_LISTED_ITEMS: usize = 4;
+
+/// A setting, and where it comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DerivedSetting<T> {
+    /// The setting.
+    pub value: T,
+    /// Its source, as a phrase: `from Dockerfile`, or `the default`.
+    pub source: String,
+    /// Why the user must check the setting.
+    pub doubt: Option<String>,
+}
+
+/// How the new jobs build the image.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum BuildMethod {
+    /// A package of the flake.
+    Flake(FlakePackage),
+    /// A command that leaves the image at `$RESULT`.
+    Command(String),
+    /// A Dockerfile, for which `init` writes the build script.
+    Dockerfile(DockerfileBuild),
+}
+
+impl BuildMethod {
+    /// The command of the build, or `None` for a flake.
+    pub fn command(&self) -> Option<&str> {
+        match self {
+            Self::Flake(_) => None,
+            Self::Command(command) => Some(command),
+            Self::Dockerfile(_) => Some(BUILD_SCRIPT_COMMAND),
+        }
+    }
+}
+
+/// The old jobs that release one image.
+pub struct ExistingReleaseJobs<'a> {
+    /// The image, if the old jobs name it.
+    image: Option<&'a Repository>,
+    /// All jobs that can push the image.
+    pushing_jobs: Vec<&'a CiImageJob>,
+    /// The jobs among them that describe a release. A job for nightly images can have other platforms.
+    describing_jobs: Vec<&'a CiImageJob>,
+}
+
+impl<T> DerivedSetting<T> {
+    /// A setting without a doubt.
+    pub fn new(value: T, source: impl Into<String>) -> Self {
+        Self { value, source: source.into(), doubt: None }
+    }
+
+    /// A setting that the user gave with this option.
+    pub fn from_option(value: T, option: &str) -> Self {
+        Self::new(value, format!("from `{option}`"))
+    }
+
+    /// Another form of the setting, with the same source and doubt.
+    pub fn with_value<U>(&self, value: U) -> DerivedSetting<U> {
+        DerivedSetting { value, source: self.source.clone(), doubt: self.doubt.clone() }
+    }
+
+    fn with_doubts(self, doubts: impl IntoIterator<Item = Option<String>>) -> Self {
+        let doubts: Vec<String> = self.doubt.into_iter().chain(doubts.into_iter().flatten()).collect();
+        Self { doubt: (!doubts.is_empty()).then(|| doubts.join("; ")), ..self }
+    }
+}
+
+impl ExistingCiJobs {
+    /// The repository of the image: the one that the old jobs push, or else the project's repository on its forge.
+    pub fn derive_image(&self, forge: Forge, home: &ForgeRepository) -> Option<DerivedSetting<Repository>> {
+        let default: Option<Repository> =
+            forge.default_image_repository(home).and_then(|image| image.parse().ok());
+        let jobs = self.select_release_jobs(None).describing_jobs;
+        let pushes = || jobs.iter().flat_map(|job| &job.pushes);
+        let named_pushes = || pushes().filter_map(|push| Some((push.repository.as_ref()?, &push.line)));
+        let project_name = home.path().rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
+        let found = named_pushes()
+            .find(|(repository, _)| Some(*repository) == default.as_ref())
+            .or_else(|| {
+                named_pushes().find(|(repository, _)| last_path_component(repository) == project_name)
+            })
+            .or_else(|| named_pushes().next());
+        let Some((repository, line)) = found else {
+            let unread = pushes()
+                .map(|push| &push.line)
+                .chain(jobs.iter().filter_map(|job| job.probable_push.as_ref()))
+                .next();
+            let doubt = unread.map(|line| format!("{line} may push an image whose name `init` cannot read"));
+            return Some(
+                DerivedSetting::new(default?, "the default: the registry of the forge").with_doubts([doubt]),
+            );
+        };
+        let others =
+            join_first_distinct(named_pushes().map(|(other, _)| other).filter(|other| *other != repository));
+        let doubt = others.map(|others| format!("the old jobs also push {others}, and the new jobs do not"));
+        let has_other_name =
+            Some(repository) != default.as_ref() && last_path_component(repository) != project_name;
+        let other_name = has_other_name.then(|| "its name is not the name of the project".to_owned());
+        Some(DerivedSetting::new(repository.clone(), format!("from {line}")).with_doubts([other_name, doubt]))
+    }
+
+    /// The jobs that release an image. If no job names this image, each job may be its job.
+    pub fn select_release_jobs<'a>(&'a self, image: Option<&'a Repository>) -> ExistingReleaseJobs<'a> {
+        let names_image = |job: &CiImageJob| {
+            job.pushes.iter().any(|push| {
+                push.repository.as_ref().map(last_path_component) == image.map(last_path_component)
+            })
+        };
+        let image = image.filter(|_| self.jobs.iter().any(names_image));
+        let may_push = |job: &&CiImageJob| {
+            image.is_none() || names_image(job) || job.pushes.iter().all(|push| push.repository.is_none())
+        };
+        let pushing_jobs: Vec<&CiImageJob> = self.jobs.iter().filter(may_push).collect();
+        let is_release_tag =
+            |tag: &PushedTagKind| !matches!(tag, PushedTagKind::Other | PushedTagKind::Absent);
+        let select = |is_selected: &dyn Fn(&CiImageJob) -> bool| {
+            let workflows: BTreeSet<&str> =
+                pushing_jobs.iter().filter(|job| is_selected(job)).map(|job| &*job.workflow).collect();
+            let jobs = pushing_jobs.iter().copied().filter(|job| workflows.contains(&*job.workflow));
+            Some(jobs.collect::<Vec<_>>()).filter(|jobs| !jobs.is_empty())
+        };
+        let describing_jobs = select(&|job| job.runs_for_git_tags)
+            .or_else(|| select(&|job| job.pushes.iter().any(|push| is_release_tag(&push.tag))))
+            .unwrap_or_else(|| pushing_jobs.clone());
+        ExistingReleaseJobs { image, pushing_jobs, describing_jobs }
+    }
+}
+
+impl ExistingReleaseJobs<'_> {
+    /// The platforms of a release. `published` has the platforms of the current `latest`, if they are known.
+    pub fn derive_systems(&self, published: &[Platform]) -> DerivedSetting<Vec<NixSystem>> {
+        let mentions = || self.describing_jobs.iter().flat_map(|job| &job.platforms);
+        let named_platforms = || mentions().filter_map(|(line, platform)| Some((line, platform.as_ref()?)));
+        let mut platforms: BTreeSet<Platform> =
+            named_platforms().map(|(_, platform)| platform).chain(published).cloned().collect();
+        let current = (!published.is_empty()).then(|| "the current `latest`".to_owned());
+        let sources = join_first_distinct(named_platforms().map(|(line, _)| line.to_string()).chain(current));
+
+        let hint = self
+            .describing_jobs
+            .iter()
+            .find_map(|job| job.multi_platform_hint.as_ref())
+            .filter(|_| platforms.len() < 2);
+        let script = self
+            .describing_jobs
+            .iter()
+            .filter(|job| job.pushes.is_empty())
+            .find_map(|job| job.probable_push.as_ref());
+        let unread = mentions().find(|(_, platform)| platform.is_none()).map(|(line, _)| line);
+        let push = self.describing_jobs.iter().flat_map(|job| &job.pushes).map(|push| &push.line).next();
+        let unclear = unread
+            .or(hint)
+            .or(script)
+            .or(push.filter(|_| platforms.is_empty()))
+            .filter(|_| published.is_empty());
+
+        let unsupported = join_first_distinct(
+            platforms.iter().filter(|platform| NixSystem::for_platform(platform).is_none()),
+        );
+        platforms.retain(|platform| NixSystem::for_platform(platform).is_some());
+        let found_count = platforms.len();
+        if unclear.is_some() || platforms.is_empty() {
+            platforms
+                .extend(DEFAULT_SYSTEMS.iter().filter_map(|system| Platform::from_any_name(system).ok()));
+        }
+        let source = match sources {
+            Some(sources) if found_count == platforms.len() => format!("from {sources}"),
+            Some(sources) => format!("the default, and from {sources}"),
+            None => "the default".to_owned(),
+        };
+        DerivedSetting::new(platforms.iter().filter_map(NixSystem::for_platform).collect(), source)
+            .with_doubts([
+                unclear.map(|line| format!("`init` cannot read all platforms of the old release at {line}")),
+                unsupported.map(|platforms| {
+                    format!("quorate does not support {platforms}, so the next release lacks it")
+                }),
+            ])
+    }
+
+    /// The text before the version in the tags of the image, such as `v`.
+    pub fn derive_tag_prefix(&self) -> DerivedSetting<String> {
+        let pushes = || self.describing_jobs.iter().flat_map(|job| &job.pushes);
+        let mut prefixes = BTreeMap::new();
+        // If no version is pushed under the name of the image, the project's other images show the form.
+        let is_own = |push: &&ImagePush| self.is_same_image(push.repository.as_ref());
+        let has_own = pushes().filter(is_own).any(|push| matches!(push.tag, PushedTagKind::Version(_)));
+        for push in pushes().filter(|push| !has_own || is_own(push)) {
+            if let PushedTagKind::Version(prefix) = &push.tag {
+                prefixes.entry((prefix.len(), prefix)).or_insert(&push.line);
+            }
+        }
+        let Some(((_, prefix), line)) = prefixes.pop_first() else {
+            let unread = pushes().find(|push| push.tag == PushedTagKind::Unknown).map(|push| &push.line);
+            let unread =
+                unread.or_else(|| self.describing_jobs.iter().find_map(|job| job.probable_push.as_ref()));
+            let doubt = unread.map(|line| {
+                format!("`init` cannot read the tags at {line}; if they begin with `v`, write `v{{version}}` in the policy")
+            });
+            return DerivedSetting::new(String::new(), "the default").with_doubts([doubt]);
+        };
+        let others = join_first_distinct(prefixes.keys().map(|(_, prefix)| format!("`{prefix}{{version}}`")));
+        let doubt = others
+            .map(|others| format!("the old jobs also push {others}, which needs a tag rule of its own"));
+        DerivedSetting::new(prefix.clone(), format!("from {line}")).with_doubts([doubt])
+    }
+
+    /// The build of the image. `read_file` returns the text of a file in the checkout.
+    ///
+    /// # Errors
+    /// If the build is not clear. The value describes what was found, if anything.
+    pub fn derive_build(
+        &self,
+        flake_images: &[FlakeImage],
+        read_file: impl Fn(&str) -> Option<String>,
+    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+        if let Some(script) = find_own_script(&read_file) {
+            return Ok(script);
+        }
+        let build = self.derive_new_build(flake_images, |path| read_file(path).is_some())?;
+        match (&build.value, read_file(BUILD_SCRIPT)) {
+            (BuildMethod::Dockerfile(_), Some(text)) => {
+                let doubt = format!(
+                    "{BUILD_SCRIPT} must write the image to `$RESULT`. To get a new script, rename this file and run `init` again"
+                );
+                Ok(run_own_script(BUILD_SCRIPT, &text).with_doubts([Some(doubt)]))
+            }
+            _ => Ok(build),
+        }
+    }
+
+    /// The build of a project that has no script for `quorate`.
+    fn derive_new_build(
+        &self,
+        flake_images: &[FlakeImage],
+        has_file: impl Fn(&str) -> bool,
+    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+        let dockerfiles = self.builds().filter_map(|(line, build)| match build {
+            ExistingBuild::Dockerfile(build) if has_file(&build.file) => Some((line, build)),
+            _ => None,
+        });
+        let dockerfiles: Vec<(&FileLine, &DockerfileBuild)> = dockerfiles.collect();
+        if !dockerfiles.is_empty() {
+            let mut pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
+            let other = pushes.find(|push| !self.is_same_image(push.repository.as_ref()));
+            let doubt =
+                other.map(|push| format!("it may be the build of the other image that {} pushes", push.line));
+            return Ok(select_dockerfile(&dockerfiles)?.with_doubts([doubt]));
+        }
+        let built_images = self.find_built_flake_images(flake_images);
+        if !built_images.is_empty() {
+            return select_flake_image(&built_images);
+        }
+        let mut unread = self
+            .describing_jobs
+            .iter()
+            .find_map(|job| job.probable_push.as_ref())
+            .map(|line| (line, "a script"));
+        for (line, build) in self.builds() {
+            match build {
+                ExistingBuild::Ko(package) => {
+                    return Ok(DerivedSetting::new(ko_build_command(package), format!("from {line}")));
+                }
+                ExistingBuild::Jib => {
+                    let example = "mvn package jib:buildTar && cp target/jib-image.tar \"$RESULT\"";
+                    return Err(Some(format!("{line} builds with jib; for Maven, use `{example}`")));
+                }
+                ExistingBuild::Other(tool) => unread = Some((line, tool)),
+                ExistingBuild::Dockerfile(_) => {
+                    unread = Some((line, "a Dockerfile that the checkout does not have"));
+                }
+                ExistingBuild::Flake(_) => {}
+            }
+        }
+        let unread =
+            unread.map(|(line, tool)| format!("{line} builds with {tool}, which `init` cannot repeat"));
+        let dockerfile = ["Dockerfile", "Containerfile"].into_iter().find(|file| has_file(file));
+        match dockerfile {
+            _ if !flake_images.is_empty() => {
+                let unused = dockerfile.map(|file| format!("the project also has a {file}"));
+                Ok(select_flake_image(flake_images)?.with_doubts([unread, unused]))
+            }
+            Some(file) => {
+                let build = DockerfileBuild {
+                    context: ".".to_owned(),
+                    file: file.to_owned(),
+                    ..DockerfileBuild::default()
+                };
+                Ok(DerivedSetting::new(BuildMethod::Dockerfile(build), format!("from {file}"))
+                    .with_doubts([unread]))
+            }
+            None => Err(unread),
+        }
+    }
+
+    /// The builds of the old release.
+    pub fn builds(&self) -> impl Iterator<Item = &(FileLine, ExistingBuild)> {
+        self.describing_jobs.iter().flat_map(|job| &job.builds)
+    }
+
+    /// The images among the flake outputs that the jobs build.
+    fn find_built_flake_images(&self, flake_images: &[FlakeImage]) -> Vec<FlakeImage> {
+        let mut built: Vec<FlakeImage> = Vec::new();
+        for (line, build) in self.builds() {
+            let ExistingBuild::Flake(name) = build else { continue };
+            let package = name.parse::<FlakePackage>().ok();
+            let package = package.filter(|package| built.iter().all(|image| image.package != *package));
+            built.extend(package.map(|package| FlakeImage { package, line: line.clone() }));
+        }
+        let is_known = |built: &FlakeImage| flake_images.iter().any(|image| image.package == built.package);
+        let is_named_like_image = |built: &FlakeImage| {
+            let name = built.package.as_str().to_ascii_lowercase();
+            let has_any = |words: &[&str]| words.iter().any(|word| name.contains(word));
+            has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
+        };
+        if built.iter().any(is_known) {
+            built.retain(is_known);
+        } else if built.len() > 1 || !flake_images.is_empty() || self.builds().count() > built.len() {
+            built.retain(is_named_like_image);
+        }
+        built
+    }
+
+    /// Whether a push can be for the image, also in another registry.
+    fn is_same_image(&self, repository: Option<&Repository>) -> bool {
+        self.image
+            .zip(repository)
+            .is_none_or(|(image, other)| last_path_component(image) == last_path_component(other))
+    }
+
+    /// The lines that push tags of releases, or that may do so.
+    pub fn list_pushing_lines(&self) -> BTreeMap<FileLine, PushingLineKind> {
+        let mut lines = BTreeMap::new();
+        for job in &self.pushing_jobs {
+            for push in job.pushes.iter().filter(|push| self.is_same_image(push.repository.as_ref())) {
+                let kind = match push.tag {
+                    PushedTagKind::Latest | PushedTagKind::Version(_) => PushingLineKind::ReleaseTag,
+                    PushedTagKind::ImplicitLatest => PushingLineKind::ImplicitLatest,
+                    PushedTagKind::Unknown => PushingLineKind::UnknownTag,
+                    PushedTagKind::Other | PushedTagKind::Absent => continue,
+                };
+                let listed = lines.entry(push.line.clone()).or_insert(kind);
+                *listed = kind.min(*listed);
+            }
+            let script = job.probable_push.as_ref().filter(|_| job.pushes.is_empty());
+            lines.extend(script.map(|line| (line.clone(), PushingLineKind::Script)));
+        }
+        lines
+    }
+}
+
+/// The last part of a repository.
+fn last_path_component(repository: &Repository) -> &str {
+    repository.path().rsplit('/').next().unwrap_or_default()
+}
+
+/// Joins the first different items with commas. `None` if there is no item.
+fn join_first_distinct(items: impl Iterator<Item = impl ToString>) -> Option<String> {
+    let mut texts: Vec<String> = Vec::new();
+    for text in items.map(|item| item.to_string()) {
+        if texts.len() <= MAX_LISTED_ITEMS && !texts.contains(&text) {
+            texts.push(if texts.len() == MAX_LISTED_ITEMS { "…".to_owned() } else { text });
+        }
+    }
+    (!texts.is_empty()).then(|| texts.join(", "))
+}
+
+fn select_flake_image(images: &[FlakeImage]) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+    let Some(main) = select_main_image(images) else {
+        let names = join_first_distinct(images.iter().map(|image| format!("`{}`", image.package.as_str())));
+        return Err(names.map(|names| format!("the flake has several images: {names}")));
+    };
+    Ok(DerivedSetting::new(BuildMethod::Flake(main.package.clone()), format!("from {}", main.line)))
+}
+
+/// The only Dockerfile of the old jobs, or else the one at the top of the checkout.
+fn select_dockerfile(
+    builds: &[(&FileLine, &DockerfileBuild)],
+) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+    let describe = |build: &DockerfileBuild| match &build.target {
+        Some(target) => format!("{} (target {target})", build.file),
+        None => build.file.clone(),
+    };
+    let list_others = |main: Option<&DockerfileBuild>| {
+        let names = builds.iter().map(|(_, build)| describe(build));
+        join_first_distinct(names.filter(|name| Some(name) != main.map(describe).as_ref()))
+    };
+    let only = builds.first().filter(|(_, first)| list_others(Some(first)).is_none());
+    let Some((line, build)) = only.or_else(|| builds.iter().find(|(_, build)| build.file == "Dockerfile"))
+    else {
+        return Err(list_others(None).map(|files| format!("the old jobs build several images: {files}")));
+    };
+    let arguments = join_first_distinct(build.variable_arguments.iter());
+    Ok(DerivedSetting::new(BuildMethod::Dockerfile((*build).clone()), format!("from {line}")).with_doubts([
+        list_others(Some(build)).map(|files| format!("the old jobs also build {files}")),
+        arguments.map(|names| {
+            format!("the new build lacks these build arguments, which come from variables: {names}")
+        }),
+    ]))
+}
+
+/// The command that builds a Go package with ko. It needs only Go.
+fn ko_build_command(package: &str) -> BuildMethod {
+    BuildMethod::Command(format!(
+        "go run github.com/google/ko@v0.18.0 build --push=false --sbom=none \
+         --platform \"linux/$(echo \"$SYSTEM\" | sed \"s/-linux//; s/x86_64/amd64/; s/aarch64/arm64/\")\" \
+         --oci-layout-path \"$RESULT\" {package}"
+    ))
+}

@@ -1,0 +1,357 @@
+//! The shell commands that build and push images.
+
+use quorate_types::oci::NixSystem;
+
+use super::job::{CiJobReader, DockerfileOptions, is_plain_constant};
+use super::old_build::ExistingBuild;
+use super::shell::{ShellWord, ToolArguments, split_commands};
+use super::variables::{UNKNOWN_TEXT, variable_name_length};
+
+/// Words before a command.
+const COMMAND_PREFIX_WORDS: [&str; 12] =
+    ["if", "then", "else", "elif", "do", "!", "{", "export", "local", "readonly", "env", "sudo"];
+/// Programs whose arguments are only text.
+const TEXT_PROGRAMS: [&str; 7] = ["echo", "printf", "grep", "sed", "cat", "[", "[["];
+/// Programs that run the project's own code.
+const TASK_RUNNERS: [&str; 14] = [
+    "make", "just", "task", "mage", "mise", "bash", "sh", "bazel", "bazelisk", "earthly", "dagger", "sbt",
+    "skaffold", "werf",
+];
+/// The places of skopeo, podman and buildah that are not a registry.
+const LOCAL_TRANSPORTS: [&str; 7] =
+    ["docker-daemon:", "docker-archive:", "oci:", "oci-archive:", "ocidir:", "dir:", "containers-storage:"];
+
+/// Reads the arguments of a tool.
+type ToolCommandReader<'a> = fn(&mut CiJobReader<'a>, usize, ToolArguments);
+
+impl<'a> CiJobReader<'a> {
+    /// Reads a script that begins on `line`. `step_id` is the `id` of its step, and `title` describes the step.
+    pub(super) fn read_script(&mut self, script: &str, line: usize, step_id: &str, title: &str) {
+        for command in split_commands(script, line) {
+            let start = command.iter().position(|word| !COMMAND_PREFIX_WORDS.contains(&word.text.as_str()));
+            let mut words = &command[start.unwrap_or(command.len())..];
+            while let Some((first, rest)) = words.split_first()
+                && let Some((name, value)) = split_assignment(&first.text)
+            {
+                self.assign_variable(name, value);
+                // `digest=$(ko build .)`
+                if let Some(inner) = value.strip_prefix("$(").and_then(|inner| inner.strip_suffix(')')) {
+                    for command in split_commands(inner, first.line) {
+                        self.read_command(&command, step_id, title);
+                    }
+                }
+                words = rest;
+            }
+            self.read_command(words, step_id, title);
+        }
+    }
+
+    /// An assignment can be in a condition, so earlier values stay possible, unless the new value is made from them.
+    fn assign_variable(&mut self, name: &str, value: &str) {
+        let values = self.variables.expand(value);
+        if value.contains(&format!("${name}")) || value.contains(&format!("${{{name}")) {
+            self.variables.set(name, values);
+        } else {
+            self.variables.add_values(name, values);
+        }
+    }
+
+    fn read_command(&mut self, words: &[ShellWord], step_id: &str, title: &str) {
+        let texts: Vec<&str> = words.iter().map(|word| word.text.as_str()).collect();
+        match texts[..] {
+            ["for", name, "in", ref members @ ..] => {
+                self.variables.set(name, self.variables.expand_list(&members.join(" ")));
+            }
+            ["echo", assignment, ref redirection @ ..] => {
+                self.read_exported_variable(assignment, &redirection.concat(), step_id);
+            }
+            [program, ..] if !TEXT_PROGRAMS.contains(&program) => {
+                // The tool can follow a wrapper, such as `retry` or `nix develop --command`.
+                let tool =
+                    texts.iter().enumerate().find_map(|(at, word)| Some((at, Self::find_tool_reader(word)?)));
+                let is_own_code = TASK_RUNNERS.contains(&program)
+                    || program.starts_with("./")
+                    || program.rsplit('.').next() == Some("sh");
+                if let Some((at, read_tool)) = tool.filter(|_| !TASK_RUNNERS.contains(&program)) {
+                    self.has_login |= texts.contains(&"login");
+                    read_tool(self, words[at].line, ToolArguments::parse(&words[at + 1..]));
+                } else if program == "nix" && !texts.contains(&"develop") && !texts.contains(&"shell") {
+                    self.read_nix(words[0].line, ToolArguments::parse(&words[1..]));
+                } else if is_own_code || program == "nix" {
+                    self.add_opaque_step(words[0].line, &format!("{title} {}", texts.join(" ")));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Reads `echo NAME=VALUE >>"$GITHUB_ENV"`, and an output of a step.
+    fn read_exported_variable(&mut self, assignment: &str, redirection: &str, step_id: &str) {
+        let Some((name, value)) = assignment.split_once('=') else { return };
+        if redirection.contains("_OUTPUT") {
+            self.variables
+                .add_values(&format!("steps.{step_id}.outputs.{name}"), self.variables.expand(value));
+        } else if redirection.contains("_ENV") {
+            self.assign_variable(name, value);
+        }
+    }
+
+    /// The reader for a program, also by its path or as `nixpkgs#skopeo`.
+    fn find_tool_reader(word: &str) -> Option<ToolCommandReader<'a>> {
+        Some(match word.rsplit(['/', '#']).next()? {
+            "docker" | "podman" | "buildah" | "nerdctl" if !word.starts_with('.') => Self::read_docker,
+            "skopeo" | "crane" | "gcrane" | "regctl" | "oras" | "manifest-tool" => {
+                Self::read_registry_tool_command
+            }
+            "executor" if word.contains("kaniko") => Self::read_kaniko,
+            "buildctl" | "buildctl-daemonless.sh" => Self::read_buildctl,
+            "ko" => Self::read_ko,
+            "mvn" | "mvnw" | "gradle" | "gradlew" => Self::read_jib,
+            "goreleaser" => Self::read_goreleaser,
+            _ => return None,
+        })
+    }
+
+    fn read_docker(&mut self, line: usize, mut arguments: ToolArguments) {
+        if arguments.take_subcommand(&["build", "bud", "buildx build", "image build", "builder build"]) {
+            let last_value = |names: &[&str]| arguments.option_values(names).pop().map(|word| word.text);
+            let options = DockerfileOptions {
+                // Other operands are variables with more options.
+                context: arguments
+                    .operands
+                    .iter()
+                    .map(|word| word.text.clone())
+                    .rfind(|text| !text.starts_with('$')),
+                file: last_value(&["-f", "--file"]),
+                target: last_value(&["--target"]),
+                build_arguments: arguments
+                    .option_values(&["--build-arg"])
+                    .into_iter()
+                    .map(|word| word.text)
+                    .collect(),
+            };
+            let platforms = arguments.option_values(&["--platform", "--arch"]);
+            self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
+            let (tags, outputs) =
+                (arguments.option_values(&["-t", "--tag"]), arguments.option_values(&["-o", "--output"]));
+            self.add_buildkit_pushes(line, arguments.has_switch(&["--push"]), &tags, &outputs);
+        } else if arguments.take_subcommand(&["push", "image push"]) {
+            let has_all_tags = arguments.has_switch(&["-a", "--all-tags"]);
+            self.add_push_of_last_operand(&arguments, if has_all_tags { ":\u{fffd}" } else { "" });
+        } else if arguments.take_subcommand(&["manifest push"]) {
+            self.record_multi_platform_hint(line);
+            self.add_push_of_last_operand(&arguments, "");
+        } else if arguments.take_subcommand(&["buildx imagetools create"])
+            && !arguments.has_switch(&["--dry-run"])
+        {
+            self.record_multi_platform_hint(line);
+            self.add_named_pushes(line, &arguments.option_values(&["-t", "--tag"]));
+        } else if arguments.take_subcommand(&["buildx bake", "bake"]) {
+            self.add_opaque_build(line, ExistingBuild::Other("docker buildx bake"));
+            self.add_buildkit_pushes(line, arguments.has_switch(&["--push"]), &[], &[]);
+        } else if arguments.take_subcommand(&["compose push"]) {
+            self.add_opaque_build(line, ExistingBuild::Other("docker compose"));
+            self.add_named_pushes(line, &[]);
+        }
+    }
+
+    /// Records the images that BuildKit pushes: with `--push`, or with an output to a registry.
+    pub(super) fn add_buildkit_pushes(
+        &mut self,
+        line: usize,
+        has_push: bool,
+        tags: &[ShellWord],
+        outputs: &[ShellWord],
+    ) {
+        let is_pushed = |output: &&ShellWord| {
+            let has_field = |field: &str| output.text.split(',').any(|given| given.starts_with(field));
+            has_field("type=registry") || has_field("push=") && !has_field("push=false")
+        };
+        let Some(output) = outputs.iter().find(is_pushed) else {
+            if has_push {
+                self.add_named_pushes(line, tags);
+            }
+            return;
+        };
+        let named = output.text.split(',').filter_map(|field| field.trim_matches('"').strip_prefix("name="));
+        let named = named.map(|name| ShellWord { line: output.line, text: name.to_owned() });
+        let mut images: Vec<ShellWord> = named.chain(tags.iter().cloned()).collect();
+        if output.text.contains("push-by-digest=true") {
+            for image in &mut images {
+                image.text.push_str("@digest");
+            }
+        }
+        self.add_named_pushes(line, &images);
+    }
+
+    /// Records the images of a command that pushes. If it names none, they are unknown.
+    pub(super) fn add_named_pushes(&mut self, line: usize, images: &[ShellWord]) {
+        if images.is_empty() {
+            self.add_pushes(line, UNKNOWN_TEXT);
+        }
+        for image in images {
+            self.add_pushes(image.line, &image.text);
+        }
+    }
+
+    fn add_push_of_last_operand(&mut self, arguments: &ToolArguments, tag_suffix: &str) {
+        let is_remote =
+            |image: &&ShellWord| !LOCAL_TRANSPORTS.iter().any(|local| image.text.starts_with(local));
+        if let Some(image) = arguments.operands.last().filter(is_remote) {
+            self.add_pushes(image.line, &format!("{}{tag_suffix}", image.text));
+        }
+    }
+
+    /// Reads skopeo, crane, regctl, oras and manifest-tool.
+    fn read_registry_tool_command(&mut self, line: usize, mut arguments: ToolArguments) {
+        if arguments.take_subcommand(&["push from-args", "push from-spec", "index append"]) {
+            self.record_multi_platform_hint(line);
+            self.add_platforms(&arguments.option_values(&["--platforms"]));
+            self.add_named_pushes(line, &arguments.option_values(&["--target", "-t", "--tag"]));
+        } else if arguments.take_subcommand(&["index create", "image import"]) {
+            arguments.operands.truncate(1);
+            self.add_push_of_last_operand(&arguments, "");
+        } else if arguments.take_subcommand(&["tag"]) {
+            for tag in arguments.operands.iter().skip(1) {
+                self.add_pushes(tag.line, &format!("{UNKNOWN_TEXT}:{}", tag.text));
+            }
+        } else if arguments.take_subcommand(&["copy", "cp", "image copy"])
+            // `oras push` uploads files, and names the repository first.
+            || arguments.take_subcommand(&["push"]) && !arguments.operands.iter().take(1).any(|word| word.text.contains(':'))
+        {
+            self.add_push_of_last_operand(&arguments, "");
+        }
+    }
+
+    #[expect(clippy::needless_pass_by_value, reason = "all tool readers have one signature")]
+    fn read_kaniko(&mut self, line: usize, arguments: ToolArguments) {
+        let last_value = |names: &[&str]| arguments.option_values(names).pop().map(|word| word.text);
+        let options = DockerfileOptions {
+            context: last_value(&["--context"]).map(|context| context.replace("dir://", "")),
+            file: last_value(&["--dockerfile", "-f"]),
+            target: last_value(&["--target"]),
+            build_arguments: arguments
+                .option_values(&["--build-arg"])
+                .into_iter()
+                .map(|word| word.text)
+                .collect(),
+        };
+        let platforms = arguments.option_values(&["--custom-platform", "--customPlatform"]);
+        self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
+        if !arguments.has_switch(&["--no-push"]) {
+            self.add_named_pushes(line, &arguments.option_values(&["--destination", "-d"]));
+        }
+    }
+
+    fn read_buildctl(&mut self, line: usize, mut arguments: ToolArguments) {
+        if arguments.take_subcommand(&["build"]) {
+            self.add_opaque_build(line, ExistingBuild::Other("buildctl"));
+            self.add_buildkit_pushes(line, false, &[], &arguments.option_values(&["-o", "--output"]));
+        }
+    }
+
+    fn read_ko(&mut self, line: usize, mut arguments: ToolArguments) {
+        if !arguments.take_subcommand(&["build", "publish", "resolve"]) {
+            return;
+        }
+        let mut operands = arguments.operands.iter().map(|word| word.text.as_str());
+        let package = operands.rfind(|text| text.starts_with("./") && is_plain_constant(text)).unwrap_or(".");
+        let build = ExistingBuild::Ko(package.to_owned());
+        // Without the option, `.ko.yaml` can name platforms.
+        match &arguments.option_values(&["--platform"])[..] {
+            [] => self.add_opaque_build(line, build),
+            platforms => self.add_build(line, build, platforms),
+        }
+        let is_local = arguments.has_switch(&["-L", "--local"])
+            || self
+                .variables
+                .get("KO_DOCKER_REPO")
+                .iter()
+                .any(|name| ["ko.local", "kind.local"].contains(&name.as_str()))
+            || arguments.option_values(&["--push"]).iter().any(|value| value.text == "false");
+        if is_local {
+            return;
+        }
+        let repository = if arguments.has_switch(&["--bare"]) { "${KO_DOCKER_REPO}" } else { UNKNOWN_TEXT };
+        let mut lists = arguments.option_values(&["-t", "--tags"]);
+        if lists.is_empty() {
+            lists.push(ShellWord { line, text: "latest".to_owned() });
+        }
+        for list in lists {
+            for tag in self.variables.expand_list(&list.text) {
+                self.add_pushes(list.line, &format!("{repository}:{tag}"));
+            }
+        }
+    }
+
+    #[expect(clippy::needless_pass_by_value, reason = "all tool readers have one signature")]
+    fn read_jib(&mut self, line: usize, arguments: ToolArguments) {
+        let is_jib = |goal: &str| {
+            goal.rsplit(':').next() == Some("jib") || goal.contains("jib") && goal.ends_with(":build")
+        };
+        if arguments.operands.iter().any(|goal| is_jib(&goal.text)) {
+            self.add_opaque_build(line, ExistingBuild::Jib);
+            self.add_named_pushes(line, &arguments.option_values(&["-Dimage", "--image", "-Djib.to.image"]));
+        }
+    }
+
+    fn read_goreleaser(&mut self, line: usize, mut arguments: ToolArguments) {
+        if arguments.take_subcommand(&["release"]) && !arguments.has_switch(&["--snapshot"]) {
+            self.add_goreleaser_step(line);
+        }
+    }
+
+    /// goreleaser only pushes images if the job has a login.
+    pub(super) fn add_goreleaser_step(&mut self, line: usize) {
+        self.add_opaque_build(line, ExistingBuild::Other("goreleaser"));
+        self.publishing_step.get_or_insert(line);
+    }
+
+    /// Reads `nix build .#image`, and `nix run .#image.copyTo` of nix2container.
+    fn read_nix(&mut self, line: usize, mut arguments: ToolArguments) {
+        let is_build = arguments.take_subcommand(&["build"]);
+        if !is_build && !arguments.take_subcommand(&["run"]) {
+            return;
+        }
+        let operands = arguments.operands.iter().flat_map(|word| self.variables.expand(&word.text));
+        let mut outputs: Vec<String> =
+            operands.filter_map(|text| Some(text.strip_prefix(".#")?.to_owned())).collect();
+        if outputs.is_empty() && is_build {
+            outputs.push("default".to_owned());
+        }
+        for output in outputs {
+            let (package, action) = output.split_once(".copyTo").unwrap_or((&output, "-"));
+            if !is_build && action == "-" {
+                self.add_opaque_step(line, &output);
+                continue;
+            }
+            let mut platforms = arguments.option_values(&["--system"]);
+            platforms.extend(find_system_in_attribute(package).map(|text| ShellWord { line, text }));
+            let name = package.strip_prefix("packages.").and_then(|rest| rest.split_once('.'));
+            self.add_build(
+                line,
+                ExistingBuild::Flake(name.map_or(package, |(_, name)| name).to_owned()),
+                &platforms,
+            );
+            match action {
+                "Registry" => self.add_named_pushes(line, &[]),
+                "" => self.add_push_of_last_operand(&arguments, ""),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// The name and the value of `NAME=VALUE`.
+fn split_assignment(word: &str) -> Option<(&str, &str)> {
+    let (name, rest) = word.split_at(variable_name_length(word));
+    Some((name, rest.strip_prefix('=').or_else(|| rest.strip_prefix("+="))?)).filter(|_| !name.is_empty())
+}
+
+/// The system in `packages.aarch64-linux.image` or `image-aarch64-linux`. Images for macOS do not exist.
+fn find_system_in_attribute(attribute: &str) -> Option<String> {
+    let named =
+        attribute.split('.').find_map(|part| part.parse().ok().or_else(|| NixSystem::from_tag_suffix(part)));
+    let unknown = || attribute.contains(UNKNOWN_TEXT).then(|| UNKNOWN_TEXT.to_owned());
+    named.map(|system| system.as_str().to_owned()).or_else(unknown)
+}

@@ -1,0 +1,241 @@
+//! What one CI job builds and pushes.
+
+use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
+
+use super::file_line::FileLine;
+use super::old_build::{DockerfileBuild, ExistingBuild};
+use super::shell::ShellWord;
+use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_VERSION, UNKNOWN_TEXT};
+use super::yaml::contains_any_ignoring_case;
+
+/// Further pushes, builds and platforms of a job are ignored.
+const MAX_FINDINGS: usize = 200;
+
+/// The images that a job builds and pushes.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct CiImageJob {
+    /// The file whose events start the job. The job can be in a workflow that this file calls.
+    pub(crate) workflow: String,
+    /// Whether a git tag starts the job.
+    pub(crate) runs_for_git_tags: bool,
+    pub(crate) pushes: Vec<ImagePush>,
+    pub(crate) builds: Vec<(FileLine, ExistingBuild)>,
+    /// The platforms of the builds. `None` is a value that cannot be read.
+    pub(crate) platforms: Vec<(FileLine, Option<Platform>)>,
+    /// A step that runs a script or another tool, which probably pushes images.
+    pub(crate) probable_push: Option<FileLine>,
+    /// A line that suggests several platforms, such as a command that creates an index.
+    pub(crate) multi_platform_hint: Option<FileLine>,
+}
+
+/// A line that names an image to push.
+#[derive(Debug, Clone)]
+pub(crate) struct ImagePush {
+    pub(crate) line: FileLine,
+    pub(crate) repository: Option<Repository>,
+    pub(crate) tag: PushedTagKind,
+}
+
+/// The kind of a tag that a job pushes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum PushedTagKind {
+    Latest,
+    /// The `latest` that docker/metadata-action adds to a version.
+    ImplicitLatest,
+    /// A version or its first numbers, after this text.
+    Version(String),
+    /// A tag that only a run of the job would show.
+    Unknown,
+    /// Not a tag of a release: a branch, a commit, or the image of one platform.
+    Other,
+    /// The image is pushed by digest.
+    Absent,
+}
+
+impl PushedTagKind {
+    pub(super) fn classify(tag: &str) -> Self {
+        let shorter = SAMPLE_VERSION.match_indices('.').map(|(at, _)| &SAMPLE_VERSION[..at]);
+        let prefix = shorter.chain([SAMPLE_VERSION]).find_map(|version| tag.strip_suffix(version));
+        match prefix {
+            Some(prefix) if tag.parse::<Tag>().is_ok() => Self::Version(prefix.to_owned()),
+            _ if tag == "latest" => Self::Latest,
+            _ if tag.contains(UNKNOWN_TEXT)
+                && tag.replace(UNKNOWN_TEXT, "").trim_matches(['v', '.']).is_empty() =>
+            {
+                Self::Unknown
+            }
+            _ => Self::Other,
+        }
+    }
+}
+
+/// The options of a Dockerfile build, as an action or a command has them.
+#[derive(Default)]
+pub(super) struct DockerfileOptions {
+    pub(super) context: Option<String>,
+    pub(super) file: Option<String>,
+    pub(super) target: Option<String>,
+    pub(super) build_arguments: Vec<String>,
+}
+
+/// Reads the steps of one job. `actions.rs` and `commands.rs` have the steps that it knows.
+pub(super) struct CiJobReader<'a> {
+    pub(super) path: &'a str,
+    pub(super) variables: JobVariables,
+    /// The labels of the runner.
+    pub(super) runner_labels: Vec<ShellWord>,
+    /// Whether the job has a login of a registry.
+    pub(super) has_login: bool,
+    /// A step that would push images if the job has a login.
+    pub(super) publishing_step: Option<usize>,
+    /// The tags of docker/metadata-action. They only count if a job of the workflow pushes.
+    pub(super) planned_pushes: Vec<ImagePush>,
+    pub(super) job: CiImageJob,
+}
+
+impl<'a> CiJobReader<'a> {
+    pub(super) fn new(path: &'a str, variables: JobVariables, runs_for_git_tags: bool) -> Self {
+        let job = CiImageJob { runs_for_git_tags, ..CiImageJob::default() };
+        let (runner_labels, planned_pushes) = (Vec::new(), Vec::new());
+        Self { path, variables, runner_labels, has_login: false, publishing_step: None, planned_pushes, job }
+    }
+
+    pub(super) fn file_line(&self, number: usize) -> FileLine {
+        FileLine { path: self.path.to_owned(), number }
+    }
+
+    pub(super) fn finish(mut self) -> CiImageJob {
+        if self.has_login && self.job.probable_push.is_none() {
+            self.job.probable_push = self.publishing_step.map(|line| self.file_line(line));
+        }
+        self.job
+    }
+
+    /// Records a list of images that the job pushes, such as `$IMAGE:latest`. A registry on the runner is for tests.
+    pub(super) fn add_pushes(&mut self, line: usize, images: &str) {
+        for image in self.variables.expand_list(images) {
+            let image = image.strip_prefix("docker://").unwrap_or(&image);
+            let name = image.split('@').next().unwrap_or(image);
+            let (repository, tag) = match name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')) {
+                Some((repository, tag)) => (repository, PushedTagKind::classify(tag)),
+                None if name != image => (name, PushedTagKind::Absent),
+                None if name.ends_with(UNKNOWN_TEXT) => (name, PushedTagKind::Unknown),
+                None => (name, PushedTagKind::Latest),
+            };
+            if !repository.starts_with("localhost") && self.job.pushes.len() < MAX_FINDINGS {
+                let repository = parse_docker_repository(repository);
+                self.job.pushes.push(ImagePush { line: self.file_line(line), repository, tag });
+            }
+        }
+    }
+
+    /// Records a build for a list of platforms. Without a list, the build is for the platform of the runner.
+    pub(super) fn add_build(&mut self, line: usize, build: ExistingBuild, platforms: &[ShellWord]) {
+        if self.job.builds.len() >= MAX_FINDINGS {
+            return;
+        }
+        self.job.builds.push((self.file_line(line), build));
+        self.add_platforms(platforms);
+        if platforms.is_empty() {
+            let labels = self.runner_labels.iter().flat_map(|label| self.variables.expand_list(&label.text));
+            let platforms = find_runner_platforms(&labels.take(MAX_FINDINGS).collect::<Vec<_>>());
+            let line = self.file_line(self.runner_labels.first().map_or(line, |label| label.line));
+            self.job.platforms.extend(platforms.into_iter().map(|platform| (line.clone(), platform)));
+        }
+    }
+
+    pub(super) fn add_platforms(&mut self, lists: &[ShellWord]) {
+        for list in lists {
+            let names = self.variables.expand_list(&list.text);
+            for name in names.iter().take(MAX_FINDINGS.saturating_sub(self.job.platforms.len())) {
+                self.job.platforms.push((self.file_line(list.line), Platform::from_any_name(name).ok()));
+            }
+        }
+    }
+
+    /// Records a build by a tool whose own files name the platforms.
+    pub(super) fn add_opaque_build(&mut self, line: usize, build: ExistingBuild) {
+        self.add_build(line, build, &[ShellWord { line, text: UNKNOWN_TEXT.to_owned() }]);
+    }
+
+    pub(super) fn record_multi_platform_hint(&mut self, line: usize) {
+        let line = self.file_line(line);
+        self.job.multi_platform_hint.get_or_insert(line);
+    }
+
+    /// Records a step that runs code which is not searched. `description` has its name and its words.
+    pub(super) fn add_opaque_step(&mut self, line: usize, description: &str) {
+        if contains_any_ignoring_case(description, &["push", "publish", "release"]) {
+            self.publishing_step.get_or_insert(line);
+            if contains_any_ignoring_case(description, &["image", "docker", "container", "ghcr"]) {
+                let line = self.file_line(line);
+                self.job.probable_push.get_or_insert(line);
+            }
+        }
+    }
+
+    /// The build of a Dockerfile. If its paths differ between runs of the job, the build cannot be repeated.
+    pub(super) fn resolve_dockerfile_build(&self, options: &DockerfileOptions) -> ExistingBuild {
+        let read_constant = |text: &str| match &self.variables.expand(text)[..] {
+            [value] if is_plain_constant(value) => Some(value.clone()),
+            _ => None,
+        };
+        let read_path = |text: &Option<String>| match text {
+            Some(text) => read_constant(text).map(|path| Some(normalize_relative_path(&path))),
+            None => Some(None),
+        };
+        let paths = [&options.context, &options.file, &options.target].map(read_path);
+        let [Some(context), Some(file), Some(target)] = paths else {
+            return ExistingBuild::Other("a Dockerfile that depends on variables");
+        };
+        let context = context.unwrap_or_else(|| ".".to_owned());
+        let file = file.unwrap_or_else(|| normalize_relative_path(&format!("{context}/Dockerfile")));
+        let mut build = DockerfileBuild { context, file, target, ..DockerfileBuild::default() };
+        for argument in options.build_arguments.iter().take(MAX_FINDINGS) {
+            match read_constant(argument).filter(|argument| argument.contains('=')) {
+                Some(argument) => build.arguments.push(argument),
+                None => build.variable_arguments.extend(argument.split('=').next().map(str::to_owned)),
+            }
+        }
+        ExistingBuild::Dockerfile(build)
+    }
+}
+
+/// Whether a value is equal in all runs, and has no character that a shell or a CI service interprets.
+pub(super) fn is_plain_constant(value: &str) -> bool {
+    let is_plain = value.chars().all(|c| c.is_ascii_alphanumeric() || "._/=:@+-".contains(c));
+    let is_sample =
+        contains_any_ignoring_case(value, &[SAMPLE_VERSION, SAMPLE_COMMIT]) || value.ends_with("=date");
+    is_plain && !is_sample && !value.is_empty() && !value.starts_with('-')
+}
+
+/// Removes `./` and a final `/` from a path.
+fn normalize_relative_path(path: &str) -> String {
+    let parts: Vec<&str> = path.split('/').filter(|part| !["", "."].contains(part)).collect();
+    if parts.is_empty() { ".".to_owned() } else { parts.join("/") }
+}
+
+/// Parses a repository as docker does: `acme/app` is on Docker Hub.
+pub(super) fn parse_docker_repository(name: &str) -> Option<Repository> {
+    let name = name.to_ascii_lowercase();
+    let (first, _) = name.split_once('/')?;
+    if first.contains(['.', ':']) { name.parse().ok() } else { format!("docker.io/{name}").parse().ok() }
+}
+
+/// The platforms of the runners with these labels. `None` if no label shows the platform.
+fn find_runner_platforms(labels: &[String]) -> Vec<Option<Platform>> {
+    let find_system = |label: &String| {
+        let label = label.to_ascii_lowercase();
+        let is_arm = contains_any_ignoring_case(&label, &["arm64", "aarch64"])
+            || label.split('-').any(|part| part == "arm");
+        let is_amd =
+            contains_any_ignoring_case(&label, &["amd64", "x86_64", "x64"]) || label.starts_with("ubuntu-");
+        let name = if is_arm { "arm64" } else { is_amd.then_some("amd64")? };
+        NixSystem::from_any_name(name).ok().map(|system| system.platform())
+    };
+    let mut platforms: Vec<Option<Platform>> = labels.iter().filter_map(find_system).map(Some).collect();
+    if platforms.is_empty() || labels.iter().any(|label| label.contains(UNKNOWN_TEXT)) {
+        platforms.push(None);
+    }
+    platforms
+}

@@ -1,0 +1,106 @@
+//! The existing release setup of a project: CI jobs that push images, and the image that `latest` names.
+//!
+//! The jobs are read as if the git tag of [`SAMPLE_VERSION`] had been pushed. Nothing is run, so the search misses the
+//! commands in scripts and in other repositories.
+
+mod actions;
+mod commands;
+mod file_line;
+mod job;
+mod old_build;
+mod shell;
+mod variables;
+mod workflows;
+mod yaml;
+
+use std::collections::BTreeMap;
+
+pub use file_line::FileLine;
+pub(super) use job::{CiImageJob, ImagePush, PushedTagKind};
+pub use old_build::{DockerfileBuild, ExistingBuild};
+use quorate_types::oci::Digest;
+
+use self::variables::{JobVariables, SAMPLE_VERSION};
+use self::workflows::WorkflowReader;
+use self::yaml::YamlNode;
+use crate::{ForgeRepository, GitTagFormat};
+
+/// The image that `latest` names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum LatestTagState {
+    /// There is no such tag.
+    Absent,
+    /// The tag names this digest.
+    PointsTo(Digest),
+    /// The registry was not asked, or did not answer.
+    #[default]
+    Unknown,
+}
+
+/// Why a line of an old job must be removed or checked. The most certain reason comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PushingLineKind {
+    /// The line pushes `latest` or a version.
+    ReleaseTag,
+    /// The line has docker/metadata-action, which adds `latest` to the tags of a version.
+    ImplicitLatest,
+    /// The line pushes a tag that only a run of the job would show.
+    UnknownTag,
+    /// The line runs a script or a tool that probably pushes images.
+    Script,
+}
+
+/// The CI jobs of a project that push images.
+#[derive(Debug, Clone, Default)]
+pub struct ExistingCiJobs {
+    pub(super) jobs: Vec<CiImageJob>,
+    /// The text of each file, with `\n` as line end.
+    texts: BTreeMap<String, String>,
+    /// The files that could not be searched, each with the reason.
+    pub unreadable_files: Vec<(String, String)>,
+}
+
+impl ExistingCiJobs {
+    /// Searches CI files, each given by its path and its text.
+    pub fn from_ci_files(
+        mut texts: BTreeMap<String, String>,
+        home: &ForgeRepository,
+        tags: &GitTagFormat,
+    ) -> Self {
+        for text in texts.values_mut() {
+            *text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+        }
+        let (mut documents, mut unreadable_files) = (BTreeMap::new(), Vec::new());
+        for (path, text) in &texts {
+            match YamlNode::parse(text) {
+                Ok(document) => documents.extend([(path.as_str(), document)]),
+                Err(why) => unreadable_files.push((path.clone(), format!("it is not valid YAML: {why}"))),
+            }
+        }
+        let git_tag = tags.format_tag(SAMPLE_VERSION);
+        let reader =
+            WorkflowReader { documents: &documents, home, git_tag, empty_variables: JobVariables::default() };
+        let mut jobs = Vec::new();
+        for (path, document) in &documents {
+            let found = reader.find_pushing_jobs(path, document).into_iter();
+            jobs.extend(found.map(|job| CiImageJob { workflow: (*path).to_owned(), ..job }));
+        }
+        Self { jobs, texts, unreadable_files }
+    }
+
+    /// Whether no job pushes images.
+    pub fn is_empty(&self) -> bool {
+        self.jobs.is_empty()
+    }
+
+    /// Whether the project has CI files.
+    pub fn has_files(&self) -> bool {
+        !self.texts.is_empty()
+    }
+
+    /// The text of a line, without its indentation.
+    pub fn line_text(&self, line: &FileLine) -> String {
+        let text = self.texts.get(&line.path).and_then(|text| text.lines().nth(line.number.checked_sub(1)?));
+        text.unwrap_or_default().trim().chars().take(200).collect()
+    }
+}

@@ -1,0 +1,297 @@
+//! Finds the jobs that push images in the workflows of GitHub, Forgejo and Gitea, and in the pipelines of GitLab.
+
+use std::collections::BTreeMap;
+
+use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
+use super::shell::ShellWord;
+use super::variables::{JobVariables, SAMPLE_COMMIT};
+use super::yaml::YamlNode;
+use crate::{Forge, ForgeRepository};
+
+/// Further jobs of a file, and deeper calls of workflows or `extends`, are not searched.
+const MAX_JOBS: usize = 100;
+const MAX_CALL_DEPTH: usize = 3;
+/// Words that suggest a build for ARM in addition to the platforms that were found.
+const ARM_WORDS: [&str; 4] = ["arm64", "aarch64", "/arm", "qemu"];
+
+/// The CI files of a project.
+pub(super) struct WorkflowReader<'a> {
+    pub(super) documents: &'a BTreeMap<&'a str, YamlNode>,
+    pub(super) home: &'a ForgeRepository,
+    /// A git tag of a release.
+    pub(super) git_tag: String,
+    /// No variables, and the limit of the search.
+    pub(super) empty_variables: JobVariables,
+}
+
+/// A job of a workflow, before it is known whether it belongs to a release.
+struct WorkflowJob {
+    name: String,
+    needs: Vec<String>,
+    planned_pushes: Vec<ImagePush>,
+    job: CiImageJob,
+}
+
+impl WorkflowReader<'_> {
+    /// The jobs that push images when the events of a file start it.
+    pub(super) fn find_pushing_jobs(&self, path: &str, document: &YamlNode) -> Vec<CiImageJob> {
+        if !path.contains("/workflows/") {
+            return select_pushing_jobs(self.read_gitlab_pipeline(path, document));
+        }
+        let on = document.get("on");
+        let mut events: Vec<&str> = on.entries().iter().map(|(event, _)| event.text()).collect();
+        events.extend(on.items().iter().map(YamlNode::text).filter(|event| !event.is_empty()));
+        let is_called =
+            || self.documents.values().any(|other| other.get("jobs").mentions_any(&[&format!("./{path}")]));
+        let is_for_pull_requests =
+            |event: &&str| event.starts_with("pull_request") || *event == "merge_group";
+        if events.iter().all(|event| is_for_pull_requests(event) || *event == "workflow_call" && is_called())
+        {
+            return Vec::new();
+        }
+        let push = on.get("push");
+        let has_branch_filter = push.get("branches").exists() || push.get("branches-ignore").exists();
+        let runs_for_git_tags = events.contains(&"release")
+            || events.contains(&"create")
+            || events.contains(&"push") && (push.get("tags").exists() || !has_branch_filter);
+        let mut variables = self.predefined_variables(runs_for_git_tags);
+        set_input_defaults(&mut variables, &on.get("workflow_dispatch"));
+        set_input_defaults(&mut variables, &on.get("workflow_call"));
+        select_pushing_jobs(self.read_workflow(path, document, variables, runs_for_git_tags, 0))
+    }
+
+    /// The variables that the forges set.
+    fn predefined_variables(&self, is_git_tag: bool) -> JobVariables {
+        let path = self.home.path();
+        let (owner, name) = path.rsplit_once('/').unwrap_or(("", path));
+        let (kind, ref_name) = if is_git_tag { ("tags", self.git_tag.as_str()) } else { ("heads", "main") };
+        let git_ref = format!("refs/{kind}/{ref_name}");
+        let gitlab_image =
+            Forge::GitLab.default_image_repository(self.home).unwrap_or_else(|| "\u{fffd}/app".to_owned());
+        let mut variables = self.empty_variables.clone();
+        for (names, value) in [
+            ("github.repository gitea.repository forge.repository GITHUB_REPOSITORY CI_PROJECT_PATH", path),
+            (
+                "github.repository_owner gitea.repository_owner GITHUB_REPOSITORY_OWNER CI_PROJECT_NAMESPACE",
+                owner,
+            ),
+            ("github.event.repository.name CI_PROJECT_NAME", name),
+            ("github.ref gitea.ref forge.ref GITHUB_REF", &git_ref),
+            ("github.ref_name gitea.ref_name forge.ref_name GITHUB_REF_NAME CI_COMMIT_REF_NAME", ref_name),
+            ("github.event.release.tag_name CI_COMMIT_TAG", &self.git_tag),
+            ("github.sha gitea.sha forge.sha GITHUB_SHA CI_COMMIT_SHA CI_COMMIT_SHORT_SHA", SAMPLE_COMMIT),
+            ("github.run_id github.run_number GITHUB_RUN_ID GITHUB_RUN_NUMBER CI_PIPELINE_ID", SAMPLE_COMMIT),
+            ("github.head_ref CI_COMMIT_BRANCH CI_COMMIT_REF_SLUG CI_DEFAULT_BRANCH", "main"),
+            ("github.workspace GITHUB_WORKSPACE CI_PROJECT_DIR PWD", "."),
+            ("CI_REGISTRY_IMAGE", &gitlab_image),
+        ] {
+            names.split(' ').for_each(|name| variables.set(name, vec![value.to_owned()]));
+        }
+        variables
+    }
+
+    /// Reads the jobs of a workflow, and of the project's workflows that it calls.
+    fn read_workflow(
+        &self,
+        path: &str,
+        document: &YamlNode,
+        mut variables: JobVariables,
+        runs_for_git_tags: bool,
+        depth: usize,
+    ) -> Vec<WorkflowJob> {
+        set_variables(&mut variables, "", &document.get("env"));
+        let mut found = Vec::new();
+        for (name, job) in document.get("jobs").entries().into_iter().take(MAX_JOBS) {
+            if is_only_for_pull_requests(job)
+                || !variables.spend_search_budget(job.expanded_bytes().max(10_000))
+            {
+                continue;
+            }
+            let mut reader = CiJobReader::new(path, variables.clone(), runs_for_git_tags);
+            set_matrix_variables(&mut reader.variables, "matrix.", &job.get("strategy").get("matrix"));
+            set_variables(&mut reader.variables, "", &job.get("env"));
+            let called = job.get("uses");
+            if let Some((path, called)) = self.documents.get_key_value(called.text().trim_start_matches("./"))
+            {
+                set_input_defaults(&mut reader.variables, &called.get("on").get("workflow_call"));
+                set_variables(&mut reader.variables, "inputs.", &job.get("with"));
+                if depth < MAX_CALL_DEPTH {
+                    found.extend(self.read_workflow(
+                        path,
+                        called,
+                        reader.variables,
+                        runs_for_git_tags,
+                        depth + 1,
+                    ));
+                }
+                continue;
+            }
+            read_steps(&mut reader, name.text(), job);
+            for (output, value) in job.get("outputs").entries() {
+                let output = format!("needs.{}.outputs.{}", name.text(), output.text());
+                variables.set(&output, reader.variables.expand(value.text()));
+            }
+            found.push(finish_job(reader, name, job));
+        }
+        found
+    }
+
+    fn read_gitlab_pipeline(&self, path: &str, document: &YamlNode) -> Vec<WorkflowJob> {
+        let mut found = Vec::new();
+        let jobs = document.entries().into_iter().filter(|(name, _)| !name.text().starts_with('.'));
+        for (name, job) in jobs.take(MAX_JOBS) {
+            let layers = collect_extended_jobs(document, job, 0);
+            let get = |key: &str| {
+                layers.iter().map(|layer| layer.get(key)).rfind(YamlNode::exists).unwrap_or_default()
+            };
+            let (only, rules) = (get("only"), get("rules"));
+            let is_for_merge_requests =
+                only.exists() && only.items().iter().all(|item| item.text() == "merge_requests");
+            if is_for_merge_requests
+                || !self
+                    .empty_variables
+                    .spend_search_budget(layers.iter().map(YamlNode::expanded_bytes).sum())
+            {
+                continue;
+            }
+            let runs_for_git_tags = only.mentions_any(&["tags"])
+                || rules.mentions_any(&["ci_commit_tag"])
+                || !only.exists() && !rules.exists();
+            let mut reader =
+                CiJobReader::new(path, self.predefined_variables(runs_for_git_tags), runs_for_git_tags);
+            for layer in std::iter::once(document).chain(&layers) {
+                set_variables(&mut reader.variables, "", &layer.get("variables"));
+            }
+            for combination in get("parallel").get("matrix").items() {
+                set_matrix_variables(&mut reader.variables, "", combination);
+            }
+            reader.runner_labels = collect_runner_labels(&get("tags"));
+            if reader.runner_labels.is_empty() && self.home.host() == "gitlab.com" {
+                reader
+                    .runner_labels
+                    .push(ShellWord { line: name.line, text: "saas-linux-small-amd64".to_owned() });
+            }
+            for scripts in ["before_script", "script", "after_script"].map(get) {
+                for script in scripts.scalars() {
+                    reader.read_script(script.text(), script.line, "", name.text());
+                }
+            }
+            found.push(finish_job(reader, name, job));
+        }
+        found
+    }
+}
+
+fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
+    reader.runner_labels = collect_runner_labels(&job.get("runs-on"));
+    reader.has_login = job.get("permissions").get("packages").text() == "write";
+    if job.get("uses").exists() {
+        reader.read_action(job);
+    }
+    for step in job.get("steps").items().iter().filter(|step| !is_only_for_pull_requests(step)) {
+        set_variables(&mut reader.variables, "", &step.get("env"));
+        let (script, title) = (step.get("run"), step.get("name"));
+        if script.exists() {
+            let title = if title.exists() { title.text() } else { name };
+            let title: String = title.chars().take(100).collect();
+            reader.read_script(script.text(), script.line, step.get("id").text(), &title);
+        } else {
+            reader.read_action(step);
+        }
+    }
+}
+
+fn finish_job(mut reader: CiJobReader<'_>, name: &YamlNode, job: &YamlNode) -> WorkflowJob {
+    let mut platforms = reader.job.platforms.iter().filter_map(|(_, platform)| platform.as_ref());
+    let builds_for_arm = platforms.any(|platform| platform.architecture().starts_with("arm"));
+    if !builds_for_arm
+        && let Some(scalar) = job.scalars().into_iter().find(|scalar| scalar.mentions_any(&ARM_WORDS))
+    {
+        reader.record_multi_platform_hint(scalar.line);
+    }
+    let needs = job.get("needs").scalars().iter().take(MAX_JOBS).map(|need| need.text().to_owned()).collect();
+    let planned_pushes = std::mem::take(&mut reader.planned_pushes);
+    WorkflowJob { name: name.text().to_owned(), needs, planned_pushes, job: reader.finish() }
+}
+
+/// Keeps the jobs that push. Other jobs only test, unless they build or name the images for a job that pushes.
+fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
+    let (mut pushing, others): (Vec<WorkflowJob>, Vec<WorkflowJob>) =
+        jobs.into_iter().partition(|found| !found.job.pushes.is_empty() || found.job.probable_push.is_some());
+    let has_builds = pushing.iter().any(|found| !found.job.builds.is_empty());
+    for WorkflowJob { needs, planned_pushes, job, .. } in &mut pushing {
+        // A job that pushes only by digest uses docker/metadata-action for labels.
+        let uses_tags =
+            job.probable_push.is_some() || job.pushes.iter().any(|push| push.tag != PushedTagKind::Absent);
+        for needed in others.iter().filter(|other| needs.contains(&other.name)) {
+            planned_pushes.extend(needed.planned_pushes.iter().cloned());
+            if !has_builds {
+                job.builds.extend(needed.job.builds.iter().cloned());
+                job.platforms.extend(needed.job.platforms.iter().cloned());
+            }
+        }
+        if uses_tags {
+            job.pushes.append(planned_pushes);
+        }
+    }
+    pushing.into_iter().take(MAX_JOBS).map(|found| found.job).collect()
+}
+
+/// Whether a job or a step only runs for pull requests.
+fn is_only_for_pull_requests(node: &YamlNode) -> bool {
+    let condition = node.get("if").text().replace(' ', "");
+    condition.contains("event_name=='pull_request") && !condition.contains("||") && !condition.contains("!(")
+}
+
+fn collect_runner_labels(labels: &YamlNode) -> Vec<ShellWord> {
+    let labels = labels.scalars().into_iter().take(10);
+    labels.map(|label| ShellWord { line: label.line, text: label.text().to_owned() }).collect()
+}
+
+/// A job of GitLab, after the jobs that it extends.
+fn collect_extended_jobs(document: &YamlNode, job: &YamlNode, depth: usize) -> Vec<YamlNode> {
+    let extends = job.get("extends");
+    let parents = extends.items().iter().take(if depth < MAX_CALL_DEPTH { 4 } else { 0 });
+    let parents =
+        parents.flat_map(|parent| collect_extended_jobs(document, &document.get(parent.text()), depth + 1));
+    parents.chain([job.clone()]).collect()
+}
+
+fn set_variables(variables: &mut JobVariables, prefix: &str, entries: &YamlNode) {
+    for (name, value) in entries.entries() {
+        // GitLab also has `NAME: { value: …, description: … }`.
+        let text = format!("{}{}", value.text(), value.get("value").text());
+        variables.set(&format!("{prefix}{}", name.text()), variables.expand(&text));
+    }
+}
+
+fn set_input_defaults(variables: &mut JobVariables, event: &YamlNode) {
+    for (name, input) in event.get("inputs").entries() {
+        let default = input.get("default");
+        if !default.text().is_empty() {
+            variables.set(&format!("inputs.{}", name.text()), variables.expand(default.text()));
+        }
+    }
+}
+
+/// Gives each variable of a matrix all its values.
+fn set_matrix_variables(variables: &mut JobVariables, prefix: &str, matrix: &YamlNode) {
+    for (key, values) in matrix.entries().into_iter().filter(|(key, _)| key.text() != "exclude") {
+        let name = format!("{prefix}{}", key.text().chars().take(100).collect::<String>());
+        for value in values.items() {
+            if key.text() == "include" {
+                set_matrix_variables(variables, prefix, value);
+            } else if value.entries().is_empty() {
+                // An expression gives a list in JSON.
+                let is_list = value.mentions_any(&["fromjson"]);
+                let text = value.text();
+                variables.add_values(
+                    &name,
+                    if is_list { variables.expand_list(text) } else { variables.expand(text) },
+                );
+            } else {
+                set_matrix_variables(variables, &format!("{name}."), value);
+            }
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! Finds the images among the packages of a flake, without evaluating it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{FileLine, FlakePackage};
+
+/// The functions of dockerTools and nix2container that build an image.
+const IMAGE_FUNCTIONS: [&str; 5] = [
+    "buildImage",
+    "buildLayeredImage",
+    "streamLayeredImage",
+    "buildImageWithNixDb",
+    "buildLayeredImageWithNixDb",
+];
+/// Attributes whose images are not released.
+const UNRELEASED_ATTRIBUTES: [&str; 4] = ["checks", "devShells", "fromImage", "nixosConfigurations"];
+/// How many functions, aliases and files can be between a package and the call that builds its image.
+const MAX_INDIRECTIONS: usize = 4;
+/// Bindings that are nested deeper are ignored.
+const MAX_DEPTH: usize = 50;
+/// Further images are ignored.
+const MAX_IMAGES: usize = 50;
+
+/// A package of a flake that builds an image.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FlakeImage {
+    /// The name of the package.
+    pub package: FlakePackage,
+    /// The line that defines or builds the package.
+    pub line: FileLine,
+}
+
+/// `name = value;` in a Nix file. The whole file is a binding too, with the name under which it is imported.
+#[derive(Default)]
+struct NixBinding<'a> {
+    /// The attribute path, with the paths of the bindings around it.
+    path: Vec<&'a str>,
+    line: usize,
+    /// Whether the binding is only a variable.
+    is_in_let: bool,
+    /// Whether the value is a function.
+    is_function: bool,
+    /// The last parts of the names and file paths in the value, without those in inner bindings.
+    mentioned_names: BTreeSet<&'a str>,
+}
+
+/// What a `;` or an `in` ends.
+enum NixScope {
+    Binding(usize),
+    Let,
+    Inherit,
+    /// `with` or `assert`.
+    Statement,
+}
+
+/// The image packages in the Nix files of a flake, each given by its path and its text.
+pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
+    let bindings: Vec<(&String, NixBinding<'_>)> = files
+        .iter()
+        .flat_map(|(path, text)| collect_bindings(path, text).into_iter().map(move |binding| (path, binding)))
+        .filter(|(_, binding)| !binding.path.iter().any(|name| UNRELEASED_ATTRIBUTES.contains(name)))
+        .collect();
+    let mut image_names = BTreeSet::from(IMAGE_FUNCTIONS);
+    let builds_image = |binding: &NixBinding<'_>, names: &BTreeSet<&str>| {
+        // A script that pushes an image also mentions it.
+        let is_script = binding
+            .mentioned_names
+            .iter()
+            .any(|name| name.starts_with("write") || name.starts_with("copyTo"));
+        !is_script && binding.mentioned_names.iter().any(|name| names.contains(name))
+    };
+    for _ in 0..MAX_INDIRECTIONS {
+        let images = bindings.iter().filter(|(_, binding)| builds_image(binding, &image_names));
+        let names = images.filter_map(|(_, binding)| binding.path.last().copied());
+        let names: Vec<&str> =
+            names.filter(|name| !["default", "flake", "packages", "outputs"].contains(name)).collect();
+        image_names.extend(names);
+    }
+    let uses_module = files.values().any(|text| text.contains("quorate.images"));
+    let mut images: Vec<FlakeImage> = Vec::new();
+    for (path, binding) in &bindings {
+        let is_package = *path == "flake.nix" && binding.path.len() > 1 || binding.path.contains(&"packages");
+        let is_value = is_package && !binding.is_in_let && !binding.is_function;
+        let name = match binding.path[..] {
+            _ if uses_module && binding.path.contains(&"quorate") => find_module_image(&binding.path),
+            [.., "packages" | "outputs"] => None,
+            [.., name] if is_value && (name.ends_with("-image") || builds_image(binding, &image_names)) => {
+                Some(name.to_owned())
+            }
+            _ => None,
+        };
+        let package = name.and_then(|name| name.parse::<FlakePackage>().ok());
+        if let Some(package) = package.filter(|package| images.iter().all(|image| image.package != *package))
+        {
+            images
+                .push(FlakeImage { package, line: FileLine { path: (*path).clone(), number: binding.line } });
+        }
+        if images.len() >= MAX_IMAGES {
+            break;
+        }
+    }
+    images
+}
+
+/// The image package of a `flake.nix`, if that is clear.
+pub fn find_image_package(flake: &str) -> Option<FlakePackage> {
+    let images = find_flake_images(&BTreeMap::from([("flake.nix".to_owned(), flake.to_owned())]));
+    select_main_image(&images).map(|image| image.package.clone())
+}
+
+/// The only image, or the image whose name begins all other names, as `app-image` begins `app-image-debug`. `default` is
+/// another name for one of them.
+pub(super) fn select_main_image(images: &[FlakeImage]) -> Option<&FlakeImage> {
+    let candidates =
+        || images.iter().filter(|image| images.len() == 1 || image.package.as_str() != "default");
+    candidates()
+        .find(|main| candidates().all(|other| other.package.as_str().starts_with(main.package.as_str())))
+}
+
+/// The package for `quorate.images.images.NAME` of quorate's own module.
+fn find_module_image(path: &[&str]) -> Option<String> {
+    let option = path.windows(4).find(|names| names[..3] == ["quorate", "images", "images"])?;
+    Some(format!("{}-image", option[3]))
+}
+
+/// The last part of an attribute path, or the name of an imported file or folder.
+fn last_name_part(word: &str) -> &str {
+    let path = word.trim_end_matches("/default.nix").trim_end_matches(".nix");
+    path.rsplit(['.', '/']).next().unwrap_or(path)
+}
+
+fn collect_bindings<'a>(path: &'a str, text: &'a str) -> Vec<NixBinding<'a>> {
+    let mut bindings =
+        vec![NixBinding { path: vec![last_name_part(path)], is_in_let: true, ..NixBinding::default() }];
+    let mut scopes: Vec<NixScope> = Vec::new();
+    let mut tokens = split_nix_tokens(text).into_iter().peekable();
+    while let Some((line, token)) = tokens.next().filter(|_| scopes.len() < MAX_DEPTH) {
+        let current = scopes
+            .iter()
+            .rev()
+            .find_map(|scope| if let NixScope::Binding(at) = scope { Some(*at) } else { None });
+        let current = current.unwrap_or(0);
+        let is_in_let = matches!(scopes[..], [.., NixScope::Let] | [.., NixScope::Let, NixScope::Inherit]);
+        let inner_binding = |bindings: &[NixBinding<'a>]| {
+            let path =
+                bindings[current].path.iter().copied().chain(token.split('.')).take(MAX_DEPTH).collect();
+            NixBinding { path, line, is_in_let, ..NixBinding::default() }
+        };
+        match token {
+            "let" => scopes.push(NixScope::Let),
+            "with" | "assert" => scopes.push(NixScope::Statement),
+            "inherit" => scopes.push(NixScope::Inherit),
+            "in" | ";" => scopes.truncate(scopes.len().saturating_sub(1)),
+            ":" => bindings[current].is_function = true,
+            _ if tokens.next_if(|(_, next)| *next == "=").is_some() => {
+                bindings.push(inner_binding(&bindings));
+                scopes.push(NixScope::Binding(bindings.len() - 1));
+            }
+            _ if IMAGE_FUNCTIONS.contains(&token) && matches!(scopes.last(), Some(NixScope::Inherit)) => {}
+            // `inherit image;` is `image = image;`.
+            _ if matches!(scopes.last(), Some(NixScope::Inherit)) => {
+                bindings.push(NixBinding {
+                    mentioned_names: BTreeSet::from([token]),
+                    ..inner_binding(&bindings)
+                });
+            }
+            _ => bindings[current].mentioned_names.extend([last_name_part(token)]),
+        }
+    }
+    bindings
+}
+
+/// The words of a Nix file and its signs `=`, `;` and `:`, with their lines. Strings and comments are left out.
+fn split_nix_tokens(text: &str) -> Vec<(usize, &str)> {
+    let (mut tokens, mut rest, mut line) = (Vec::new(), text, 1);
+    while let Some(next) = rest.chars().next() {
+        let measure_until = |end: &str| rest.find(end).map_or(rest.len(), |at| at + end.len());
+        let length = match next {
+            '#' => measure_until("\n"),
+            '/' if rest.starts_with("/*") => measure_until("*/"),
+            '\'' if rest.starts_with("''") => nix_string_length(rest, 0),
+            '=' | '!' | '<' | '>' if rest[1..].starts_with('=') => 2,
+            '=' | ';' | ':' => {
+                tokens.push((line, &rest[..1]));
+                1
+            }
+            _ => match nix_word_length(rest) {
+                0 => next.len_utf8(),
+                length => {
+                    let word = &rest[..length];
+                    // A string only matters as the name of an attribute.
+                    if next != '"' || rest[length..].trim_start().starts_with('=') {
+                        tokens.push((line, word.trim_matches('"')));
+                    }
+                    length
+                }
+            },
+        };
+        line += rest[..length].matches('\n').count();
+        rest = &rest[length..];
+    }
+    tokens
+}
+
+/// The length of a file path, or of an attribute path such as `packages.${system}."app"`.
+fn nix_word_length(text: &str) -> usize {
+    let mut rest = text;
+    while let Some(next) = rest.chars().next() {
+        let length = match next {
+            '"' => nix_string_length(rest, 0),
+            '$' if rest.starts_with("${") => interpolation_length(rest, 0),
+            _ if next.is_ascii_alphanumeric() || "_-./".contains(next) => 1,
+            '\'' if rest.len() < text.len() && !rest.starts_with("''") => 1,
+            _ => break,
+        };
+        rest = &rest[length..];
+    }
+    text.len() - rest.len()
+}
+
+/// The length of the string at the start of a text: `"…"` or `''…''`.
+fn nix_string_length(text: &str, depth: usize) -> usize {
+    let (quote, escapes): (&str, &[&str]) = if text.starts_with('"') {
+        ("\"", &["\\\\", "\\\"", "\\$"])
+    } else {
+        ("''", &["'''", "''$", "''\\"])
+    };
+    let mut rest = &text[quote.len()..];
+    while let Some(next) = rest.chars().next() {
+        let length = match escapes.iter().find(|escape| rest.starts_with(**escape)) {
+            Some(escape) => escape.len(),
+            None if rest.starts_with(quote) => return text.len() - rest.len() + quote.len(),
+            None if rest.starts_with("${") => interpolation_length(rest, depth + 1),
+            None => next.len_utf8(),
+        };
+        rest = &rest[length..];
+    }
+    text.len()
+}
+
+/// The length of `${…}` at the start of a text.
+fn interpolation_length(text: &str, depth: usize) -> usize {
+    let (mut rest, mut open) = (&text[2..], 1_usize);
+    while let Some(next) = rest.chars().next().filter(|_| open > 0 && depth < MAX_DEPTH) {
+        open = open + usize::from(next == '{') - usize::from(next == '}');
+        let is_string = next == '"' || rest.starts_with("''");
+        rest = &rest[if is_string { nix_string_length(rest, depth + 1) } else { next.len_utf8() }..];
+    }
+    text.len() - rest.len()
+}

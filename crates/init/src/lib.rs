@@ -1,0 +1,544 @@
+//! The files that `init` generates: the policy, the release workflow and the build script.
+//!
+//! These files control releases, and inputs such as remote URLs are untrusted. Names are therefore parsed
+//! into types that cannot contain quotes, line breaks or expressions.
+//!
+//! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
+
+#![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
+
+mod build_script;
+mod derived;
+mod existing;
+mod flake;
+mod home;
+mod linked_sources;
+mod pieces;
+mod release_tags;
+mod released;
+mod template;
+mod workflow;
+
+use std::str::FromStr;
+
+pub use build_script::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
+pub use derived::{BuildMethod, DerivedSetting, ExistingReleaseJobs};
+pub use existing::{
+    DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, PushingLineKind,
+};
+pub use flake::{FlakeImage, find_flake_images, find_image_package};
+pub use home::{ForgeRepository, ForgeRepositoryError};
+pub use linked_sources::SubmodulesAndLfsFiles;
+pub use pieces::{FlakePackage, FlakePackageError, WorkflowSource, WorkflowSourceError};
+use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
+use quorate_verify::attestation::PublicKey;
+pub use release_tags::GitTagFormat;
+
+/// The path of the policy, from the top of the checkout.
+pub const POLICY_PATH: &str = "quorate.toml";
+
+/// The trusted root of a private Sigstore, from the top of the checkout.
+pub const TRUSTED_ROOT_PATH: &str = "trusted_root.json";
+
+/// The services of a private Sigstore, from the top of the checkout.
+pub const SIGNING_CONFIG_PATH: &str = "signing_config.json";
+
+/// The CI secret with the private key of the jobs.
+pub const BUILDER_KEY_SECRET: &str = "BUILDER_KEY";
+
+/// The CI secret with the token for the registry, on Forgejo and Gitea.
+pub const REGISTRY_TOKEN_SECRET: &str = "REGISTRY_TOKEN";
+
+/// The label of the runner whose jobs have the secrets, on Forgejo and Gitea.
+pub const SIGNING_RUNNER_LABEL: &str = "quorate";
+
+/// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
+const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
+    sign in a Rekor v2:\n# set `transparency = \"rekor-v2\"` in `[trust.default]`.\n";
+
+/// The service that runs the CI jobs of a project.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Forge {
+    /// github.com.
+    GitHub,
+    /// gitlab.com, or a self-hosted GitLab.
+    GitLab,
+    /// Codeberg, or a self-hosted Forgejo.
+    Forgejo,
+    /// A self-hosted Gitea.
+    Gitea,
+}
+
+/// The name of a forge is unknown.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("`{0}` is not a supported forge; use github, gitlab, forgejo or gitea")]
+pub struct UnknownForgeError(String);
+
+/// The settings of a new project, which starts with a quorum of one.
+#[derive(Debug, Clone)]
+pub struct ProjectSettings {
+    forge: Forge,
+    repository: ForgeRepository,
+    image: Repository,
+    systems: Vec<NixSystem>,
+    package: FlakePackage,
+    /// The source of the workflows and actions. If `None`, the project gets copies.
+    workflow_source: Option<WorkflowSource>,
+    /// The source of quorate that jobs with copies can compile.
+    program_source: Option<WorkflowSource>,
+    extras: OptionalProjectSettings,
+    git_tags: GitTagFormat,
+    /// The text before the version in the tags of the image.
+    image_tag_prefix: String,
+}
+
+/// The settings that every project needs.
+#[derive(Debug, Clone)]
+pub struct RequiredSettings {
+    /// The service that runs the CI jobs.
+    pub forge: Forge,
+    /// The source repository.
+    pub home: ForgeRepository,
+    /// The repository of the image.
+    pub image: Repository,
+    /// The systems of each release.
+    pub systems: Vec<NixSystem>,
+    /// The flake package, or the target of a build command.
+    pub package: FlakePackage,
+}
+
+/// The optional settings of a project.
+#[derive(Debug, Clone, Default)]
+pub struct OptionalProjectSettings {
+    /// The public key of the jobs, if they do not use keyless signing.
+    pub key: Option<PublicKey>,
+    /// The container image that the jobs of GitLab run in.
+    pub job_image: Option<Reference>,
+    /// The build command, for a project without a flake.
+    pub build: Option<String>,
+    /// The image that `latest` names, if it is from before the project used quorate.
+    pub adopt: Option<Digest>,
+    /// Whether the project has the file [`TRUSTED_ROOT_PATH`].
+    pub trusted_root: bool,
+    /// Whether the project has the file [`SIGNING_CONFIG_PATH`].
+    pub signing_config: bool,
+}
+
+/// Why no workflow can be generated for a project.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ProjectError {
+    /// GitHub Enterprise Server cannot find the actions in the repository of a reusable workflow.
+    #[error("the workflows of quorate run only on github.com, not on `{0}`")]
+    OwnGitHub(String),
+    /// GitHub and GitLab cannot use workflows or components from another host.
+    #[error("jobs on `{home}` can only use workflows from `{home}`, not from `{pieces}`")]
+    Elsewhere {
+        /// The forge of the project.
+        home: String,
+        /// The host of the workflows and actions.
+        pieces: String,
+    },
+    /// GitHub has no hosted runner for this platform.
+    #[error("GitHub has no runner for {0}")]
+    Runner(String),
+    /// The public Sigstore instance does not accept the identity tokens of this forge.
+    #[error("a job on `{0}` can only sign with a key")]
+    NoKey(String),
+    /// The container image for the GitLab jobs is missing.
+    #[error("the jobs of GitLab need a container image to run in")]
+    NoJobImage,
+    /// No longer returned: image names with one path part are supported.
+    #[error("`{0}` has nothing between the host and the last part of its name")]
+    Namespace(String),
+    /// The logins of this registry expire too soon to be stored as CI secrets.
+    #[error("logins of `{0}` end after 12 hours, so they cannot be secrets of CI jobs")]
+    ShortLogin(String),
+}
+
+/// A file to be written.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GeneratedFile {
+    /// The path from the top of the checkout.
+    pub path: &'static str,
+    /// The contents of the file.
+    pub text: String,
+}
+
+impl Forge {
+    /// The forge of a well-known host.
+    pub fn from_known_host(repository: &ForgeRepository) -> Option<Self> {
+        match repository.host() {
+            "github.com" => Some(Self::GitHub),
+            "gitlab.com" => Some(Self::GitLab),
+            "codeberg.org" => Some(Self::Forgejo),
+            _ => None,
+        }
+    }
+
+    /// The path of the release workflow, from the top of the checkout.
+    pub fn release_workflow_path(self) -> &'static str {
+        match self {
+            Self::GitHub => ".github/workflows/release-images.yml",
+            Self::GitLab => ".gitlab/release-images.yml",
+            Self::Forgejo => ".forgejo/workflows/release-images.yml",
+            Self::Gitea => ".gitea/workflows/release-images.yml",
+        }
+    }
+
+    /// Whether the public Sigstore instance accepts the identity tokens of the forge's jobs.
+    pub fn supports_keyless_signing(self, repository: &ForgeRepository) -> bool {
+        self == Self::GitHub || self == Self::GitLab && repository.host() == "gitlab.com"
+    }
+
+    /// The project's repository in the forge's own registry, if it can be derived.
+    pub fn default_image_repository(self, repository: &ForgeRepository) -> Option<String> {
+        let host = match self {
+            Self::GitHub => workflow::GITHUB_REGISTRY,
+            Self::GitLab if repository.host() == "gitlab.com" => workflow::GITLAB_REGISTRY,
+            Self::GitLab => return None,
+            Self::Forgejo | Self::Gitea => repository.host(),
+        };
+        Some(format!("{host}/{}", repository.path().to_ascii_lowercase()))
+    }
+
+    /// Whether jobs of the project can use the workflows and actions at `workflow_source`.
+    #[doc(hidden)]
+    pub fn can_use_workflows(self, repository: &ForgeRepository, workflow_source: &WorkflowSource) -> bool {
+        matches!(self, Self::Forgejo | Self::Gitea)
+            || workflow_source.repository().host() == repository.host()
+    }
+
+    /// The name of the forge, which is also the name of its builder in the policy.
+    fn builder_name(self) -> &'static str {
+        match self {
+            Self::GitHub => "github",
+            Self::GitLab => "gitlab",
+            Self::Forgejo => "forgejo",
+            Self::Gitea => "gitea",
+        }
+    }
+}
+
+impl FromStr for Forge {
+    type Err = UnknownForgeError;
+
+    fn from_str(text: &str) -> Result<Self, UnknownForgeError> {
+        [Self::GitHub, Self::GitLab, Self::Forgejo, Self::Gitea]
+            .into_iter()
+            .find(|forge| forge.builder_name() == text)
+            .ok_or_else(|| UnknownForgeError(text.chars().take(100).collect()))
+    }
+}
+
+impl ProjectSettings {
+    /// Validates the settings of a project.
+    ///
+    /// # Errors
+    /// See [`ProjectError`].
+    pub fn new(
+        forge: Forge,
+        repository: ForgeRepository,
+        image: Repository,
+        systems: Vec<NixSystem>,
+        package: FlakePackage,
+        workflow_source: WorkflowSource,
+        extras: OptionalProjectSettings,
+    ) -> Result<Self, ProjectError> {
+        Self::from_required_settings(
+            RequiredSettings { forge, home: repository, image, systems, package },
+            Some(workflow_source),
+            extras,
+        )
+    }
+
+    /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
+    #[doc(hidden)]
+    pub fn from_required_settings(
+        RequiredSettings { forge, home, image, systems, package }: RequiredSettings,
+        pieces: Option<WorkflowSource>,
+        extras: OptionalProjectSettings,
+    ) -> Result<Self, ProjectError> {
+        if forge == Forge::GitHub {
+            if home.host() != "github.com" {
+                return Err(ProjectError::OwnGitHub(home.host().to_owned()));
+            }
+            if let Some(system) =
+                systems.iter().find(|system| workflow::find_github_runner(**system).is_none())
+            {
+                return Err(ProjectError::Runner(system.platform().to_string()));
+            }
+        }
+        if let Some(pieces) = pieces.as_ref().filter(|pieces| !forge.can_use_workflows(&home, pieces)) {
+            let (home, pieces) = (home.host().to_owned(), pieces.repository().host().to_owned());
+            return Err(ProjectError::Elsewhere { home, pieces });
+        }
+        // GitLab takes the login from a file, which can name a helper.
+        let is_ecr = image.host().contains(".dkr.ecr.") || image.host() == "public.ecr.aws";
+        if is_ecr && forge != Forge::GitLab {
+            return Err(ProjectError::ShortLogin(image.host().to_owned()));
+        }
+        if extras.key.is_none() && !forge.supports_keyless_signing(&home) {
+            return Err(ProjectError::NoKey(home.host().to_owned()));
+        }
+        if extras.job_image.is_none() && forge == Forge::GitLab {
+            return Err(ProjectError::NoJobImage);
+        }
+        let tags = GitTagFormat::default();
+        Ok(Self {
+            forge,
+            repository: home,
+            image,
+            systems,
+            package,
+            workflow_source: pieces,
+            program_source: None,
+            extras,
+            git_tags: tags,
+            image_tag_prefix: String::new(),
+        })
+    }
+
+    /// Sets the form of the git tags that start a release.
+    #[doc(hidden)]
+    pub fn with_git_tags(self, git_tags: GitTagFormat) -> Self {
+        Self { git_tags, ..self }
+    }
+
+    /// Sets the text before the version in the tags of the image. It is ignored if it is not the start of a tag.
+    #[doc(hidden)]
+    pub fn with_image_tag_prefix(self, prefix: &str) -> Self {
+        let is_valid = format!("{prefix}1").parse::<Tag>().is_ok();
+        Self { image_tag_prefix: if is_valid { prefix.to_owned() } else { String::new() }, ..self }
+    }
+
+    /// The tag of the image for a version.
+    #[doc(hidden)]
+    pub fn image_tag(&self, version: &str) -> String {
+        format!("{}{version}", self.image_tag_prefix)
+    }
+
+    /// The label of the runner that builds for a system, on GitLab, Forgejo and Gitea.
+    #[doc(hidden)]
+    pub fn runner_label(&self, system: NixSystem) -> String {
+        if self.forge == Forge::GitLab || self.build_command().is_none() {
+            format!("nix-{system}")
+        } else {
+            format!("linux-{}", system.tag_suffix())
+        }
+    }
+
+    /// Whether the jobs use the file [`TRUSTED_ROOT_PATH`].
+    #[doc(hidden)]
+    pub fn has_trusted_root(&self) -> bool {
+        self.extras.trusted_root
+    }
+
+    /// Whether the jobs use the file [`SIGNING_CONFIG_PATH`].
+    #[doc(hidden)]
+    pub fn has_signing_config(&self) -> bool {
+        self.extras.signing_config
+    }
+
+    /// Sets the source that GitLab jobs compile if they can neither find nor download `quorate`.
+    #[doc(hidden)]
+    pub fn with_program_source(self, program_source: Option<WorkflowSource>) -> Self {
+        Self { program_source, ..self }
+    }
+
+    /// The value of `uses` for a GitHub action of quorate.
+    #[doc(hidden)]
+    pub fn action_reference(&self, name: &str) -> String {
+        match &self.workflow_source {
+            Some(pieces) => {
+                format!("{}/.github/actions/{name}@{}", pieces.repository().path(), pieces.commit())
+            }
+            None => format!("./.github/quorate/{name}"),
+        }
+    }
+
+    /// The target of the votes.
+    #[doc(hidden)]
+    pub fn vote_target(&self) -> &str {
+        self.package.as_str()
+    }
+
+    /// Whether the jobs sign with a key.
+    #[doc(hidden)]
+    pub fn has_key(&self) -> bool {
+        self.extras.key.is_some()
+    }
+
+    /// The form of the git tags that start a release.
+    #[doc(hidden)]
+    pub fn git_tags(&self) -> &GitTagFormat {
+        &self.git_tags
+    }
+
+    /// The service that runs the CI jobs.
+    pub fn forge(&self) -> Forge {
+        self.forge
+    }
+
+    /// Whether the build command runs a container tool, but does not write the image to `$RESULT`. Scripts are not
+    /// inspected.
+    #[doc(hidden)]
+    pub fn build_lacks_result(&self) -> bool {
+        self.extras.build.as_deref().is_some_and(|build| {
+            let runs_tool =
+                build.split_whitespace().any(|word| ["docker", "podman", "buildah"].contains(&word));
+            runs_tool && !build.to_ascii_lowercase().contains("result")
+        })
+    }
+
+    /// The source repository.
+    pub fn repository(&self) -> &ForgeRepository {
+        &self.repository
+    }
+
+    /// The repository of the image.
+    #[doc(hidden)]
+    pub fn image(&self) -> &Repository {
+        &self.image
+    }
+
+    /// The systems of each release.
+    #[doc(hidden)]
+    pub fn systems(&self) -> &[NixSystem] {
+        &self.systems
+    }
+
+    /// The build command, or `None` for a flake.
+    #[doc(hidden)]
+    pub fn build_command(&self) -> Option<&str> {
+        self.extras.build.as_deref()
+    }
+
+    /// Whether the project has copies of the workflows and actions.
+    #[doc(hidden)]
+    pub fn has_workflow_copies(&self) -> bool {
+        self.workflow_source.is_none()
+    }
+
+    /// The secrets that the jobs need, with descriptions.
+    pub fn required_secrets(&self) -> Vec<&'static str> {
+        workflow::list_required_secrets(self)
+    }
+
+    /// The policy and the release workflow.
+    pub fn generate_files(&self) -> [GeneratedFile; 2] {
+        [
+            GeneratedFile { path: POLICY_PATH, text: self.generate_policy() },
+            GeneratedFile {
+                path: self.forge.release_workflow_path(),
+                text: workflow::generate_release_workflow(self),
+            },
+        ]
+    }
+
+    fn generate_policy(&self) -> String {
+        let platforms: Vec<String> =
+            self.systems.iter().map(|system| format!("\"{}\"", system.platform())).collect();
+        format!(
+            r#"# The released images and their builders. `quorate policy check {POLICY_PATH}` explains this policy.
+version = 1
+
+[[image]]
+repository = "{image}"
+platforms = [{platforms}]
+quorum = 1 # anyone who can push a git tag `{pattern}` can release. With a second builder, set 2
+sources = ["{source}"] # with the same upper and lower case as on the forge
+targets = ["{target}"] # the `--target` of the votes
+refs = ["{refs}"] # builds of branches and of other git tags are never approved
+{git_tags}{agree}
+# The git tag `{example}` creates `{prefix}1.4.2`, which never moves. `{prefix}1.4`, `{prefix}1` and `latest` follow the newest release.
+[[image.tag]]
+name = "{prefix}{{version}}"
+rule = "immutable"
+
+[[image.tag]]
+name = "{prefix}{{major}}.{{minor}}"
+rule = "newest"
+
+[[image.tag]]
+name = "{prefix}{{major}}"
+rule = "newest"
+
+[[image.tag]]
+name = "latest"
+rule = "newest"
+refs = ["{refs}"]
+
+[[builder]]
+name = "{builder}"
+operator = "{operator}"
+{identity}"#,
+            image = self.image,
+            prefix = self.image_tag_prefix,
+            pattern = self.git_tags.format_tag("*"),
+            git_tags = self.git_tags.policy_line(),
+            example = self.git_tags.format_tag("1.4.2"),
+            refs = self.git_tags.refs_pattern(),
+            platforms = platforms.join(", "),
+            source = self.repository.source_uri(),
+            target = self.package.as_str(),
+            agree = if self.extras.build.is_none() {
+                ""
+            } else {
+                "agree = \"image\" # builders must agree on the image; their archives may differ\n"
+            },
+            builder = self.forge.builder_name(),
+            operator = self.operator_name(),
+            identity = self.builder_identity_lines(),
+        )
+    }
+
+    /// The operator of the builder.
+    fn operator_name(&self) -> &str {
+        match self.repository.host() {
+            "github.com" => "GitHub",
+            "gitlab.com" => "GitLab",
+            host => host,
+        }
+    }
+
+    /// The lines of the policy with the builder's key or certificate identity.
+    fn builder_identity_lines(&self) -> String {
+        if let Some(key) = &self.extras.key {
+            return format!("key = \"\"\"\n{}\"\"\"\n", key.to_pem());
+        }
+        let (url, path) = (self.repository.url(), self.repository.path());
+        if self.forge == Forge::GitHub {
+            // The certificate names the called workflow. All projects that call it have the same `san`; `sources` tells
+            // them apart.
+            format!(
+                "issuer = \"https://token.actions.githubusercontent.com\"\n\
+                 san = \"{signer}\"\n{monitor}\
+                 # Account names can change owners. To pin the account, use the `id` of https://api.github.com/users/{owner}:\n\
+                 # require = {{ source_repository_owner_identifier = \"ID\" }}\n",
+                signer = match &self.workflow_source {
+                    Some(pieces) => {
+                        format!(
+                            "{}/{}@{}",
+                            pieces.repository().url(),
+                            workflow::IMAGES_WORKFLOW_PATH,
+                            pieces.commit()
+                        )
+                    }
+                    None => format!(
+                        "{url}/{}@{}",
+                        workflow::COPIED_IMAGES_WORKFLOW_PATH,
+                        self.git_tags.refs_pattern()
+                    ),
+                },
+                monitor = if self.workflow_source.is_none() { MONITOR_COMMENT } else { "" },
+                owner = path.split('/').next().unwrap_or(path),
+            )
+        } else {
+            // The only other forge with keyless signing is gitlab.com.
+            let refs = self.git_tags.refs_pattern();
+            format!(
+                "issuer = \"https://gitlab.com\"\nsan = \"{url}//.gitlab-ci.yml@{refs}\"\n{MONITOR_COMMENT}"
+            )
+        }
+    }
+}

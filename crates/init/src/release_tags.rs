@@ -1,0 +1,137 @@
+//! The git tags that release a project.
+
+use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
+
+/// How many of the newest git tags with a version are searched for the usual forms `v1.4.2` and `1.4.2`.
+const MAX_COMPARED_TAGS: usize = 10;
+
+/// How the git tags of releases are written: the text before the version, which is `v` in `v1.4.2`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GitTagFormat {
+    prefix: String,
+    /// Whether a policy must state this, because it would read no version from such tags.
+    is_unusual: bool,
+    /// The highest version in the existing git tags.
+    highest_version: Option<ReleaseVersion>,
+}
+
+impl Default for GitTagFormat {
+    fn default() -> Self {
+        Self { prefix: "v".to_owned(), is_unusual: false, highest_version: None }
+    }
+}
+
+impl GitTagFormat {
+    /// The form of the newest git tag with a version. `tags` has the newest tag first.
+    ///
+    /// A recent `v1.4.2` or `1.4.2` has priority, because charts and libraries of a project have tags with a prefix.
+    pub fn from_existing_tags<'a>(tags: impl IntoIterator<Item = &'a str>) -> Self {
+        let tags: Vec<&str> = tags.into_iter().collect();
+        let recent: Vec<Self> =
+            tags.iter().copied().filter_map(Self::from_tag).take(MAX_COMPARED_TAGS).collect();
+        let usual = recent.iter().find(|form| matches!(form.prefix.as_str(), "" | "v"));
+        let form = usual.or(recent.first()).cloned().unwrap_or_default();
+        let versions = tags.iter().filter_map(|tag| tag.strip_prefix(form.prefix.as_str()));
+        let highest_version =
+            versions.filter(|version| version.contains('.')).filter_map(ReleaseVersion::parse).max();
+        Self { highest_version, ..form }
+    }
+
+    fn from_tag(tag: &str) -> Option<Self> {
+        let (at, _) = ReleaseVersion::find_in_name(tag)?;
+        let (prefix, version) = tag.split_at_checked(at)?;
+        // `build-17` and `nightly-20260316` are not releases.
+        let has_two_numbers = version.split(['-', '+']).next().is_some_and(|numbers| numbers.contains('.'));
+        // The prefix goes into TOML, YAML and patterns.
+        let is_plain = prefix.bytes().all(|b| b.is_ascii_alphanumeric() || b"._/@-".contains(&b));
+        let is_unusual = GitTagTemplate::default().parse_version(&format!("refs/tags/{tag}")).is_none();
+        (has_two_numbers && is_plain).then(|| Self {
+            prefix: prefix.to_owned(),
+            is_unusual,
+            highest_version: None,
+        })
+    }
+
+    /// The existing git tag with the highest version.
+    pub fn highest_tag(&self) -> Option<String> {
+        self.highest_version.as_ref().map(|version| self.format_tag(&version.to_string()))
+    }
+
+    /// The git tag of a version.
+    pub fn format_tag(&self, version: &str) -> String {
+        format!("{}{version}", self.prefix)
+    }
+
+    /// A git tag for the next release. Its version is higher than all existing versions.
+    pub fn next_tag(&self) -> String {
+        let highest = self.highest_version.as_ref().map(ToString::to_string).unwrap_or_default();
+        if let Some((release, _prerelease)) = highest.split_once('-') {
+            return self.format_tag(release);
+        }
+        let next = highest.rsplit_once('.').and_then(|(line, last)| {
+            let (number, width) = (last.parse::<u64>().ok()?.checked_add(1)?, last.len());
+            Some(format!("{line}.{number:0width$}"))
+        });
+        self.format_tag(next.as_deref().unwrap_or("1.0.0"))
+    }
+
+    /// The pattern of a workflow that starts with such a tag.
+    pub fn workflow_pattern(&self) -> String {
+        if self.prefix == "v" { "v*".to_owned() } else { format!("{}[0-9]*", self.prefix) }
+    }
+
+    /// The pattern of a policy for the git refs.
+    pub fn refs_pattern(&self) -> String {
+        format!("refs/tags/{}*", self.prefix)
+    }
+
+    /// The `git_tags` line of the policy. Empty if the default is sufficient.
+    pub fn policy_line(&self) -> String {
+        if self.is_unusual { format!("git_tags = \"{}{{version}}\"\n", self.prefix) } else { String::new() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_next_tag_follows_the_highest_version() {
+        for (tags, next) in [
+            (&[][..], "v1.0.0"),
+            (&["v1.9.4", "v2.3.9", "nightly"], "v2.3.10"),
+            (&["0.6.0-rc.1", "0.5.0"], "0.6.0"),
+            (&["2026.03"], "2026.04"),
+        ] {
+            assert_eq!(GitTagFormat::from_existing_tags(tags.iter().copied()).next_tag(), next, "{tags:?}");
+        }
+    }
+
+    #[test]
+    fn the_newest_version_decides() {
+        for (tags, tag, pattern, line) in [
+            (&[][..], "v1.0.0", "v*", ""),
+            (&["v0.6.0", "0.5.0"], "v1.0.0", "v*", ""),
+            (&["helm-chart-0.3.0", "sdk/go/v0.2.0", "v1.1.0"], "v1.0.0", "v*", ""),
+            (&["0.6.0", "v0.5.0"], "1.0.0", "[0-9]*", ""),
+            (&["latest", "build-17", "nightly-2026-03-16", "0.6.0-rc.1"], "1.0.0", "[0-9]*", ""),
+            (&["2026.03.16"], "1.0.0", "[0-9]*", "git_tags = \"{version}\"\n"),
+            (&["v1.4"], "v1.0.0", "v*", "git_tags = \"v{version}\"\n"),
+            (&["release-1.4.2"], "release-1.0.0", "release-[0-9]*", "git_tags = \"release-{version}\"\n"),
+            (
+                &["@acme/web@1.4.2"],
+                "@acme/web@1.0.0",
+                "@acme/web@[0-9]*",
+                "git_tags = \"@acme/web@{version}\"\n",
+            ),
+            (&["${{ x }}-1.4.2", "it's-1.0.0", "ü1.0.0", "a\"1.0.0", "*1.0.0"], "v1.0.0", "v*", ""),
+        ] {
+            let found = GitTagFormat::from_existing_tags(tags.iter().copied());
+            assert_eq!(
+                (&*found.format_tag("1.0.0"), &*found.workflow_pattern(), &*found.policy_line()),
+                (tag, pattern, line),
+                "{tags:?}"
+            );
+        }
+    }
+}

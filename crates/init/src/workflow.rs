@@ -1,0 +1,175 @@
+//! Generates the release workflows, which docs/github-actions.md and docs/other-ci.md describe.
+
+use quorate_types::oci::NixSystem;
+
+use crate::template::{TemplateValues, quote_yaml};
+use crate::{Forge, ProjectSettings};
+
+const GITHUB_TEMPLATE: &str = include_str!("templates/github.yml");
+const GITLAB_TEMPLATE: &str = include_str!("templates/gitlab.yml");
+const FORGEJO_TEMPLATE: &str = include_str!("templates/forgejo.yml");
+
+/// The registries of github.com and gitlab.com.
+pub(super) const GITHUB_REGISTRY: &str = "ghcr.io";
+pub(super) const GITLAB_REGISTRY: &str = "registry.gitlab.com";
+
+/// The workflow of quorate that builds and signs on GitHub, and its copy in a project.
+pub(super) const IMAGES_WORKFLOW_PATH: &str = ".github/workflows/images.yml";
+pub(super) const COPIED_IMAGES_WORKFLOW_PATH: &str = ".github/workflows/quorate-images.yml";
+
+/// The default systems of `images.yml`.
+pub(super) const DEFAULT_SYSTEMS: [&str; 2] = ["x86_64-linux", "aarch64-linux"];
+
+pub(super) fn generate_release_workflow(project: &ProjectSettings) -> String {
+    match project.forge {
+        Forge::GitHub => generate_github_workflow(project),
+        Forge::GitLab => generate_gitlab_pipeline(project),
+        Forge::Forgejo | Forge::Gitea => generate_forgejo_workflow(project),
+    }
+}
+
+/// The secrets that the jobs need, with descriptions. The registries of GitHub and GitLab accept the job's
+/// own login.
+pub(super) fn list_required_secrets(project: &ProjectSettings) -> Vec<&'static str> {
+    let key = project.extras.key.as_ref().map(|_| match project.forge {
+        Forge::GitLab => "BUILDER_KEY (the private key; its environment scope must be `quorate`)",
+        _ => "BUILDER_KEY (the private key)",
+    });
+    let login: &[&str] = match project.forge {
+        Forge::GitHub if project.image.host() != GITHUB_REGISTRY => {
+            &["REGISTRY_USERNAME", "REGISTRY_PASSWORD"]
+        }
+        Forge::GitLab
+            if project.repository.host() == "gitlab.com" && project.image.host() != GITLAB_REGISTRY =>
+        {
+            &[
+                "DOCKER_AUTH_CONFIG (a login that may write the image; its environment scope must be `quorate`)",
+            ]
+        }
+        // The host of a self-hosted GitLab's own registry is unknown.
+        Forge::GitLab if project.repository.host() != "gitlab.com" => &[
+            "DOCKER_AUTH_CONFIG (only for a registry outside GitLab; its environment scope must be `quorate`)",
+        ],
+        Forge::GitHub | Forge::GitLab => &[],
+        Forge::Forgejo | Forge::Gitea if has_external_registry(project) => {
+            &["REGISTRY_USERNAME", "REGISTRY_TOKEN (a password of this user that may push the image)"]
+        }
+        Forge::Forgejo | Forge::Gitea => &["REGISTRY_TOKEN (may write packages)"],
+    };
+    key.into_iter().chain(login.iter().copied()).collect()
+}
+
+/// Whether the image is outside the registry of a Forgejo or Gitea, so that the users of the forge cannot log in.
+fn has_external_registry(project: &ProjectSettings) -> bool {
+    project.image.host() != project.repository.host()
+}
+
+/// The runner of GitHub that builds for a system.
+pub(super) fn find_github_runner(system: NixSystem) -> Option<&'static str> {
+    match system.as_str() {
+        "x86_64-linux" => Some("ubuntu-24.04"),
+        "aarch64-linux" => Some("ubuntu-24.04-arm"),
+        _ => None,
+    }
+}
+
+/// The values that all templates use.
+fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
+    let (extras, pattern) = (&project.extras, project.git_tags.workflow_pattern());
+    // Only `v*` needs no quotes.
+    let trigger = if pattern == "v*" { pattern.clone() } else { quote_yaml(&pattern) };
+    TemplateValues::default()
+        .with_plain("tag_pattern", &pattern)
+        .with_plain("trigger", &trigger)
+        .with_plain("example_tag", &project.image_tag("1.4.1"))
+        .with_quoted("package", project.package.as_str())
+        .with_quoted("build", project.build_command())
+        .with_quoted("builder", project.forge.builder_name())
+        .with_quoted("adopt", extras.adopt.map(|digest| digest.to_string()).as_deref())
+        .with_condition("has_key", project.has_key())
+        .with_condition("has_trusted_root", extras.trusted_root)
+        .with_condition("has_signing_config", extras.signing_config)
+        .with_condition("has_sigstore", extras.trusted_root || extras.signing_config)
+}
+
+fn generate_github_workflow(project: &ProjectSettings) -> String {
+    let path = project.image.path();
+    let (namespace, name) = path.rsplit_once('/').unwrap_or(("", path));
+    let registry = Some(project.image.host()).filter(|host| *host != GITHUB_REGISTRY);
+    let has_default_systems = project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS);
+    let runners = project.systems.iter().filter_map(|system| {
+        Some(format!(r#"{{"system": "{}", "runs-on": "{}"}}"#, system.as_str(), find_github_runner(*system)?))
+    });
+    let runners = format!("[{}]", runners.collect::<Vec<_>>().join(", "));
+    let [images_workflow, release_workflow] = match &project.workflow_source {
+        Some(pieces) => [IMAGES_WORKFLOW_PATH, ".github/workflows/release.yml"]
+            .map(|file| format!("{}/{file}@{}", pieces.repository().path(), pieces.commit())),
+        None => [COPIED_IMAGES_WORKFLOW_PATH, ".github/workflows/quorate-release.yml"]
+            .map(|file| format!("./{file}")),
+    };
+    collect_common_values(project)
+        .with_plain("images_workflow", &images_workflow)
+        .with_plain("release_workflow", &release_workflow)
+        .with_quoted("name", name)
+        .with_quoted("namespace", namespace)
+        .with_quoted("registry", registry)
+        .with_quoted("runners", (!has_default_systems).then_some(runners.as_str()))
+        .with_condition(
+            "has_secrets",
+            project.has_key() || registry.is_some() || project.build_command().is_some(),
+        )
+        .fill_template(GITHUB_TEMPLATE, &[])
+}
+
+fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
+    let systems: Vec<&str> = project.systems.iter().map(NixSystem::as_str).collect();
+    let source = project.program_source.as_ref().map(|source| {
+        format!("{}/{}@{}", source.repository().host(), source.repository().path(), source.commit())
+    });
+    let (include_kind, component) = match &project.workflow_source {
+        Some(pieces) => (
+            "component",
+            format!("$CI_SERVER_FQDN/{}/quorate@{}", pieces.repository().path(), pieces.commit()),
+        ),
+        None => ("local", ".gitlab/quorate.yml".to_owned()),
+    };
+    collect_common_values(project)
+        .with_plain("include_kind", include_kind)
+        .with_plain("component", &component)
+        .with_plain("systems", &systems.join(", "))
+        .with_quoted("job_image", project.extras.job_image.as_ref().map(ToString::to_string).as_deref())
+        .with_quoted("source", source.as_deref())
+        .with_quoted("repository", project.image.to_string().as_str())
+        .fill_template(GITLAB_TEMPLATE, &[])
+}
+
+/// The workflow for Forgejo and Gitea. Each system has two jobs: one runs the code of the commit, and the other has the
+/// secrets.
+fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
+    let locate_action = |name: &str| match &project.workflow_source {
+        Some(pieces) => format!("{}/.forgejo/actions/{name}@{}", pieces.repository().url(), pieces.commit()),
+        None => format!("./.forgejo/quorate/{name}"),
+    };
+    let suffixes: Vec<&str> = project.systems.iter().map(NixSystem::tag_suffix).collect();
+    let image_jobs: Vec<String> = suffixes.iter().map(|suffix| format!("image-{suffix}")).collect();
+    let flake_output = project.build_command().is_none().then(|| format!(".#{}", project.package.as_str()));
+    let build_programs = if flake_output.is_some() { "nix" } else { "the programs that `build` runs" };
+    let user = if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" };
+    let values = collect_common_values(project)
+        .with_plain("build_programs", build_programs)
+        .with_plain("build_action", &locate_action("build"))
+        .with_plain("image_action", &locate_action("image"))
+        .with_quoted("flake_output", flake_output.as_deref())
+        .with_quoted("registry", project.image.host())
+        .with_quoted("name", project.image.path())
+        .with_plain("repository", &project.image.to_string())
+        .with_plain("registry_user", user)
+        .with_plain("target", project.package.as_str())
+        .with_plain("image_jobs", &image_jobs.join(", "))
+        .with_plain("suffixes", &suffixes.join(","));
+    let add_system = |system: &NixSystem| {
+        let values = values.clone().with_plain("runner", &project.runner_label(*system));
+        values.with_plain("system", system.as_str()).with_plain("suffix", system.tag_suffix())
+    };
+    values.fill_template(FORGEJO_TEMPLATE, &project.systems.iter().map(add_system).collect::<Vec<_>>())
+}

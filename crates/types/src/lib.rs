@@ -1,0 +1,15 @@
+//! The types that all parts of `quorate` share: OCI documents, hashes, errors, reason codes and limits.
+//!
+//! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
+
+#![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
+
+pub mod error;
+pub mod git_address;
+pub mod glob;
+pub mod limits;
+pub mod nix;
+pub mod oci;
+pub mod reason;
+mod released;
+pub mod text;

@@ -1,0 +1,456 @@
+//! The rules of release logs: a release must be in the log, and a tag must name the newest release in it.
+//!
+//! These rules can turn an approval into a refusal, but never a refusal into an approval.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Tag};
+use quorate_types::reason::Reason;
+
+use super::log::{ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof};
+use super::{ReleaseRecord, RepositoryNameHashes};
+use crate::policy::model::tag::ReleaseOrder;
+use crate::policy::model::{ImageDigests, ReleaseIdentity};
+use crate::policy::plan::moves;
+use crate::policy::plan::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances};
+use crate::policy::{Approval, ImageRule, Policy, Refusal, ReleaseLogRule, TagKind, Verdict, VerdictOutcome};
+use crate::tlog::InclusionProof;
+
+/// The most newer releases of a log that are judged for one tag.
+pub const MAX_NEWER_RELEASES_JUDGED: usize = 32;
+
+/// An approved image that is looked up in one release log.
+pub struct ReleaseLogQuery<'a> {
+    policy: &'a Policy,
+    log_rule: &'a ReleaseLogRule,
+    verdict: &'a Verdict,
+    repository_names: RepositoryNameHashes,
+}
+
+/// A tag that only the whole log can confirm. A proof does not show which release a tag should name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TagToConfirm<'a> {
+    /// The tag moves, so it must name the newest release.
+    Mutable(&'a Tag),
+    /// The tag is named after a version that the votes do not state.
+    OtherVersion(&'a Tag),
+}
+
+/// An entry of a log that may be newer than the image that a tag names.
+#[derive(Debug)]
+pub struct NewerLogEntry<'a> {
+    pub release: &'a ReleaseRecord,
+    /// The position of the release, as the log states it.
+    release_order: ReleaseOrder,
+}
+
+/// Whether a tag would move to a newer release.
+enum TagWouldMove {
+    Yes,
+    No,
+    /// The registry returned less than the log recorded, such as too few votes.
+    Unknown,
+}
+
+/// Whether `unreachable = "pass"` accepts an image after this failure to read a release log or a contract. Only an outage
+/// does: any other failure may hide a release.
+pub fn can_pass_without_log(passes_if_unreachable: bool, failure: &Error) -> bool {
+    passes_if_unreachable && failure.is_outage()
+}
+
+impl<'a> ReleaseLogQuery<'a> {
+    pub fn new(policy: &'a Policy, log_rule: &'a ReleaseLogRule, verdict: &'a Verdict) -> Self {
+        Self { policy, log_rule, verdict, repository_names: collect_repository_names(policy, verdict) }
+    }
+
+    /// How the log must confirm the tag of a request. `None` if the votes confirm it.
+    pub fn tag_to_confirm<'t>(&self, tag: &'t Tag) -> Option<TagToConfirm<'t>> {
+        let rules = self.image_rules_for_tag(tag);
+        if rules.iter().find_map(|rule| rule.find_tag_kind(tag))? != TagKind::Immutable {
+            return Some(TagToConfirm::Mutable(tag));
+        }
+        let (tag_version, _) = rules.iter().find_map(|rule| rule.tag_and_ref_versions(tag, None))?;
+        let mut voted_versions = self.verdict.approval().into_iter().flat_map(Approval::approved_versions);
+        (!voted_versions.any(|stated| tag_version.equals_or_is_line_of(stated)))
+            .then_some(TagToConfirm::OtherVersion(tag))
+    }
+
+    /// The entry of the image, as one of these proofs shows it.
+    pub fn find_in_proofs(&self, proofs: &[InclusionProof]) -> Option<ReleaseLogEntry> {
+        proofs.iter().find_map(|proof| {
+            verify_release_proof(proof, self.verdict.digest, &self.repository_names, self.log_rule).ok()
+        })
+    }
+
+    /// The entry of the image in the log.
+    ///
+    /// # Errors
+    /// If the checkpoint of the log is not trusted.
+    pub fn find_in_log(&self, log: &ReleaseLog) -> Result<Option<ReleaseLogEntry>, Refusal> {
+        log.find_entry(self.verdict.digest, &self.repository_names, self.log_rule)
+            .map_err(|why| self.refusal_for_invalid_log(&why))
+    }
+
+    /// The refusal of an image that neither the log nor a proof has.
+    pub fn refusal_for_missing_entry(&self, log: &ReleaseLog) -> Refusal {
+        let (key, count) = (self.log_rule.key(), log.releases().len());
+        let detail = format!("the log `{key}` has {count} releases, but not this one");
+        Refusal { reason: Reason::AnchorMissing, detail }
+    }
+
+    /// Refuses the image if the log has another result of the same build.
+    pub fn check_contradictions(&self, log: &ReleaseLog, entry: &ReleaseLogEntry) -> Result<(), Refusal> {
+        let agreement = self.policy.agreement(&self.verdict.repository);
+        let recorded = usize::try_from(entry.index).ok().and_then(|index| log.releases().get(index));
+        let approved_record = ReleaseRecord::from_verdict(self.verdict);
+        let Some(contradicting_index) = recorded
+            .into_iter()
+            .chain(&approved_record)
+            .find_map(|own| log.find_contradiction(own, agreement))
+        else {
+            return Ok(());
+        };
+        let detail = format!(
+            "the log `{}` has two results of one build: this release is entry {}, the other is entry {contradicting_index}",
+            self.log_rule.key(),
+            entry.index
+        );
+        Err(Refusal { reason: Reason::AnchorContradiction, detail })
+    }
+
+    /// Whether the log has no release in the repository of the image. Such a repository counts as a mirror, and has the
+    /// releases of its source.
+    pub fn is_mirror(&self, log: &ReleaseLog) -> bool {
+        !log.releases().iter().any(|release| {
+            release.has_name_in(&self.repository_names) && release.is_tagged_in(&self.verdict.repository)
+        })
+    }
+
+    /// Refuses a tag if witnesses last saw the log too long ago to tell which release the tag should name.
+    pub fn check_checkpoint_age(&self, log: &ReleaseLog, tag: &Tag, now: Timestamp) -> Result<(), Refusal> {
+        let checkpoint =
+            log.latest_checkpoint().ok_or_else(|| self.refusal_for_invalid_log("it has no checkpoint"))?;
+        let witnessed_at = verify_checkpoint_time(checkpoint, self.log_rule)
+            .map_err(|why| self.refusal_for_invalid_log(&why))?;
+        let (key, max_age) = (self.log_rule.key(), self.log_rule.max_age);
+        if now.duration_since(witnessed_at) <= max_age {
+            return Ok(());
+        }
+        let detail = format!(
+            "witnesses last saw the log `{key}` at {witnessed_at}, more than {max_age:#} ago: it cannot tell whether `{tag}` \
+             should name another release"
+        );
+        Err(Refusal { reason: Reason::AnchorStale, detail })
+    }
+
+    /// Refuses an immutable tag if the log has another release of the version that the tag is named after.
+    pub fn check_version_tag(&self, log: &ReleaseLog, tag: &Tag) -> Result<(), Refusal> {
+        let rules = self.image_rules_for_tag(tag);
+        let has_tag_version = |release: &&ReleaseRecord| {
+            let versions = rules.iter().find_map(|rule| rule.tag_and_ref_versions(tag, release.git_ref()));
+            versions.is_some_and(|(named, stated)| {
+                stated.is_some_and(|stated| named.equals_or_is_line_of(&stated))
+            })
+        };
+        let releases = log.releases().iter().filter(|release| release.has_name_in(&self.repository_names));
+        let releases: Vec<&ReleaseRecord> = releases.filter(has_tag_version).collect();
+        let is_tagged_image_listed =
+            releases.iter().any(|release| release.contains_image(self.verdict.digest));
+        let Some(other) = releases.first().filter(|_| !is_tagged_image_listed) else { return Ok(()) };
+        let detail = format!(
+            "`{tag}` should name {}, according to the log `{}`",
+            other.index_digest(),
+            self.log_rule.key()
+        );
+        Err(Refusal { reason: Reason::TagVersion, detail })
+    }
+
+    /// The releases in the log that `tag` takes, that are not withdrawn, and that are newer than the image of `verdict`.
+    /// The newest comes first.
+    ///
+    /// The position of the image comes from its votes, because the writer of the log may be dishonest.
+    pub fn find_newer_entries<'l>(
+        &self,
+        log: &'l ReleaseLog,
+        tag: &Tag,
+        verdict: &Verdict,
+        now: Timestamp,
+    ) -> Vec<NewerLogEntry<'l>> {
+        let rules = self.image_rules_for_tag(tag);
+        let current_order = [self.verdict, verdict]
+            .map(|verdict| verdict.approval()?.release_order_for(tag))
+            .into_iter()
+            .max()
+            .flatten();
+        // Releases in other repositories, such as staging, do not count here.
+        let is_mirror = self.is_mirror(log);
+        let mut by_image: BTreeMap<Digest, NewerLogEntry<'l>> = BTreeMap::new();
+        for release in log.releases_past_grace_period(self.log_rule, now) {
+            let is_in_repository = release.has_name_in(&self.repository_names)
+                && (is_mirror || release.is_tagged_in(&self.verdict.repository));
+            if !is_in_repository
+                || release.contains_image(self.verdict.digest)
+                || self.is_withdrawn(release, &rules)
+            {
+                continue;
+            }
+            let (build, quorum) = ((release.target(), release.git_ref()), release.quorum().into());
+            let order =
+                rules.iter().find_map(|rule| rule.release_order_for(tag, build, release.sequence(), quorum));
+            let best_so_far = by_image
+                .get(&release.index_digest())
+                .map(|entry| &entry.release_order)
+                .or(current_order.as_ref());
+            if let Some(newness) = order.filter(|newness| Some(newness) > best_so_far) {
+                by_image.insert(release.index_digest(), NewerLogEntry { release, release_order: newness });
+            }
+        }
+        let mut entries: Vec<_> = by_image.into_values().collect();
+        entries.sort_by(|one, other| other.release_order.cmp(&one.release_order));
+        entries
+    }
+
+    /// Refuses `tag` if it should have moved to the release of a newer entry.
+    ///
+    /// `current` and `newer` are the verdicts on both images for this tag. `newer` is `None` if the registry does not have
+    /// the image.
+    ///
+    /// # Errors
+    /// If the registry returns less of the newer release than the log recorded.
+    pub fn refuse_if_outdated(
+        &self,
+        tag: &Tag,
+        entry: &NewerLogEntry<'_>,
+        current: &Verdict,
+        newer: Option<&Verdict>,
+    ) -> Result<Option<Refusal>, Error> {
+        let (key, release) = (self.log_rule.key(), entry.release);
+        let git_ref = release.git_ref().map(|git_ref| format!(" ({git_ref})")).unwrap_or_default();
+        let name = format!("{}{git_ref}", release.index_digest());
+        match newer.map_or(TagWouldMove::Unknown, |newer| would_tag_move(tag, entry, current, newer)) {
+            TagWouldMove::No => Ok(None),
+            TagWouldMove::Yes => {
+                let detail = format!("`{tag}` should name {name}, according to the log `{key}`");
+                Ok(Some(Refusal { reason: Reason::TagOutdated, detail }))
+            }
+            TagWouldMove::Unknown => {
+                let configs: Vec<String> =
+                    release.images().values().map(|image| format!("\"{}\"", image.config)).collect();
+                Err(Error::undecided(format!(
+                    "`{tag}` may be out of date: the log `{key}` has a newer release, {name}, and the registry does \
+                     not return it with all its votes"
+                ))
+                .hint(format!(
+                    "if that release is no longer valid, withdraw it in the policy:\n[[image.withdrawn]]\n\
+                     configs = [{}]\nreason = \"…\"",
+                    configs.join(", ")
+                )))
+            }
+        }
+    }
+
+    /// The error if the log has more newer entries than are judged, and none of the judged entries refuses the tag.
+    pub fn too_many_newer_error(&self, tag: &Tag, count: usize) -> Error {
+        Error::undecided(format!(
+            "the log `{}` has {count} releases that are newer than the image that `{tag}` names, and the policy \
+             approves none of the first {MAX_NEWER_RELEASES_JUDGED}",
+            self.log_rule.key()
+        ))
+        .hint("move the tag to the newest release, or withdraw newer releases: `quorate policy withdraw`")
+    }
+
+    fn is_withdrawn(&self, release: &ReleaseRecord, rules: &[&ImageRule]) -> bool {
+        let images = release.images().iter().map(|(platform, image)| ImageDigests {
+            platform: platform.clone(),
+            manifest: image.manifest,
+            config: image.config,
+        });
+        let release = ReleaseIdentity {
+            index: release.index_digest(),
+            images: images.collect(),
+            commits: vec![release.commit()],
+        };
+        !self.policy.explain_withdrawal(rules, &release).is_empty()
+    }
+
+    fn image_rules_for_tag(&self, tag: &Tag) -> Vec<&'a ImageRule> {
+        self.policy.rules_for_tags(&self.verdict.repository, std::slice::from_ref(tag))
+    }
+
+    fn refusal_for_invalid_log(&self, why: &str) -> Refusal {
+        Refusal { reason: Reason::AnchorInvalid, detail: format!("the log `{}`: {why}", self.log_rule.key()) }
+    }
+}
+
+/// Whether `tag` would move from the current release to the release of a newer entry, and not back.
+fn would_tag_move(
+    tag: &Tag,
+    entry: &NewerLogEntry<'_>,
+    current: &Verdict,
+    newer_verdict: &Verdict,
+) -> TagWouldMove {
+    let Some(newer) = newer_verdict.approval() else {
+        // A registry can withhold votes and manifests. It cannot forge a dissent, or the content of the index.
+        let is_withheld = |refusal: &Refusal| refusal.reason == Reason::ChildAbsent;
+        let recorded = (entry.release.commit(), entry.release.sequence());
+        let is_about_the_entry =
+            newer_verdict.group.as_ref().is_some_and(|group| (&group.commit, group.sequence) == recorded);
+        return match newer_verdict.outcome {
+            VerdictOutcome::Short => TagWouldMove::Unknown,
+            // One builder can sign a dissent about a build that never happened.
+            VerdictOutcome::Dissent | VerdictOutcome::Equivocation if !is_about_the_entry => {
+                TagWouldMove::Unknown
+            }
+            VerdictOutcome::Refused if newer_verdict.refusals.iter().any(is_withheld) => {
+                TagWouldMove::Unknown
+            }
+            _ => TagWouldMove::No,
+        };
+    };
+    if let Some(kind) = newer.permitted_tag_kind(tag) {
+        let can_replace = |approval, before: &Verdict| {
+            moves::plan_tag_move(
+                approval,
+                tag,
+                kind,
+                &CurrentTagTarget::from_verdict(before, tag),
+                ExpectedTagTarget::Any,
+                &MoveAllowances::default(),
+            )
+            .is_ok()
+        };
+        // If the current release may not have the tag at all, any release that may have it replaces it.
+        let current_approval =
+            current.approval().filter(|current_approval| current_approval.permitted_tag_kind(tag).is_some());
+        if current_approval.is_none_or(|own| can_replace(newer, current) && !can_replace(own, newer_verdict))
+        {
+            return TagWouldMove::Yes;
+        }
+    }
+    if newer.release_order_for(tag).as_ref() < Some(&entry.release_order) {
+        TagWouldMove::Unknown
+    } else {
+        TagWouldMove::No
+    }
+}
+
+/// The names that votes use for the repository of an image.
+pub fn collect_repository_names(policy: &Policy, verdict: &Verdict) -> RepositoryNameHashes {
+    let rules = policy.rules_for_repository(&verdict.repository);
+    let known = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&verdict.repository]);
+    known.chain(verdict.group.as_ref().map(|group| &group.name)).collect()
+}
+
+/// Why a release log or a contract could not be used.
+pub enum ReleaseLogProblem {
+    /// It could not be read.
+    Unavailable(Error),
+    /// It is missing or invalid, or its rules refuse the release.
+    Refused(Refusal),
+}
+
+impl From<Error> for ReleaseLogProblem {
+    fn from(error: Error) -> Self {
+        Self::Unavailable(error)
+    }
+}
+
+impl From<Refusal> for ReleaseLogProblem {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use data_encoding::BASE64;
+
+    use super::*;
+    use crate::policy::ReleaseExpectations;
+    use crate::policy::tests::samples::{SampleImage, sample_policy, sample_time};
+
+    /// A verifier key (C2SP signed-note) of this name.
+    fn format_verifier_key(name: &str, key_type: u8) -> String {
+        // The base point of Ed25519 is a valid public key.
+        let key = [&[key_type, 0x58][..], &[0x66; 31]].concat();
+        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).to_hex();
+        format!("{name}+{}+{}", &hash[..8], BASE64.encode(&key))
+    }
+
+    fn policy_with_log(tag_rules: &str) -> Policy {
+        let (log, witness) = (format_verifier_key("ghcr.io/acme/app", 1), format_verifier_key("one.test", 4));
+        let log = format!("log {log}\nwitness one {witness} http://127.0.0.1:9/\nquorum one\n");
+        sample_policy(&format!("quorum = 2\n{tag_rules}\n[[anchor]]\nlog = \"log\"\nmax_age = \"7d\""), &log)
+    }
+
+    fn log_with_releases(policy: &Policy, releases: &[(&str, &str)]) -> ReleaseLog {
+        let mut log = ReleaseLog::default();
+        for (image, commit) in releases {
+            log.append(
+                ReleaseRecord::from_verdict(
+                    &SampleImage::new(image, &[commit]).verdict(policy, &ReleaseExpectations::default()),
+                )
+                .unwrap(),
+            );
+        }
+        log
+    }
+
+    #[test]
+    fn a_mutable_tag_must_name_the_newest_release_that_it_accepts() {
+        let policy = policy_with_log(
+            r#"tag = [{ name = "latest", rule = "newest" }, { name = "{major}.{minor}", rule = "newest" }]"#,
+        );
+        let (v142, v150, v143) = ("1 v1.4.2 v1.4.2", "2 v1.5.0 v1.5.0", "4 v1.4.3 v1.4.3");
+        let log = log_with_releases(&policy, &[("tagged", v142), ("fix", v143)]);
+        // The commits of the tagged image, the votes that the registry returns for the fix, and the result.
+        for (tag, commits, fix, expected) in [
+            ("latest", vec![v142], vec![v143], "tag-outdated"),
+            ("latest", vec![v142], vec![v143, "5 main main"], "tag-outdated"),
+            ("latest", vec![v142, v150, "3 main main"], vec![v143], "approved"),
+            ("1.4", vec![v142, v150], vec![v143], "tag-outdated"),
+            ("1.5", vec![v142, v150], vec![v143], "approved"),
+            ("latest", vec![v142], vec!["4 v1.4.3"], "undecided"),
+            ("latest", vec![v142], vec!["5 main main"], "undecided"),
+        ] {
+            let tag: Tag = tag.parse().unwrap();
+            let leaving = ReleaseExpectations::for_tagged_release(&tag);
+            let current = SampleImage::new("tagged", &commits).verdict(&policy, &leaving);
+            let newer = SampleImage::new("fix", &fix).verdict(&policy, &leaving);
+            let query = ReleaseLogQuery::new(&policy, &policy.release_logs()[0], &current);
+            assert_eq!(query.tag_to_confirm(&tag), Some(TagToConfirm::Mutable(&tag)));
+            let entries = query.find_newer_entries(&log, &tag, &current, sample_time());
+            let result =
+                entries.first().map(|entry| query.refuse_if_outdated(&tag, entry, &current, Some(&newer)));
+            let found = match result {
+                None | Some(Ok(None)) => "approved",
+                Some(Ok(Some(refusal))) => refusal.reason.code(),
+                Some(Err(_)) => "undecided",
+            };
+            assert_eq!(found, expected, "{tag} {commits:?} {fix:?}");
+        }
+    }
+
+    #[test]
+    fn a_version_tag_that_no_vote_confirms_must_not_belong_to_another_entry() {
+        let policy = policy_with_log(r#"tag = [{ name = "v*", rule = "immutable" }]"#);
+        let log = log_with_releases(&policy, &[("tagged", "1 v1.0.0 v1.0.0"), ("other", "2 v1.1.0 v1.1.0")]);
+        let verdict = SampleImage::new("tagged", &["1 v1.0.0 v1.0.0", "3 main main"])
+            .verdict(&policy, &ReleaseExpectations::default());
+        let query = ReleaseLogQuery::new(&policy, &policy.release_logs()[0], &verdict);
+        let [own, taken, free] = ["v1.0.0", "v1.1.0", "v1.2.0"].map(|tag| tag.parse::<Tag>().unwrap());
+        assert_eq!(query.tag_to_confirm(&own), None);
+        assert_eq!(query.tag_to_confirm(&taken), Some(TagToConfirm::OtherVersion(&taken)));
+        assert_eq!(query.check_version_tag(&log, &taken).unwrap_err().reason, Reason::TagVersion);
+        assert_eq!(query.check_version_tag(&log, &free), Ok(()));
+    }
+
+    #[test]
+    fn only_an_outage_passes_and_only_if_the_policy_allows_it() {
+        assert!(can_pass_without_log(true, &Error::outage("503")));
+        assert!(!can_pass_without_log(true, &Error::undecided("another chain")));
+        assert!(!can_pass_without_log(false, &Error::outage("503")));
+    }
+}

@@ -1,0 +1,188 @@
+//! Lenient reading of PEM keys, in the forms that secret stores, environment files and cloud consoles leave.
+//! Only for keys that users supply, never for signed data.
+
+use std::borrow::Cow;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use quorate_types::text::decode_byte_order_mark;
+
+const BEGIN_MARKER: &str = "-----BEGIN ";
+/// The first byte of every key in DER.
+const DER_SEQUENCE: u8 = 0x30;
+/// Shorter DER cannot be a key.
+const MIN_KEY_BYTES: usize = 40;
+/// The characters on a line of PEM (RFC 7468).
+const LINE_WIDTH: usize = 64;
+
+/// Restores the PEM block in `text`. Other text stays unchanged. Accepts:
+///
+/// - a PEM block, also in quotes, or with line ends that are escaped (`\n`), missing, or replaced by spaces
+/// - base64 of a PEM block
+/// - only the body of a PEM block, which becomes a block with this `label`, such as `PUBLIC KEY`
+pub fn normalize_pem_block<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
+    let unquoted = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\''));
+    if unquoted.contains(BEGIN_MARKER) {
+        return normalize_pem(unquoted).into();
+    }
+    match decode_lenient_base64(unquoted) {
+        Some(der) if der.first() == Some(&DER_SEQUENCE) && der.len() >= MIN_KEY_BYTES => {
+            encode_pem_block(label, &der).into()
+        }
+        Some(bytes) => match String::from_utf8(bytes) {
+            Ok(pem) if pem.contains(BEGIN_MARKER) => normalize_pem(&pem).into(),
+            _ => text.into(),
+        },
+        None => text.into(),
+    }
+}
+
+/// The text of a key file in UTF-8 or UTF-16. A key in DER becomes base64. `None` for other bytes.
+pub fn decode_key_file(bytes: Vec<u8>) -> Option<String> {
+    match String::from_utf8(decode_byte_order_mark(bytes)) {
+        Ok(text) => Some(text),
+        Err(error) if error.as_bytes().first() == Some(&DER_SEQUENCE) => {
+            Some(STANDARD.encode(error.as_bytes()))
+        }
+        Err(_) => None,
+    }
+}
+
+/// A PEM block with this `label`.
+pub fn encode_pem_block(label: &str, der: &[u8]) -> String {
+    let base64 = STANDARD.encode(der);
+    // base64 is ASCII, so each chunk is valid UTF-8.
+    let lines = base64.as_bytes().chunks(LINE_WIDTH).filter_map(|line| std::str::from_utf8(line).ok());
+    let lines: Vec<&str> = lines.collect();
+    format!("{BEGIN_MARKER}{label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
+}
+
+/// Decodes base64 of either alphabet, with or without padding and line breaks.
+pub fn decode_lenient_base64(text: &str) -> Option<Vec<u8>> {
+    let to_standard = |c: char| match c {
+        '-' => '+',
+        '_' => '/',
+        other => other,
+    };
+    let base64: String = text.chars().filter(|c| !c.is_whitespace()).map(to_standard).collect();
+    STANDARD_NO_PAD.decode(base64.trim_end_matches('=')).ok()
+}
+
+/// Puts each boundary of the PEM blocks on its own line, and the base64 between them on one line.
+fn normalize_pem(pem: &str) -> String {
+    // PEM never contains a backslash, so each one is part of an escaped line end.
+    let pem = pem.replace("\\r", "").replace("\\n", "\n").replace('\\', "");
+    let mut lines = String::with_capacity(pem.len() + 2);
+    let mut rest = pem.as_str();
+    while let Some((before, after)) = rest.split_once(BEGIN_MARKER) {
+        let block = after.split_once("-----").and_then(|(kind, after)| {
+            let end = format!("-----END {kind}-----");
+            let (base64, after) = after.split_once(&end)?;
+            Some((kind, base64, end, after))
+        });
+        let Some((kind, base64, end, after)) = block else { break };
+        lines.push_str(before);
+        // Leave blocks with headers (older key formats) or with another boundary inside unchanged.
+        if base64.contains(':') || base64.contains("-----") {
+            lines.extend([BEGIN_MARKER, kind, "-----", base64, &end, "\n"]);
+        } else {
+            let base64: String = base64.split_whitespace().collect();
+            lines.extend(["\n", BEGIN_MARKER, kind, "-----\n", &base64, "\n", &end, "\n"]);
+        }
+        rest = after;
+    }
+    lines.push_str(rest);
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const LABEL: &str = "PUBLIC KEY";
+
+    fn sample_key_der() -> Vec<u8> {
+        [&[DER_SEQUENCE, 0x59][..], &[7; 89]].concat()
+    }
+
+    fn restore_and_decode(text: &str) -> Option<Vec<u8>> {
+        let pem = normalize_pem_block(text, LABEL);
+        let base64 =
+            pem.split_once("-----BEGIN PUBLIC KEY-----\n")?.1.split_once("\n-----END PUBLIC KEY-----")?.0;
+        STANDARD.decode(base64.replace('\n', "")).ok()
+    }
+
+    #[test]
+    fn keys_are_restored_from_the_forms_of_secret_stores() {
+        let pem = encode_pem_block(LABEL, &sample_key_der());
+        let encoded = STANDARD.encode(&pem);
+        let body: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
+        for (what, form) in [
+            ("unchanged", pem.clone()),
+            ("CRLF", pem.replace('\n', "\r\n")),
+            ("\\n", pem.replace('\n', "\\n")),
+            ("\\r\\n", pem.replace('\n', "\\r\\n")),
+            ("\\\\n", pem.replace('\n', "\\\\n")),
+            ("spaces", pem.replace('\n', " ")),
+            ("one line", pem.replace('\n', "")),
+            ("indented", pem.replace('\n', "\n    ")),
+            ("quoted", format!("\"{}\"\n", pem.trim_end())),
+            ("byte order mark", format!("\u{feff}{pem}")),
+            ("text before it", format!("of garnix\n{pem}")),
+            ("base64", encoded.clone()),
+            ("base64 without padding", encoded.trim_end_matches('=').to_owned()),
+            ("base64 on lines", encoded.replace("LS0t", "LS0t\n")),
+            ("base64 for URLs", encoded.replace('+', "-").replace('/', "_")),
+            ("base64 of \\n", STANDARD.encode(pem.replace('\n', "\\n"))),
+            ("only the body", body),
+        ] {
+            assert_eq!(restore_and_decode(&form), Some(sample_key_der()), "{what}: {form}");
+        }
+    }
+
+    #[test]
+    fn other_text_stays_unchanged() {
+        for other in
+            ["", "hunter2", "MFkw", "/run/secrets/key", "-----BEGIN PUBLIC KEY-----", "aGVsbG8gd29ybGQ="]
+        {
+            assert_eq!(restore_and_decode(other), None, "{other}");
+        }
+        // Two keys stay two keys.
+        let two = format!(
+            "{}{}",
+            encode_pem_block(LABEL, &sample_key_der()),
+            encode_pem_block("PRIVATE KEY", &sample_key_der())
+        );
+        assert_eq!(normalize_pem_block(&STANDARD.encode(&two), LABEL).matches(BEGIN_MARKER).count(), 2);
+    }
+
+    #[test]
+    fn key_files_are_read_in_utf_16_and_der() {
+        let pem = encode_pem_block(LABEL, &sample_key_der());
+        let utf_16 = |write: fn(u16) -> [u8; 2], byte_order_mark: [u8; 2]| {
+            byte_order_mark.into_iter().chain(pem.encode_utf16().flat_map(write)).collect::<Vec<u8>>()
+        };
+        assert_eq!(decode_key_file(utf_16(u16::to_le_bytes, [0xff, 0xfe])).as_ref(), Some(&pem));
+        assert_eq!(decode_key_file(utf_16(u16::to_be_bytes, [0xfe, 0xff])).as_ref(), Some(&pem));
+        let der = [&[DER_SEQUENCE, 0x59][..], &[0xfe; 89]].concat();
+        assert_eq!(restore_and_decode(&decode_key_file(der.clone()).unwrap()), Some(der));
+        assert_eq!(decode_key_file(vec![0xc0, 0xc1]), None);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn no_block_is_lost(any in "((-----BEGIN [AB]-----)|(-----END [AB]-----)|[ \n:a-zA-Z]|\\\\n){0,20}x") {
+            let (before, after) = (any.matches(BEGIN_MARKER).count(), normalize_pem_block(&any, LABEL));
+            prop_assert!(after.matches(BEGIN_MARKER).count() >= before, "{after:?}");
+        }
+
+        #[test]
+        fn any_bytes_are_text_or_none(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
+            let _ = decode_key_file(bytes);
+        }
+    }
+}

@@ -1,0 +1,725 @@
+//! Verification of bundles: signature, certificate, log entries and timestamps.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
+use quorate_types::oci::Digest;
+use quorate_types::reason::Reason;
+use quorate_types::text::truncate_explanation;
+use sigstore_crypto::KeyAlgorithm;
+use sigstore_types::{DerCertificate, DerPublicKey, KindVersion, Sha256Hash, TransparencyLogEntry};
+use sigstore_verify::{
+    CertificateError, Error, Policy, PublicKeyVerificationPolicy, TimestampError, TransparencyLogError,
+    VerificationPolicy, VerificationResult, Verifier,
+};
+
+use super::bundle::ClaimedSigner;
+use super::envelope::pre_auth_encoding;
+use super::signer::CertificateMatch;
+use super::trust::{TransparencyRequirement, TrustedLog};
+use super::{
+    AcceptedSigner, Bundle, CertificateIdentity, Provenance, PublicKey, RawBundle, Signer, SigstoreTrust,
+    Statement, WitnessQuorum, operators,
+};
+
+/// A statement with a verified signature, certificate, log entries and time.
+///
+/// Only [`verify_attestation`] and [`verify_provenance`] return one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Attestation<S = Statement> {
+    statement: S,
+    signer: Signer,
+    verified_times: Vec<Timestamp>,
+    payload_digest: Digest,
+    message_digest: Digest,
+    bundle_digest: Digest,
+}
+
+/// The verified signer and times of a bundle, whose payload is not interpreted.
+///
+/// Only [`verify_signature`] returns one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VerifiedSignature {
+    signer: Signer,
+    /// Sorted. Empty only if the trust does not require a time.
+    times: Vec<Timestamp>,
+}
+
+/// A rejected bundle, with the reason.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BundleRejection {
+    /// The digest of the bundle's bytes.
+    pub bundle: Digest,
+    /// The reason code.
+    pub reason: Reason,
+    /// The reason in words, with the values that were found.
+    pub detail: String,
+    /// The signer, if the signature was verified with a known key. An unverified certificate does not
+    /// identify a signer.
+    pub signer: Option<Signer>,
+    /// The manifest that the statement is about, if the statement is readable.
+    pub manifest: Option<Digest>,
+}
+
+impl VerifiedSignature {
+    /// The verified signer.
+    pub fn signer(&self) -> &Signer {
+        &self.signer
+    }
+
+    /// When trusted logs and timestamp authorities saw the signature, in ascending order.
+    pub fn times(&self) -> &[Timestamp] {
+        &self.times
+    }
+}
+
+impl<S> Attestation<S> {
+    /// The signed statement.
+    pub fn statement(&self) -> &S {
+        &self.statement
+    }
+
+    /// The verified signer.
+    pub fn signer(&self) -> &Signer {
+        &self.signer
+    }
+
+    /// The earliest verified time of the signature. `None` only if the trust does not require a time.
+    pub fn earliest_time(&self) -> Option<Timestamp> {
+        self.verified_times.iter().min().copied()
+    }
+
+    /// The latest verified time of the signature.
+    pub fn latest_time(&self) -> Option<Timestamp> {
+        self.verified_times.iter().max().copied()
+    }
+
+    /// The SHA-256 of the signed payload. It is the same in every bundle with this statement.
+    pub fn payload_digest(&self) -> Digest {
+        self.payload_digest
+    }
+
+    /// The SHA-256 of the bytes that the signature covers, as log entries contain it.
+    pub fn message_digest(&self) -> Digest {
+        self.message_digest
+    }
+
+    /// The digest of the bundle that contained the statement.
+    pub fn bundle_digest(&self) -> Digest {
+        self.bundle_digest
+    }
+
+    #[cfg(test)]
+    #[doc(hidden)]
+    pub fn times(&self) -> &[Timestamp] {
+        &self.verified_times
+    }
+}
+
+#[cfg(test)]
+impl Attestation<super::Provenance> {
+    /// Provenance that was never signed, for tests of the decision.
+    pub(crate) fn unsigned_provenance(
+        payload: &[u8],
+        signer: Signer,
+        times: Vec<Timestamp>,
+        bundle: Digest,
+    ) -> Self {
+        let statement = super::Provenance::parse(payload).unwrap();
+        let message = Digest::of(&pre_auth_encoding(payload));
+        Self {
+            statement,
+            signer,
+            verified_times: times,
+            payload_digest: Digest::of(payload),
+            message_digest: message,
+            bundle_digest: bundle,
+        }
+    }
+}
+
+#[cfg(test)]
+impl Attestation {
+    /// An attestation that was never signed, for tests of the decision.
+    pub(crate) fn unsigned(
+        statement: Statement,
+        signer: Signer,
+        times: Vec<Timestamp>,
+        bundle: Digest,
+    ) -> Self {
+        let payload = statement.to_payload().unwrap_or_default();
+        let (payload, message) = (Digest::of(&payload), Digest::of(&pre_auth_encoding(&payload)));
+        Self {
+            statement,
+            signer,
+            verified_times: times,
+            payload_digest: payload,
+            message_digest: message,
+            bundle_digest: bundle,
+        }
+    }
+}
+
+impl BundleRejection {
+    pub(super) fn new(bundle: Digest, (reason, detail): RejectionReason, signer: Option<Signer>) -> Self {
+        Self { bundle, reason, detail: truncate_explanation(detail), signer, manifest: None }
+    }
+
+    /// Rejects bytes that are not a readable bundle.
+    pub fn from_unreadable_bytes(bytes: &[u8], why: (Reason, String)) -> Self {
+        Self::new(Digest::of(bytes), why, None)
+    }
+}
+
+/// Verifies a bundle with a build or dissent statement. `accepted_signers` has the accepted signers, each with its
+/// trust.
+///
+/// # Errors
+/// A [`BundleRejection`] with the reason.
+pub fn verify_attestation<'a>(
+    bundle: &Bundle,
+    accepted_signers: impl IntoIterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)>,
+) -> Result<Attestation, Box<BundleRejection>> {
+    let statement = bundle.statement();
+    match verify_signature(&bundle.raw, accepted_signers) {
+        Ok(VerifiedSignature { signer, times }) => Ok(Attestation {
+            statement: statement.clone(),
+            signer,
+            verified_times: times,
+            payload_digest: bundle.payload_digest(),
+            message_digest: Digest::of(&pre_auth_encoding(bundle.raw.payload())),
+            bundle_digest: bundle.digest(),
+        }),
+        Err(rejection) => {
+            Err(Box::new(BundleRejection { manifest: Some(statement.manifest_digest()), ..*rejection }))
+        }
+    }
+}
+
+/// Verifies a bundle with a [`Provenance`] statement. `accepted_signers` has the accepted signers, each with its
+/// trust.
+///
+/// # Errors
+/// A [`BundleRejection`] with the reason.
+pub fn verify_provenance<'a>(
+    raw_bundle: &RawBundle,
+    accepted_signers: impl IntoIterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)>,
+) -> Result<Attestation<Provenance>, Box<BundleRejection>> {
+    let statement = Provenance::parse(raw_bundle.payload())
+        .map_err(|why| Box::new(BundleRejection::new(raw_bundle.digest(), why, None)))?;
+    let manifest = Some(statement.manifest);
+    let VerifiedSignature { signer, times } = verify_signature(raw_bundle, accepted_signers)
+        .map_err(|rejection| Box::new(BundleRejection { manifest, ..*rejection }))?;
+    Ok(Attestation {
+        statement,
+        signer,
+        verified_times: times,
+        payload_digest: Digest::of(raw_bundle.payload()),
+        message_digest: Digest::of(&pre_auth_encoding(raw_bundle.payload())),
+        bundle_digest: raw_bundle.digest(),
+    })
+}
+
+/// Verifies a bundle without interpreting its payload. `accepted_signers` has the accepted signers, each with its
+/// trust.
+///
+/// Checks, as far as the trust requires them:
+///
+/// - The signature covers the DSSE Pre-Authentication Encoding of the payload.
+/// - The certificate was issued by an authority of the signer's own trust, and is in a certificate
+///   transparency log. Its whole chain was valid at each verified time.
+/// - Each log entry has an inclusion proof and a checkpoint, signed with the key of the log that the entry
+///   names. The entry contains this signature, payload and key.
+/// - Witnesses cosigned the checkpoints.
+/// - Each timestamp is valid, at least one time is verified, and the log's key was valid at each.
+///
+/// # Errors
+/// A [`BundleRejection`] with the reason.
+pub fn verify_signature<'a>(
+    raw_bundle: &RawBundle,
+    accepted_signers: impl IntoIterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)>,
+) -> Result<VerifiedSignature, Box<BundleRejection>> {
+    let reject = |signer: Option<&Signer>, why: RejectionReason| {
+        Box::new(BundleRejection::new(raw_bundle.digest(), why, signer.cloned()))
+    };
+    let (signer, trust) = match raw_bundle.claimed_signer() {
+        ClaimedSigner::Key => {
+            let keys: Vec<_> = accepted_signers
+                .into_iter()
+                .filter_map(|(accepted, trust)| match accepted {
+                    AcceptedSigner::Key(key) => Some((key, trust)),
+                    AcceptedSigner::Certificate(_) => None,
+                })
+                .collect();
+            // Fast path: `verify_logs_and_timestamps` also checks the signature, so a correct hint saves one check.
+            // Anyone can write a wrong hint. It must not cost the verification of many timestamps.
+            let timestamps =
+                &raw_bundle.inner.verification_material.timestamp_verification_data.rfc3161_timestamps;
+            let hinted = keys.iter().find(|(key, trust)| {
+                timestamps.len() <= 1
+                    && trust.transparency != TransparencyRequirement::None
+                    && raw_bundle.has_hint_for(key)
+            });
+            if let Some((key, trust)) = hinted {
+                let signer = Signer::Key((*key).clone());
+                if let Ok(times) = verify_logs_and_timestamps(raw_bundle, &signer, trust) {
+                    return Ok(VerifiedSignature { signer, times });
+                }
+            }
+            // Hinted keys first: a policy may have a hundred keys.
+            let (hinted, others): (Vec<_>, Vec<_>) =
+                keys.into_iter().partition(|(key, _)| raw_bundle.has_hint_for(key));
+            let signing_key = hinted.into_iter().chain(others).find(|(key, _)| raw_bundle.is_signed_by(key));
+            let (key, trust) = signing_key.ok_or_else(|| {
+                reject(None, (Reason::SignerUnknown, "no known key made the signature".to_owned()))
+            })?;
+            (Signer::Key(key.clone()), trust)
+        }
+        ClaimedSigner::Certificate(identity) => {
+            let trust = find_trust_for_identity(identity, accepted_signers.into_iter())
+                .map_err(|why| reject(None, why))?;
+            (Signer::Certificate(Box::new(identity.clone())), trust)
+        }
+    };
+    let times =
+        verify_logs_and_timestamps(raw_bundle, &signer, trust).map_err(|(reason, detail)| match &signer {
+            Signer::Key(_) => reject(Some(&signer), (reason, detail)),
+            Signer::Certificate(_) => {
+                reject(None, (reason, format!("{detail}; the certificate names {signer}")))
+            }
+        })?;
+    Ok(VerifiedSignature { signer, times })
+}
+
+/// Checks a new bundle before it is logged: its signer, its certificate and its timestamps. A bundle that fails here
+/// needs no log entry.
+pub fn check_before_logging(
+    bundle: &[u8],
+    accepted_signer: &AcceptedSigner,
+    trust: &SigstoreTrust,
+) -> Result<(), (Reason, String)> {
+    let raw_bundle = RawBundle::parse(bundle)?;
+    let signer = match (raw_bundle.claimed_signer(), accepted_signer) {
+        (ClaimedSigner::Key, AcceptedSigner::Key(key)) => {
+            Some(Signer::Key(key.clone())).filter(|_| raw_bundle.is_signed_by(key))
+        }
+        (ClaimedSigner::Certificate(identity), _) => Some(Signer::Certificate(Box::new(identity.clone())))
+            .filter(|signer| accepted_signer.accepts(signer)),
+        (ClaimedSigner::Key, AcceptedSigner::Certificate(_)) => None,
+    };
+    let signer =
+        signer.ok_or_else(|| (Reason::SignerUnknown, "another signer made the signature".to_owned()))?;
+    let timestamps = &raw_bundle.inner.verification_material.timestamp_verification_data.rfc3161_timestamps;
+    if timestamps.is_empty() {
+        // The log will confirm the time.
+        return Ok(());
+    }
+    run_verifier(&raw_bundle, &signer, trust, &trust.verifier_without_logs, ProofSelection::ONLY_TIMESTAMPS)
+        .map(drop)
+}
+
+/// The reason code and the detail.
+type RejectionReason = (Reason, String);
+
+/// The trust of the only accepted signer that matches a certificate's identity.
+fn find_trust_for_identity<'a>(
+    identity: &CertificateIdentity,
+    accepted_signers: impl Iterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)>,
+) -> Result<&'a SigstoreTrust, RejectionReason> {
+    let (mut matching, mut wrong_claim, mut has_matchers) = (Vec::new(), None, false);
+    for (accepted, trust) in accepted_signers {
+        let AcceptedSigner::Certificate(matcher) = accepted else { continue };
+        has_matchers = true;
+        match matcher.match_identity(identity) {
+            CertificateMatch::Whole => matching.push(trust),
+            CertificateMatch::But(claim) => wrong_claim = wrong_claim.or(Some((matcher, claim))),
+            CertificateMatch::None => {}
+        }
+    }
+    match (&matching[..], wrong_claim) {
+        ([trust], _) => Ok(*trust),
+        ([], _) if !has_matchers => Err((Reason::SignerKind, format!("the certificate names {identity}"))),
+        ([], None) => Err((Reason::SignerUnknown, format!("the certificate names {identity}"))),
+        ([], Some((matcher, claim))) => {
+            let (name, wanted) = (claim.as_str(), matcher.claims.get(&claim));
+            let found = identity.claim(claim).map_or("absent".to_owned(), |value| format!("{value:?}"));
+            Err((
+                Reason::CertificateClaims,
+                format!(
+                    "`{name}` is {found}, not {:?}; the certificate names {identity}",
+                    wanted.map_or("", String::as_str)
+                ),
+            ))
+        }
+        _ => Err((Reason::SignerAmbiguous, format!("several accepted signers match {identity}"))),
+    }
+}
+
+/// Verifies all that the trust requires. Returns the verified times, sorted.
+fn verify_logs_and_timestamps(
+    raw_bundle: &RawBundle,
+    signer: &Signer,
+    trust: &SigstoreTrust,
+) -> Result<Vec<Timestamp>, RejectionReason> {
+    let material = &raw_bundle.inner.verification_material;
+    let mut times = Vec::new();
+    match &trust.transparency {
+        TransparencyRequirement::Rekor { logs: required_logs, witnesses } => {
+            if material.tlog_entries.is_empty() {
+                return Err((Reason::LogMissing, "the bundle has no log entry".to_owned()));
+            }
+            // With several entries and timestamps, verify all timestamps once, and then each entry with only
+            // one timestamp. Otherwise each timestamp would be verified with each entry.
+            let timestamps = &material.timestamp_verification_data.rfc3161_timestamps;
+            if material.tlog_entries.len() > 1 && timestamps.len() > 1 {
+                let result = run_verifier(
+                    raw_bundle,
+                    signer,
+                    trust,
+                    &trust.verifier_without_logs,
+                    ProofSelection::ONLY_TIMESTAMPS,
+                )?;
+                times.extend(result.verified_timestamps());
+            }
+            let (timestamp_times, mut logs, mut log_operators) = (times.clone(), BTreeSet::new(), Vec::new());
+            // Entries in logs that this trust does not accept are ignored: they prove nothing.
+            let is_accepted = |entry: &&TransparencyLogEntry| {
+                !matches!(check_entry_type_and_log(trust, entry), Err((Reason::LogUnknown, _)))
+            };
+            let (accepted, ignored): (Vec<_>, Vec<_>) = material.tlog_entries.iter().partition(is_accepted);
+            let check =
+                LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times: &timestamp_times };
+            for entry in accepted {
+                check_entry_type_and_log(trust, entry)?;
+                let (verified, log) = verify_log_entry(check, entry)?;
+                times.extend(verified);
+                logs.insert(&log.key);
+                log_operators.push(log.operator.as_deref());
+            }
+            if logs.len() < required_logs.get()
+                && let Some(entry) = ignored.first()
+            {
+                check_entry_type_and_log(trust, entry)?;
+            }
+            if logs.len() < required_logs.get() {
+                let (found, s) = (logs.len(), if logs.len() == 1 { "" } else { "s" });
+                return Err((
+                    Reason::LogTooFew,
+                    format!("the entries are in {found} log{s}, but {required_logs} are required"),
+                ));
+            }
+            // A log with several IDs may have several operators in the trusted root, but counts once.
+            let found = operators::count_distinct_operators(log_operators.into_iter()).min(logs.len());
+            if found < trust.required_operators {
+                let (wanted, s) = (trust.required_operators, if found == 1 { "" } else { "s" });
+                return Err((
+                    Reason::LogTooFew,
+                    format!("the logs have {found} known operator{s}, but {wanted} are required"),
+                ));
+            }
+        }
+        TransparencyRequirement::Timestamp => {
+            if material.timestamp_verification_data.rfc3161_timestamps.is_empty() {
+                return Err(no_verified_time_reason());
+            }
+            let result = run_verifier(
+                raw_bundle,
+                signer,
+                trust,
+                &trust.verifier_without_logs,
+                ProofSelection::ONLY_TIMESTAMPS,
+            )?;
+            times.extend(result.verified_timestamps());
+        }
+        // A certificate is valid for minutes only. Without a time it proves nothing.
+        TransparencyRequirement::None if matches!(signer, Signer::Certificate(_)) => {
+            return Err(no_verified_time_reason());
+        }
+        // `verify_signature` has checked the key's signature.
+        TransparencyRequirement::None => return Ok(Vec::new()),
+    }
+    times.sort();
+    times.dedup();
+    if times.is_empty() { Err(no_verified_time_reason()) } else { Ok(times) }
+}
+
+fn no_verified_time_reason() -> RejectionReason {
+    (Reason::NoVerifiedTime, "the bundle has no verified timestamp".to_owned())
+}
+
+/// Checks the type of a log entry, and that the trust accepts the log that it names.
+fn check_entry_type_and_log(
+    trust: &SigstoreTrust,
+    entry: &TransparencyLogEntry,
+) -> Result<(), RejectionReason> {
+    let kind = entry.kind_version;
+    // A `hashedrekord` of Rekor v1 covers a message. It is not specified how it covers an envelope.
+    if !matches!(kind, KindVersion::HashedRekordV002 | KindVersion::DsseV001 | KindVersion::IntotoV002) {
+        let detail = format!("the entry type `{} {}` is not supported", kind.kind(), kind.version());
+        return Err((Reason::LogEntry, detail));
+    }
+    if trust.logs_with_id(&entry.log_id).next().is_none() {
+        let detail = format!("the trusted root has no log with the ID `{}`", entry.log_id.key_id);
+        return Err((Reason::LogUnknown, detail));
+    }
+    if trust.requires_rekor_v2 && kind != KindVersion::HashedRekordV002 {
+        let detail = "the entry is in a Rekor v1, and the policy accepts only Rekor v2".to_owned();
+        return Err((Reason::LogUnknown, detail));
+    }
+    Ok(())
+}
+
+/// A bundle whose log entries are verified, and the requirements for each entry.
+#[derive(Clone, Copy)]
+struct LogEntryCheck<'a> {
+    raw_bundle: &'a RawBundle,
+    signer: &'a Signer,
+    trust: &'a SigstoreTrust,
+    witnesses: &'a WitnessQuorum,
+    /// The times of the bundle's timestamps, if all were verified before. Then only one is verified again.
+    timestamp_times: &'a [Timestamp],
+}
+
+/// Verifies one log entry, together with the timestamps. Returns the verified times and the log.
+fn verify_log_entry<'a>(
+    check: LogEntryCheck<'a>,
+    entry: &TransparencyLogEntry,
+) -> Result<(Vec<Timestamp>, &'a TrustedLog), RejectionReason> {
+    let trust = check.trust;
+    let is_v2 = entry.kind_version == KindVersion::HashedRekordV002;
+    // An inclusion promise does not prove that the log added the entry.
+    let Some(proof) = &entry.inclusion_proof else {
+        return Err((Reason::LogProof, "the entry has no inclusion proof".to_owned()));
+    };
+    let checkpoint = proof.checkpoint.checkpoint();
+    let origin = checkpoint.map_or("nothing", sigstore_types::Checkpoint::origin);
+    // Logs with one key differ in their names, or in the time in which the key is valid.
+    let mut first_error = None;
+    for log in trust.logs_with_id(&entry.log_id).filter(|log| log.is_possible_origin(origin, is_v2)) {
+        match verify_entry_in_log(log, check, entry) {
+            Ok(times) => return Ok((times, log)),
+            Err(why) => first_error = first_error.or(Some(why)),
+        }
+    }
+    Err(first_error.unwrap_or_else(|| {
+        let name = trust.logs_with_id(&entry.log_id).next().map_or("", TrustedLog::name);
+        (Reason::LogProof, format!("the checkpoint names the log {origin:?}, not `{name}`"))
+    }))
+}
+
+/// Verifies an entry of this log, together with the timestamps.
+fn verify_entry_in_log(
+    log: &TrustedLog,
+    check: LogEntryCheck<'_>,
+    entry: &TransparencyLogEntry,
+) -> Result<Vec<Timestamp>, RejectionReason> {
+    let LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times } = check;
+    let kind = entry.kind_version;
+    let is_v2 = kind == KindVersion::HashedRekordV002;
+    let Some(proof) = &entry.inclusion_proof else {
+        return Err((Reason::LogProof, "the entry has no inclusion proof".to_owned()));
+    };
+    let checkpoint = proof.checkpoint.checkpoint();
+    // Verifiers differ in which of these values they use, so all must agree. Exception: in Rekor v1, the
+    // entry's index counts all shards of the log, and the proof's index only one.
+    let is_consistent = checkpoint.is_some_and(|checkpoint| {
+        (checkpoint.tree_size(), checkpoint.root_hash()) == (proof.tree_size, &proof.root_hash)
+    });
+    if !is_consistent || is_v2 && proof.log_index != entry.log_index {
+        return Err((
+            Reason::LogProof,
+            "the proof has another index, size or root than the entry or the checkpoint".to_owned(),
+        ));
+    }
+    // The verifier ignores the names in signature lines. A Rekor v2 signs under its origin.
+    if is_v2 && checkpoint.is_some_and(|checkpoint| log.has_misnamed_signature(checkpoint)) {
+        let detail = "the log's signature has another name than the origin of the checkpoint";
+        return Err((Reason::LogProof, detail.to_owned()));
+    }
+    let max_timestamps = if timestamp_times.is_empty() { usize::MAX } else { 1 };
+    let selection = ProofSelection { entry: Some(entry), max_timestamps };
+    let result = run_verifier(raw_bundle, signer, trust, &log.verifier, selection)?;
+    // For Rekor v1, the verifier accepts an entry with the certificate's key instead of the certificate, and
+    // vice versa. Monitors search the log for the certificate or key that the bundle has.
+    if !is_v2 && !is_signer_in_entry(entry, kind, signer, raw_bundle.inner.signing_certificate()) {
+        return Err((
+            Reason::LogEntry,
+            "the entry has another certificate or key than the bundle".to_owned(),
+        ));
+    }
+    // The verifier compares only one of the two with the bundle. A monitor could read the other one.
+    if is_v2 && has_key_and_certificate(entry) {
+        return Err((Reason::LogEntry, "the entry has both a key and a certificate".to_owned()));
+    }
+    if !result.tlog_verified() {
+        return Err((Reason::LogProof, "the log entry was not verified".to_owned()));
+    }
+    if let Some(why) = witnesses.describe_missing_cosignatures(checkpoint) {
+        let (name, wanted, known) = (log.name(), witnesses.required_count(), witnesses.trusted().len());
+        return Err((
+            Reason::LogUnwitnessed,
+            format!("{wanted} of {known} witnesses must have cosigned the checkpoint of `{name}`; {why}"),
+        ));
+    }
+    // Entries of Rekor v2 are always for P-256 keys, but the verifier does not check the type.
+    let algorithm = match signer {
+        Signer::Key(key) => Some(key.algorithm()),
+        Signer::Certificate(_) => result.certificate().map(|certificate| certificate.key_algorithm),
+    };
+    if is_v2 && algorithm != Some(KeyAlgorithm::EcdsaP256) {
+        let detail = "the entry claims a P-256 key, but the signer's key has another type";
+        return Err((Reason::LogEntry, detail.to_owned()));
+    }
+    let times = result.verified_timestamps();
+    match times.iter().chain(timestamp_times).find(|time| !log.is_valid_at(**time)) {
+        Some(time) => Err((Reason::LogTime, format!("the log's key was not valid at {time}"))),
+        None => Ok(times.to_vec()),
+    }
+}
+
+/// The log entry and the timestamps of a bundle that one run of the verifier checks.
+#[derive(Clone, Copy)]
+struct ProofSelection<'a> {
+    entry: Option<&'a TransparencyLogEntry>,
+    /// Only the first of the timestamps, up to this number.
+    max_timestamps: usize,
+}
+
+impl ProofSelection<'_> {
+    /// All timestamps, and no log entry.
+    const ONLY_TIMESTAMPS: Self = Self { entry: None, max_timestamps: usize::MAX };
+}
+
+/// Runs the verifier of the `sigstore-*` crates on a part of the bundle.
+fn run_verifier(
+    raw_bundle: &RawBundle,
+    signer: &Signer,
+    trust: &SigstoreTrust,
+    verifier: &Verifier,
+    ProofSelection { entry, max_timestamps }: ProofSelection<'_>,
+) -> Result<VerificationResult, RejectionReason> {
+    let material = &raw_bundle.inner.verification_material;
+    let timestamps = &material.timestamp_verification_data.rfc3161_timestamps;
+    let bundle = if material.tlog_entries.iter().eq(entry) && timestamps.len() <= max_timestamps {
+        Cow::Borrowed(&raw_bundle.inner)
+    } else {
+        let mut part = raw_bundle.inner.clone();
+        part.verification_material.tlog_entries = entry.into_iter().cloned().collect();
+        part.verification_material.timestamp_verification_data.rfc3161_timestamps.truncate(max_timestamps);
+        Cow::Owned(part)
+    };
+    let subject = first_subject_digest(raw_bundle.payload())?;
+    let run = |policy: &dyn Policy| {
+        verifier
+            .verify(subject, &bundle, policy)
+            .map_err(|error| (reason_for_verifier_error(&error), error.to_string()))
+    };
+    match signer {
+        Signer::Key(key) => {
+            let policy = PublicKeyVerificationPolicy::new(DerPublicKey::new(key.to_der()));
+            run(&if entry.is_some() { policy } else { policy.skip_tlog_unsafe() })
+        }
+        Signer::Certificate(_) => {
+            // `find_trust_for_identity` has matched the identity. This run proves that the certificate is genuine.
+            let mut policy = VerificationPolicy::any_identity();
+            if entry.is_none() {
+                policy = policy.skip_tlog_unsafe();
+            }
+            if !trust.requires_sct {
+                policy = policy.skip_sct();
+            }
+            let result = run(&policy)?;
+            if !result.certificate_verified() {
+                return Err((Reason::CertificateUntrusted, "the certificate was not verified".to_owned()));
+            }
+            // An SCT may have extensions. `sigstore-verify` includes them in the signed data (RFC 6962, section 3.2).
+            if trust.requires_sct && !result.sct_verified() {
+                return Err((Reason::CertificateSct, "the certificate's SCT was not verified".to_owned()));
+            }
+            Ok(result)
+        }
+    }
+}
+
+/// The digest of the payload's first subject. The verifier needs a subject, and accepts any of them. The
+/// parser of the statement checks which subjects are allowed.
+fn first_subject_digest(payload: &[u8]) -> Result<Sha256Hash, RejectionReason> {
+    let ambiguous = |why: String| (Reason::SubjectAmbiguous, why);
+    let payload: serde_json::Value =
+        serde_json::from_slice(payload).map_err(|error| (Reason::StatementMalformed, error.to_string()))?;
+    let digest = payload.pointer("/subject/0/digest/sha256").and_then(serde_json::Value::as_str);
+    let digest = digest.ok_or_else(|| ambiguous("the first subject has no SHA-256".to_owned()))?;
+    Sha256Hash::from_hex(digest).map_err(|error| ambiguous(error.to_string()))
+}
+
+/// Whether an entry of Rekor v1 contains exactly the signer's certificate or key, as base64 of PEM.
+fn is_signer_in_entry(
+    entry: &TransparencyLogEntry,
+    kind: KindVersion,
+    signer: &Signer,
+    certificate: Option<&DerCertificate>,
+) -> bool {
+    let (signatures_pointer, verifier_field) = match kind {
+        KindVersion::IntotoV002 => ("/spec/content/envelope/signatures", "publicKey"),
+        _ => ("/spec/signatures", "verifier"),
+    };
+    let body: Option<serde_json::Value> = serde_json::from_slice(entry.canonicalized_body.as_bytes()).ok();
+    let listed = body.as_ref().and_then(|body| body.pointer(signatures_pointer)?.as_array());
+    let Some([signature]) = listed.map(Vec::as_slice) else { return false };
+    let pem = signature[verifier_field]
+        .as_str()
+        .and_then(|text| String::from_utf8(STANDARD.decode(text).ok()?).ok());
+    pem.is_some_and(|pem| match signer {
+        Signer::Key(key) => PublicKey::from_pem(&pem).as_ref() == Ok(key),
+        Signer::Certificate(_) => {
+            certificate.is_some() && DerCertificate::from_pem(&pem).ok().as_ref() == certificate
+        }
+    })
+}
+
+/// Whether an entry of Rekor v2 names its signer both by a key and by a certificate.
+fn has_key_and_certificate(entry: &TransparencyLogEntry) -> bool {
+    let body: serde_json::Value =
+        serde_json::from_slice(entry.canonicalized_body.as_bytes()).unwrap_or_default();
+    body.pointer("/spec/hashedRekordV002/signature/verifier")
+        .is_some_and(|signer| !signer["publicKey"].is_null() && !signer["x509Certificate"].is_null())
+}
+
+/// The reason code for an error of the verifier.
+fn reason_for_verifier_error(error: &Error) -> Reason {
+    match error {
+        Error::SignatureInvalid(_) => Reason::SignatureInvalid,
+        Error::Certificate(error) => match error {
+            CertificateError::NoValidAuthority { .. }
+            | CertificateError::NotYetValid { .. }
+            | CertificateError::Expired { .. } => Reason::CertificateTime,
+            // The verifier reports the cause of an invalid chain only as text.
+            CertificateError::ChainInvalid(why)
+                if why.contains("CertNotValidYet") || why.contains("CertExpired") =>
+            {
+                Reason::CertificateTime
+            }
+            CertificateError::Sct(_) => Reason::CertificateSct,
+            CertificateError::Malformed(_) => Reason::CertificateMalformed,
+            _ => Reason::CertificateUntrusted,
+        },
+        // `SigstoreTrust` accepts only usable roots, so this one lacks the certificate transparency log.
+        Error::InvalidTrustRoot(_) => Reason::CertificateSct,
+        Error::TransparencyLog(TransparencyLogError::UnknownLog { .. }) => Reason::LogUnknown,
+        Error::TransparencyLog(
+            TransparencyLogError::EntryMismatch(_) | TransparencyLogError::MalformedEntry(_),
+        )
+        | Error::ArtifactMismatch(_)
+        | Error::UnsupportedBundle(_) => Reason::LogEntry,
+        // The verifier compares with the system clock.
+        Error::TransparencyLog(TransparencyLogError::IntegratedTime(_)) => Reason::TimeInFuture,
+        // The verifier reports malformed proofs as errors of the bundle.
+        Error::TransparencyLog(_) | Error::Bundle(_) => Reason::LogProof,
+        Error::Timestamp(TimestampError::NoVerifiedTimestamp(_)) => Reason::NoVerifiedTime,
+        Error::Timestamp(_) => Reason::TimestampInvalid,
+        _ => Reason::BundleMalformed,
+    }
+}

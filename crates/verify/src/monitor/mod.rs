@@ -1,0 +1,18 @@
+//! Finds the signatures of builders in transparency logs.
+//!
+//! ```text
+//! checkpoint, tiles → tree      proves that a log is append-only and complete
+//! entry → watch                 finds the signatures of builders
+//! state                         progress, and signatures that are not accounted for
+//! ```
+
+pub mod entry;
+pub mod gossip;
+pub mod record;
+pub mod state;
+pub mod watch;
+
+pub use entry::SignedDigest;
+pub use record::SignatureRecord;
+pub use state::{MonitorState, OpenSignature, TreeProgress};
+pub use watch::BuilderWatchList;

@@ -1,0 +1,91 @@
+//! Judges an image without a network. `verify --pack`, `verify --layout` and the release page all call [`judge_offline`].
+
+use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+use quorate_types::oci::media_type::LOG_PROOF;
+use quorate_types::oci::pack::ImageParts;
+
+use crate::anchor::check::ReleaseLogQuery;
+use crate::anchor::log::ReleaseLogEntry;
+use crate::attestation::{BundleRejection, NamedTrusts};
+use crate::gathered_image::{GatheredImage, verify_image_parts};
+use crate::policy::{Policy, ReleaseExpectations, Verdict, decide};
+use crate::tlog::InclusionProof;
+
+/// The result of the release log check.
+pub struct ReleaseLogCheck {
+    /// The verdict, refused if a log or a contract requires that.
+    pub verdict: Verdict,
+    /// The entry of the release in each log.
+    pub entries: Vec<ReleaseLogEntry>,
+    /// Logs and contracts that could not be reached, if the policy approves images in that case.
+    pub unreachable_logs: Vec<String>,
+}
+
+/// An image to judge without a network, and the rules to judge it by.
+pub struct OfflineRequest<'a> {
+    pub repository: &'a Repository,
+    /// The manifests, votes and release log proofs of the image.
+    pub parts: &'a ImageParts,
+    /// The files that could not be read as votes.
+    pub skipped: Vec<BundleRejection>,
+    pub policy: &'a Policy,
+    pub trusts: &'a NamedTrusts,
+    pub expected: &'a ReleaseExpectations,
+    /// The time of the decision.
+    pub now: Timestamp,
+}
+
+/// Verifies the votes and release log proofs of an image, and decides.
+///
+/// # Errors
+/// If the policy requires a contract, or a release log for which the request has no valid proof.
+pub fn judge_offline(request: OfflineRequest<'_>) -> Result<(GatheredImage, ReleaseLogCheck), Error> {
+    let OfflineRequest { repository, parts, skipped, policy, trusts, expected, now } = request;
+    let gathered = verify_image_parts(repository, parts, skipped, policy, trusts);
+    let verdict = decide(policy, &gathered.candidate, &gathered.evidence, now, expected);
+    // A proof does not show which release a tag should name.
+    let proofs = if expected.tag.is_none() { collect_log_proofs(parts) } else { Vec::new() };
+    Ok((gathered, check_log_proofs(policy, &proofs, verdict)?))
+}
+
+fn check_log_proofs(
+    policy: &Policy,
+    proofs: &[InclusionProof],
+    verdict: Verdict,
+) -> Result<ReleaseLogCheck, Error> {
+    let (mut entries, mut unreachable_logs) = (Vec::new(), Vec::new());
+    if verdict.approval().is_none() {
+        return Ok(ReleaseLogCheck { verdict, entries, unreachable_logs });
+    }
+    for log_rule in policy.release_logs_for(&verdict.repository) {
+        match ReleaseLogQuery::new(policy, log_rule, &verdict).find_in_proofs(proofs) {
+            Some(entry) => entries.push(entry),
+            None if log_rule.may_be_missed => unreachable_logs.push(log_rule.key().name().to_owned()),
+            None => {
+                let why = format!("no proof shows that the log `{}` has this release", log_rule.key());
+                let hint = "run `quorate pack` again with this policy, or verify the image in its registry";
+                return Err(Error::outage(why).hint(hint));
+            }
+        }
+    }
+    for contract in policy.contracts_for(&verdict.repository) {
+        if !contract.may_be_missed {
+            return Err(Error::undecided("a contract cannot be read without a network")
+                .hint("verify the image in its registry"));
+        }
+        unreachable_logs.push(format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address)));
+    }
+    Ok(ReleaseLogCheck { verdict, entries, unreachable_logs })
+}
+
+/// The release log proofs in an offline bundle. They are not verified yet.
+pub fn collect_log_proofs(parts: &ImageParts) -> Vec<InclusionProof> {
+    let proofs = parts.children.values().filter(|part| part.media_type == LOG_PROOF);
+    proofs.filter_map(|part| parse_log_proof(&part.bytes)).collect()
+}
+
+pub fn parse_log_proof(bytes: &[u8]) -> Option<InclusionProof> {
+    std::str::from_utf8(bytes).ok()?.parse().ok()
+}

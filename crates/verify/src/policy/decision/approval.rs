@@ -1,0 +1,316 @@
+//! The permission to move tags to an image, and the tags that it covers.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
+
+use jiff::Timestamp;
+use quorate_types::oci::{Digest, Repository, Tag};
+
+use super::release::{Release, ReleasePosition};
+use crate::attestation::summary::InputAttestation;
+use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
+use crate::policy::model::tag::{
+    BuildFilter, ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule,
+};
+use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
+
+/// Permission to move the tags of the policy to one digest. Only [`decide`](crate::policy::decide()) creates it.
+///
+/// It covers the release that the request means, and no other commit with the same image.
+#[derive(Debug, Clone)]
+pub struct Approval {
+    pub(in crate::policy) repository: Repository,
+    pub(in crate::policy) digest: Digest,
+    pub(in crate::policy) policy_digest: Digest,
+    pub(in crate::policy) required_quorum: RequiredQuorum,
+    /// The release that the verdict reports.
+    pub(in crate::policy) release: Release,
+    /// Further releases that a promotion names, as in `--tag 1.4.2,1.5.0`.
+    pub(in crate::policy) also_named: Vec<Release>,
+    /// The git ref that the quorum states. If there are several, it is the ref with the highest version.
+    pub(in crate::policy) git_ref: Option<String>,
+    /// A git tag that the quorum states, but that the policy reads no version from.
+    pub(in crate::policy) unparsed_git_tag: Option<String>,
+    pub(in crate::policy) counted_statements: BTreeSet<InputAttestation>,
+    pub(in crate::policy) other_versions: Vec<OtherVersion>,
+}
+
+/// An approved or waiting release of the same images, which an approval does not cover.
+#[derive(Debug, Clone)]
+pub struct OtherVersion {
+    pub version: ReleaseVersion,
+    pub commit: CommitHash,
+    pub is_approved: bool,
+    /// The tags that would have this version in their names.
+    pub tags: Vec<Tag>,
+}
+
+impl Approval {
+    /// The repository whose tags may move.
+    pub fn repository(&self) -> &Repository {
+        &self.repository
+    }
+
+    /// The digest that the tags may name.
+    pub fn digest(&self) -> Digest {
+        self.digest
+    }
+
+    /// The digest of the policy that was applied.
+    pub fn policy_digest(&self) -> Digest {
+        self.policy_digest
+    }
+
+    /// The commit that was built.
+    pub fn commit(&self) -> &CommitHash {
+        &self.release.group.commit
+    }
+
+    /// The release order of the build.
+    pub fn sequence(&self) -> u64 {
+        self.release.group.sequence
+    }
+
+    /// Whether the quorum confirms the sequence. Provenances state none.
+    pub fn is_sequence_confirmed(&self) -> bool {
+        self.release.is_sequence_confirmed
+    }
+
+    /// The git ref that the quorum states, for every platform. If there are several, it is the one with the
+    /// highest version.
+    pub fn git_ref(&self) -> Option<&str> {
+        self.git_ref.as_deref()
+    }
+
+    /// The version of the release: the highest one that the quorum states in its git tags.
+    pub fn version(&self) -> Option<&ReleaseVersion> {
+        self.release.version()
+    }
+
+    /// The versions that the quorum states.
+    pub(crate) fn approved_versions(&self) -> impl Iterator<Item = &ReleaseVersion> {
+        self.release.confirmed.versions.iter()
+    }
+
+    #[doc(hidden)]
+    pub fn other_versions(&self) -> &[OtherVersion] {
+        &self.other_versions
+    }
+
+    /// The same approval for only some platforms, which permits no tag.
+    pub(super) fn without_tags(mut self) -> Self {
+        self.release.confirmed.by_rule.clear();
+        self.also_named.clear();
+        self
+    }
+
+    fn rule_for_tag(&self, tag: &Tag) -> Option<&TagRule> {
+        Some(&self.release.confirmed.facts_for_tag(tag)?.rule)
+    }
+
+    /// The requirements of the tags that such a release can have.
+    pub fn tag_quorums(&self) -> BTreeSet<&RequiredQuorum> {
+        self.release.confirmed.by_rule.iter().map(|facts| &facts.rule.bar).collect()
+    }
+
+    /// How many operators had to agree.
+    pub fn quorum(&self) -> NonZeroU32 {
+        self.required_quorum.quorum
+    }
+
+    /// The environment whose quorum was met, if the rule has environments.
+    pub fn environment(&self) -> Option<&str> {
+        self.required_quorum.environment.as_deref()
+    }
+
+    /// A summary attestation of this approval, for verifiers that can only check one signature.
+    pub fn to_verification_summary(&self, verifier: &VerifierId, time: Timestamp) -> VerificationSummary {
+        VerificationSummary {
+            name: self.repository.clone(),
+            index: self.digest,
+            verifier: verifier.clone(),
+            time,
+            policy: self.policy_digest,
+            quorum: self.required_quorum.quorum.get(),
+            inputs: self.counted_statements.clone(),
+        }
+    }
+
+    /// The release that gets `tag`. If a promotion names several, it is the best one that the tag accepts.
+    pub(crate) fn release_for_tag(&self, tag: &Tag) -> &Release {
+        let releases = self.also_named.iter().chain([&self.release]);
+        let best = releases.max_by_key(|release| {
+            release.confirmed.position_for_tag(tag).ok().map(|position| position.sort_key())
+        });
+        best.unwrap_or(&self.release)
+    }
+
+    /// The position of the release among the releases that `tag` accepts.
+    pub(super) fn position_for_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
+        self.release_for_tag(tag).confirmed.position_for_tag(tag)
+    }
+
+    /// The position of the release if `tag` names it already.
+    pub(crate) fn position_under_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
+        self.release.confirmed.position_under_tag(tag)
+    }
+
+    /// The position of the release for a tag without a rule.
+    pub(crate) fn position_by_sequence(&self, tag_kind: TagKind) -> ReleasePosition<'_> {
+        ReleasePosition {
+            version: None,
+            sequence: self.sequence(),
+            is_sequence_confirmed: self.is_sequence_confirmed(),
+            tag_kind,
+        }
+    }
+
+    /// The position of the release among those that `tag` takes: by version if it counts, then by sequence.
+    /// `None` if the tag does not take the release.
+    pub fn release_order_for(&self, tag: &Tag) -> Option<ReleaseOrder> {
+        self.position_for_tag(tag).ok().map(|position| position.release_order())
+    }
+
+    /// The version of the image that counts for `tag`.
+    #[doc(hidden)]
+    pub fn version_for(&self, tag: &Tag) -> Option<&ReleaseVersion> {
+        self.position_for_tag(tag).ok()?.version
+    }
+
+    /// Whether `tag` accepts both releases, and this release is known to be the newer one.
+    #[doc(hidden)]
+    pub fn is_newer_than(&self, other: &Self, tag: &Tag) -> bool {
+        self.position_for_tag(tag).is_ok_and(|position| position.is_comparable())
+            && self.release_order_for(tag) > other.release_order_for(tag)
+    }
+
+    /// How `tag` may move. `None` if the policy does not allow the release to have it, or requires a higher
+    /// quorum.
+    pub fn permitted_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
+        let rule = self.rule_for_tag(tag)?;
+        let is_accepted = matches!(self.position_for_tag(tag), Ok(_) | Err(TagMismatch::Prerelease));
+        (is_accepted && rule.bar.quorum <= self.required_quorum.quorum).then_some(rule.kind)
+    }
+
+    /// The builds that `tag` takes, if this release is none of them.
+    pub fn find_excluding_filter(&self, tag: &Tag) -> Option<&BuildFilter> {
+        let rule = self.rule_for_tag(tag)?;
+        matches!(self.position_for_tag(tag), Err(TagMismatch::BuildFilter)).then_some(&rule.feed)
+    }
+
+    /// The tags that the policy gives this release without being asked: those with a fixed name, and those
+    /// named by one of its versions.
+    pub fn release_tags(&self) -> Vec<Tag> {
+        // Another rule may own a name, and not take this release.
+        self.release
+            .confirmed
+            .derived_tags()
+            .into_iter()
+            .filter(|tag| self.permitted_tag_kind(tag).is_some())
+            .collect()
+    }
+
+    /// The commits by which the image gets these tags, each with its tags. The reported commit is left out.
+    #[doc(hidden)]
+    pub fn other_commits_for<'a>(
+        &self,
+        tags: impl IntoIterator<Item = &'a Tag>,
+    ) -> BTreeMap<&CommitHash, Vec<Tag>> {
+        let mut commits: BTreeMap<&CommitHash, Vec<Tag>> = BTreeMap::new();
+        for tag in tags {
+            commits.entry(&self.release_for_tag(tag).group.commit).or_default().push(tag.clone());
+        }
+        commits.remove(self.commit());
+        commits
+    }
+
+    /// The `listed` tags whose names contain a higher version than this release, and that may name a release
+    /// that `tag` takes. The highest version comes first.
+    pub fn tags_with_higher_version(&self, tag: &Tag, listed: &BTreeSet<Tag>) -> Vec<Tag> {
+        self.possibly_newer_tags(tag, listed, TagSearchScope::HigherVersions)
+    }
+
+    /// The `listed` tags that may name a newer release that `tag` takes. The highest version comes first.
+    #[doc(hidden)]
+    pub fn possibly_newer_tags(&self, tag: &Tag, listed: &BTreeSet<Tag>, scope: TagSearchScope) -> Vec<Tag> {
+        let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
+        let own_version = self.version_for(tag).filter(|_| rule.kind == TagKind::Newest);
+        let mut candidates: Vec<(Option<ReleaseVersion>, &Tag)> = Vec::new();
+        for other in listed.iter().filter(|other| *other != tag) {
+            let Some(other_rule) = self.rule_for_tag(other) else { continue };
+            let version = other_rule.guess_version_in_tag(other);
+            let may_be_newer = match &version {
+                _ if other_rule.feed.has_disjoint_targets(&rule.feed) => false,
+                None => scope == TagSearchScope::AllTags,
+                Some(version) if own_version.is_some_and(|ours| !version.may_name_newer_than(ours)) => false,
+                // `2` takes releases of another line than `1`.
+                Some(version) if rule.derive_tag(Some(version)).is_some_and(|own| own != *tag) => false,
+                // A tag that is not named by a template may have any release.
+                Some(_) if scope == TagSearchScope::AllTags && !other_rule.is_template() => true,
+                // Build numbers such as `1532` are not versions, unless the policy uses them as versions.
+                Some(_)
+                    if !other_rule.is_template()
+                        && ReleaseVersion::from_tag(other)
+                            .is_none_or(|version| version.is_single_number()) =>
+                {
+                    false
+                }
+                Some(version) => version.is_release_line() || rule.accepts_version(version),
+            };
+            if may_be_newer {
+                candidates.push((version, other));
+            }
+        }
+        // Few tags have no version in their names. They come first.
+        candidates.sort_by_key(|(version, tag)| (version.is_some(), Reverse(version.clone()), Reverse(*tag)));
+        candidates.into_iter().map(|(_, tag)| tag.clone()).collect()
+    }
+
+    /// The `listed` tags whose names have a higher version than this release, of the versions that `tag` accepts. The
+    /// highest comes first. If the votes state no version, the `requested` tags show it.
+    #[doc(hidden)]
+    pub fn list_higher_version_tags(&self, tag: &Tag, requested: &[Tag], listed: &BTreeSet<Tag>) -> Vec<Tag> {
+        let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
+        let version_in = |tag: &Tag| {
+            self.rule_for_tag(tag)?.guess_version_in_tag(tag).filter(|version| !version.is_single_number())
+        };
+
+        let own_version = self.version().cloned().or_else(|| requested.iter().filter_map(version_in).max());
+        if own_version.is_none() && rule.kind != TagKind::Newest {
+            return Vec::new();
+        }
+
+        let mut higher: Vec<_> =
+            listed.iter().filter_map(|other| Some((version_in(other)?, other))).collect();
+        higher.retain(|(version, _)| {
+            let accepted = rule.accepted_version(tag, true, std::slice::from_ref(version));
+            accepted.is_ok_and(|accepted| accepted > own_version.as_ref())
+        });
+        higher.sort();
+        higher.into_iter().rev().map(|(_, other)| other.clone()).collect()
+    }
+
+    /// Whether `tag` is the line of a release, such as `1.4` or `1`, and never moves because the policy has
+    /// no tag rules.
+    pub fn is_frozen_line_tag(&self, tag: &Tag) -> bool {
+        let is_default = self.rule_for_tag(tag).is_some_and(|rule| rule.tags == TagPattern::Version);
+        is_default && ReleaseVersion::from_tag(tag).is_some_and(|version| version.is_release_line())
+    }
+
+    /// The `git_tags` line that the policy needs, if the quorum states a git tag that no version is read
+    /// from.
+    pub fn suggest_git_tags_setting(&self) -> Option<String> {
+        let git_tag = self.unparsed_git_tag.as_deref();
+        git_tag.filter(|_| self.version().is_none()).and_then(GitTagTemplate::suggest_setting)
+    }
+}
+
+/// The tags among which a newer release is searched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TagSearchScope {
+    /// Only tags with a higher version in their names.
+    HigherVersions,
+    /// Also tags whose names do not show the version of their release.
+    AllTags,
+}

@@ -1,0 +1,406 @@
+//! The decision: does the image have a quorum under the policy?
+
+pub(crate) mod approval;
+pub mod candidate;
+pub mod collected_votes;
+pub(crate) mod distinct_builders;
+pub mod ownership;
+mod platforms;
+pub mod promotion;
+pub(crate) mod release;
+mod release_names;
+mod selection;
+mod stated_facts;
+pub(crate) mod tally;
+pub mod verdict;
+pub mod vote;
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use quorate_types::oci::{Digest, Platform};
+use quorate_types::reason::Reason;
+
+use self::approval::{Approval, OtherVersion};
+use self::candidate::{Candidate, PlatformImage, Refusal};
+use self::collected_votes::{CollectedVotes, RowInput};
+use self::ownership::derive_version_tags;
+use self::platforms::PlatformRules;
+use self::release::Release;
+use self::selection::{AwaitedVersion, ReleaseSelector, Selection};
+use self::stated_facts::{JudgedCommits, ReleaseFinder, find_unparsed_git_tag, main_git_ref};
+use self::tally::{GroupOutcome, JudgedGroup, judge_group};
+use self::verdict::{OtherDissent, PlatformRow, Verdict, VerdictOutcome};
+use self::vote::{ProvenanceVote, Vote, VoteGroup};
+use super::model::builder::IndependenceDomains;
+use super::model::tag::RequiredQuorum;
+use super::model::version::ReleaseVersion;
+use super::model::{ImageDigests, ImageRule, Policy, ReleaseIdentity};
+use super::question::{CommitHints, ImageEvidence, ReleaseExpectations};
+use crate::attestation::CommitHash;
+
+/// Judges `candidate` under `policy`.
+///
+/// No verified time may be later than `now`. It is an argument, so that the same input always gives the same
+/// verdict.
+pub fn decide(
+    policy: &Policy,
+    candidate: &Candidate,
+    evidence: &ImageEvidence,
+    now: Timestamp,
+    expected: &ReleaseExpectations,
+) -> Verdict {
+    DecisionInput { policy, candidate, evidence, now, expected }
+        .decide(&CommitHints::default(), ExtraRequirements::default())
+        .verdict
+}
+
+/// The arguments of [`decide`].
+#[derive(Clone, Copy)]
+pub struct DecisionInput<'a> {
+    pub policy: &'a Policy,
+    pub candidate: &'a Candidate,
+    pub evidence: &'a ImageEvidence,
+    pub now: Timestamp,
+    pub expected: &'a ReleaseExpectations,
+}
+
+/// Requirements in addition to those of the policy and the caller.
+#[derive(Clone, Copy, Default)]
+pub(super) struct ExtraRequirements<'a> {
+    /// A higher quorum than the tags require.
+    pub quorum: Option<&'a RequiredQuorum>,
+    /// The version that a vote must name to count.
+    pub version: Option<&'a ReleaseVersion>,
+    /// The release that an earlier decision has selected.
+    pub group: Option<&'a VoteGroup>,
+}
+
+/// A verdict, and the version that a promotion must still wait for.
+pub(super) struct Decision {
+    pub verdict: Verdict,
+    pub awaited: Option<AwaitedVersion>,
+}
+
+impl DecisionInput<'_> {
+    pub(super) fn decide(&self, hints: &CommitHints, extra: ExtraRequirements<'_>) -> Decision {
+        let Self { policy, candidate, expected, .. } = *self;
+        let rules = policy.rules_for_tags(candidate.repository(), expected.named_tags());
+        let decisions = rules.into_iter().map(|rule| self.decide_by_rule(rule, hints, extra));
+
+        // `max_by_key` returns the last of several equal verdicts. Reversed, that is the first rule.
+        decisions.rev().max_by_key(|decision| decision.verdict.rule_match_score()).unwrap_or_else(|| {
+            let (_, mut refusals) = candidate.check_platform_images(None);
+            let detail = format!("the policy has no rule for `{}`", candidate.repository());
+            refusals.insert(0, Refusal { reason: Reason::NoRule, detail });
+            Decision {
+                verdict: new_verdict(policy, candidate, VerdictOutcome::Refused, refusals),
+                awaited: None,
+            }
+        })
+    }
+
+    fn decide_by_rule(
+        &self,
+        rule: &ImageRule,
+        hints: &CommitHints,
+        extra: ExtraRequirements<'_>,
+    ) -> Decision {
+        let Self { policy, candidate, expected, .. } = *self;
+        let (images, mut refusals) = candidate.check_platform_images(Some(rule));
+        let platforms = PlatformRules::new(rule, candidate, &images, expected);
+        refusals.extend(platforms.find_refusals(&images));
+
+        let required = highest_required_quorum(rule, expected, extra.quorum);
+        let mut collected = self.collect_votes(rule, &images, extra.version);
+        let commits =
+            judge_commits(&collected, &images, &platforms, required.quorum.get() as usize, expected);
+
+        let identity = identify_release(candidate.digest(), &images, &collected);
+        let withdrawals = policy.explain_withdrawal(&[rule], &identity);
+        refusals.extend(withdrawals.into_iter().map(|detail| Refusal { reason: Reason::Withdrawn, detail }));
+
+        let mut requested_images = images.clone();
+        requested_images.retain(|platform, _| expected.includes_platform(platform));
+        let finder = ReleaseFinder::new(rule, &requested_images, expected, required.quorum);
+        let releases = finder.list_releases(&commits);
+        let selector = ReleaseSelector::new(rule, candidate, &releases, expected, hints);
+        let Selection { release, also_named, refusal, awaited } = selector.select_release(extra.group);
+        refusals.extend(refusal);
+
+        let judged = release.as_ref().and_then(|release| commits.get_key_value(&release.group));
+        let version = extra.version.or_else(|| release.as_ref()?.version()).cloned();
+        let outcome = match release.zip(judged) {
+            None => VerdictOutcome::Short,
+            Some((release, (group, votes))) => match release.outcome {
+                GroupOutcome::Short => VerdictOutcome::Short,
+                GroupOutcome::Dissent => VerdictOutcome::Dissent,
+                GroupOutcome::Equivocation => VerdictOutcome::Equivocation,
+                GroupOutcome::PlatformMissing => {
+                    refusals.extend(platforms.refusals_for_sequence(group.sequence));
+                    VerdictOutcome::Refused
+                }
+                GroupOutcome::Met => {
+                    let counted = finder.counted_votes(votes);
+                    let mut refs = counted.confirmed_refs(finder.release_quorum);
+                    refs.retain(|(version, _)| {
+                        version.iter().all(|version| release.confirmed.versions.contains(version))
+                    });
+                    let approval = Approval {
+                        repository: candidate.repository().clone(),
+                        digest: candidate.digest(),
+                        policy_digest: policy.digest(),
+                        required_quorum: required.clone(),
+                        git_ref: main_git_ref(&refs),
+                        unparsed_git_tag: find_unparsed_git_tag(&refs),
+                        counted_statements: counted.iter().map(|vote| vote.summary_input.clone()).collect(),
+                        other_versions: list_other_versions(rule, &releases, &release, &also_named),
+                        release,
+                        also_named,
+                    };
+                    VerdictOutcome::Met(if platforms.covers_all_platforms() {
+                        approval
+                    } else {
+                        approval.without_tags()
+                    })
+                }
+            },
+        };
+        let outcome = if refusals.is_empty() { outcome } else { VerdictOutcome::Refused };
+
+        let mut verdict = new_verdict(policy, candidate, outcome, refusals);
+        verdict.environment = required.environment;
+        verdict.distinct_by = rule.distinct_by.clone();
+        verdict.version = version;
+        verdict.group = judged.map(|(group, _)| group.clone());
+        verdict.git_ref =
+            judged.and_then(|(_, votes)| main_git_ref(&finder.counted_votes(votes).stated_refs()));
+        verdict.other_dissents = list_other_dissents(&commits, &releases, verdict.group.as_ref());
+        verdict.platforms =
+            build_platform_rows(policy, &collected, finder.release_quorum, &platforms, judged, &selector);
+        collected.ignore_other_builds(verdict.group.as_ref());
+        (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
+        Decision { verdict, awaited }
+    }
+
+    /// Sorts the statements into votes, and statements that are rejected, waived or ignored.
+    fn collect_votes<'a>(
+        &'a self,
+        rule: &'a ImageRule,
+        images: &'a BTreeMap<Platform, PlatformImage>,
+        version: Option<&'a ReleaseVersion>,
+    ) -> CollectedVotes<'a> {
+        let Self { policy, candidate, evidence, now, expected } = *self;
+        let mut collected = CollectedVotes::new(policy, rule, candidate, images, version);
+        for attestation in &evidence.attestations {
+            collected.add_attestation(attestation, now, &expected.purpose);
+        }
+        for attestation in &evidence.provenances {
+            collected.add_provenance(attestation, now, &expected.purpose);
+        }
+        for rejection in &evidence.rejections {
+            collected.add_rejection(rejection);
+        }
+        collected.reject_ambiguous_provenances();
+        collected
+    }
+}
+
+/// The highest of the quorums that the rule, the caller and `stricter` require.
+fn highest_required_quorum(
+    rule: &ImageRule,
+    expected: &ReleaseExpectations,
+    stricter: Option<&RequiredQuorum>,
+) -> RequiredQuorum {
+    let rule_quorum = rule.required_quorum(&expected.purpose);
+    let required = stricter.filter(|required| required.quorum > rule_quorum.quorum).unwrap_or(rule_quorum);
+    let quorum = expected.quorum.map_or(required.quorum, |raised| raised.max(required.quorum));
+    // The environment of the caller is only reported if it determines the quorum.
+    let caller_environment = expected.environment.as_ref();
+    let caller_environment =
+        caller_environment.filter(|_| quorum > required.quorum || expected.purpose.is_check());
+    RequiredQuorum { quorum, environment: caller_environment.or(required.environment.as_ref()).cloned() }
+}
+
+/// How each builder counts for each platform.
+fn build_platform_rows(
+    policy: &Policy,
+    collected: &CollectedVotes<'_>,
+    need: usize,
+    platforms: &PlatformRules<'_>,
+    judged: Option<(&VoteGroup, &JudgedGroup<'_>)>,
+    selector: &ReleaseSelector<'_>,
+) -> Vec<PlatformRow> {
+    let images = collected.images;
+    let no_tallies = BTreeMap::new();
+    let tallies = judged.map_or(&no_tallies, |(_, judged)| &judged.tallies);
+    let sequence = judged.map(|(group, _)| group.sequence);
+    let mut rows = Vec::new();
+    for (platform, system) in platforms.platforms_to_report(images, tallies, sequence) {
+        let image = images.get(&platform);
+        let tally = tallies.get(&platform);
+        let row = RowInput { image, system, reported_group: judged.map(|(group, _)| group), tally };
+        let cells = policy
+            .builders()
+            .iter()
+            .map(|builder| {
+                let must_still_vote = judged.zip(system).is_some_and(|((group, judged), system)| {
+                    collected.must_still_vote(builder, system, group, judged)
+                });
+                collected.build_verdict_cell(builder, row, must_still_vote, &|commit| {
+                    selector.expects_commit(commit)
+                })
+            })
+            .collect();
+        rows.push(PlatformRow {
+            platform,
+            system,
+            digest: image.map(|image| image.digest),
+            have: tally.map_or(0, |tally| tally.agreeing_operators),
+            need,
+            cells,
+        });
+    }
+    rows
+}
+
+/// Judges the votes for each commit by themselves.
+fn judge_commits<'a>(
+    collected: &'a CollectedVotes<'_>,
+    images: &BTreeMap<Platform, PlatformImage>,
+    platforms: &PlatformRules<'_>,
+    required_operators: usize,
+    expected: &ReleaseExpectations,
+) -> JudgedCommits<'a> {
+    let mut groups: BTreeMap<VoteGroup, Vec<&Vote<'_>>> = BTreeMap::new();
+    for vote in &collected.votes {
+        groups.entry(vote.group()).or_default().push(vote);
+    }
+    let mut provenances: BTreeMap<&CommitHash, Vec<&ProvenanceVote<'_>>> = BTreeMap::new();
+    for provenance in &collected.provenances {
+        provenances.entry(&provenance.statement.commit).or_default().push(provenance);
+    }
+    let mut commits = JudgedCommits::new();
+    for (group, votes) in groups {
+        let provenances = provenances.get(&group.commit).into_iter().flatten().copied();
+        let provenances: Vec<&ProvenanceVote<'_>> =
+            provenances.filter(|provenance| provenance.statement.matches_group(&group)).collect();
+        let is_requested = |platform: &Platform| expected.includes_platform(platform);
+        let mut votes =
+            judge_group(&votes, &provenances, images, required_operators, collected.rule, &is_requested);
+        let has_all_builders = collected.have_all_builders_voted(&group, &votes, expected);
+        let has_all_platforms = platforms.missing_for_sequence(group.sequence).next().is_none();
+        votes.outcome = match votes.outcome {
+            GroupOutcome::Met if !has_all_builders => GroupOutcome::Short,
+            // Only a quorum proves the sequence. A single builder could state any.
+            GroupOutcome::Met if !has_all_platforms => GroupOutcome::PlatformMissing,
+            rank => rank,
+        };
+        commits.insert(group, votes);
+    }
+    commits
+}
+
+/// The highest version of each release that the request does not mean.
+fn list_other_versions(
+    rule: &ImageRule,
+    releases: &[Release],
+    selected: &Release,
+    also_named: &[Release],
+) -> Vec<OtherVersion> {
+    let mut others = Vec::new();
+    for release in releases {
+        let Some(version) = release.version() else { continue };
+        if also_named.iter().chain([selected]).any(|own| own.version_names.contains(version)) {
+            continue;
+        }
+
+        if matches!(release.outcome, GroupOutcome::Met | GroupOutcome::Short) {
+            others.push(OtherVersion {
+                version: version.clone(),
+                commit: release.group.commit.clone(),
+                is_approved: release.is_approved(),
+                tags: derive_version_tags(rule, release.group.target.as_deref(), version),
+            });
+        }
+    }
+    others
+}
+
+/// The dissents and conflicting votes about the releases that the verdict does not report.
+fn list_other_dissents(
+    commits: &JudgedCommits<'_>,
+    releases: &[Release],
+    reported: Option<&VoteGroup>,
+) -> Vec<OtherDissent> {
+    let mut dissents = Vec::new();
+    for (release, votes) in releases.iter().zip(commits.values()) {
+        if Some(&release.group) == reported {
+            continue;
+        }
+
+        for (platform, tally) in &votes.tallies {
+            for (builder, result) in
+                tally.results.iter().filter(|(_, result)| result.is_dissent_or_conflict())
+            {
+                dissents.push(OtherDissent {
+                    version: release.version().cloned(),
+                    commit: release.group.commit.clone(),
+                    platform: platform.clone(),
+                    builder: (*builder).to_owned(),
+                    reason: result.reason.unwrap_or(Reason::SignedDissent),
+                    statements: tally
+                        .statements
+                        .get(builder)
+                        .into_iter()
+                        .flat_map(BTreeMap::keys)
+                        .copied()
+                        .collect(),
+                });
+            }
+        }
+    }
+    dissents
+}
+
+/// The digests of an image, and all its commits. A withdrawn commit needs no quorum to withdraw the image.
+fn identify_release<'a>(
+    index: Digest,
+    images: &BTreeMap<Platform, PlatformImage>,
+    collected: &'a CollectedVotes<'_>,
+) -> ReleaseIdentity<'a> {
+    let images = images.iter().map(|(platform, image)| ImageDigests {
+        platform: platform.to_string(),
+        manifest: image.digest,
+        config: image.config_digest,
+    });
+    ReleaseIdentity {
+        index,
+        images: images.collect(),
+        commits: Vec::from_iter(collected.list_voted_commits()),
+    }
+}
+
+fn new_verdict(
+    policy: &Policy,
+    candidate: &Candidate,
+    outcome: VerdictOutcome,
+    refusals: Vec<Refusal>,
+) -> Verdict {
+    Verdict {
+        repository: candidate.repository().clone(),
+        digest: candidate.digest(),
+        policy: policy.digest(),
+        outcome,
+        refusals: refusals.into_iter().map(Refusal::with_truncated_detail).collect(),
+        group: None,
+        git_ref: None,
+        environment: None,
+        distinct_by: IndependenceDomains::default(),
+        waived: Vec::new(),
+        platforms: Vec::new(),
+        ignored: Vec::new(),
+        version: None,
+        other_dissents: Vec::new(),
+    }
+}

@@ -1,0 +1,148 @@
+//! Which commits an index can belong to, if several commits have its images.
+//!
+//! The signs are the version tags in the registry, and the time in the index. Neither is signed, so they only choose
+//! among commits, and never approve one.
+
+use std::collections::BTreeSet;
+
+use quorate_types::oci::Tag;
+
+use super::candidate::Candidate;
+use crate::attestation::{Attestation, Statement};
+use crate::policy::model::tag::TagPattern;
+use crate::policy::model::version::ReleaseVersion;
+use crate::policy::model::{ImageRule, Policy};
+use crate::policy::question::ImageEvidence;
+
+/// The signs for one index.
+#[derive(Clone, Copy)]
+pub(crate) struct IndexOwnership<'a> {
+    rule: &'a ImageRule,
+    candidate: &'a Candidate,
+    /// The time in the index, if it is the sequence of one of the commits.
+    owner_sequence: Option<u64>,
+}
+
+/// The index that the tag of a version names.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum VersionTagTarget {
+    OtherIndex,
+    Nothing,
+    ThisIndex,
+}
+
+impl<'a> IndexOwnership<'a> {
+    /// `sequences` has the sequence of each commit with a vote or dissent.
+    pub(crate) fn new(
+        rule: &'a ImageRule,
+        candidate: &'a Candidate,
+        mut sequences: impl Iterator<Item = u64>,
+    ) -> Self {
+        let time = candidate.commit_time();
+        Self { rule, candidate, owner_sequence: sequences.find(|sequence| Some(*sequence) == time) }
+    }
+
+    pub(super) fn has_time_of(&self, sequence: u64) -> bool {
+        self.owner_sequence == Some(sequence)
+    }
+
+    /// Whether the index can belong to a commit. Its version tags decide, or else the time in the index.
+    pub(crate) fn can_belong_to(
+        &self,
+        sequence: u64,
+        target: Option<&str>,
+        versions: &[ReleaseVersion],
+    ) -> bool {
+        // A version tag overrules the time, so the time alone excludes no commit.
+        if self.candidate.version_tags().is_none() {
+            return true;
+        }
+
+        match versions.iter().map(|version| self.find_tag_target(target, version)).max() {
+            Some(VersionTagTarget::ThisIndex) => true,
+            Some(VersionTagTarget::OtherIndex) => false,
+            Some(VersionTagTarget::Nothing) | None => {
+                self.owner_sequence.is_none_or(|owner| owner == sequence)
+            }
+        }
+    }
+
+    pub(super) fn find_tag_target(&self, target: Option<&str>, version: &ReleaseVersion) -> VersionTagTarget {
+        let tags = derive_version_tags(self.rule, target, version);
+        let digests: Vec<_> =
+            tags.iter().filter_map(|tag| self.candidate.version_tags()?.get(tag)).flatten().collect();
+
+        if digests.is_empty() {
+            VersionTagTarget::Nothing
+        } else if digests.contains(&&self.candidate.digest()) {
+            VersionTagTarget::ThisIndex
+        } else {
+            VersionTagTarget::OtherIndex
+        }
+    }
+}
+
+/// The tags that [`Candidate::set_version_tags`] needs. If the votes leave no choice, no tag must be read.
+pub fn list_version_tags_to_read(
+    policy: &Policy,
+    candidate: &Candidate,
+    evidence: &ImageEvidence,
+) -> BTreeSet<Tag> {
+    let mut commits = BTreeSet::new();
+    let mut versions = BTreeSet::new();
+    let mut tags = BTreeSet::new();
+
+    for Statement { build, .. } in list_builder_statements(policy, candidate, evidence) {
+        commits.insert(&build.commit);
+        for rule in policy.rules_for_repository(candidate.repository()) {
+            if let Some(version) =
+                build.git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref))
+            {
+                tags.extend(derive_version_tags(rule, build.target.as_deref(), &version));
+                versions.insert(version);
+            }
+        }
+    }
+
+    if commits.len() > 1 || versions.len() > 1 { tags } else { BTreeSet::new() }
+}
+
+/// The votes and dissents that builders of the policy signed about the images of an index, whether they count or not.
+pub(crate) fn list_builder_statements<'a>(
+    policy: &Policy,
+    candidate: &Candidate,
+    evidence: &'a ImageEvidence,
+) -> Vec<&'a Statement> {
+    let images: BTreeSet<_> = candidate.manifest_descriptors().iter().map(|image| image.digest).collect();
+    let signed = evidence
+        .attestations
+        .iter()
+        .filter(|attestation| policy.find_builder(attestation.signer()).is_some());
+    signed
+        .map(Attestation::statement)
+        .filter(|statement| images.contains(&statement.manifest_digest()))
+        .collect()
+}
+
+/// The tags that have a whole version in their names.
+pub(super) fn derive_version_tags(
+    rule: &ImageRule,
+    target: Option<&str>,
+    version: &ReleaseVersion,
+) -> Vec<Tag> {
+    let mut tags = Vec::new();
+    for tag_rule in rule.tag_rules().iter().filter(|tag_rule| tag_rule.feed.accepts_target(target)) {
+        let names = match &tag_rule.tags {
+            TagPattern::Named(template) => Vec::from_iter(template.format_tag(version)),
+            TagPattern::Version | TagPattern::Glob(_) => vec![version.to_string(), format!("v{version}")],
+        };
+
+        for tag in names.iter().filter_map(|name| name.parse::<Tag>().ok()) {
+            let is_governed = tag_rule.is_template() || tag_rule.matches(&tag);
+            if is_governed && tag_rule.parse_version_in_tag(&tag).is_some() {
+                tags.push(tag);
+            }
+        }
+    }
+    tags
+}

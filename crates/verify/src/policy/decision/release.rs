@@ -1,0 +1,243 @@
+//! A release: one commit of an image, with its versions and its sequence.
+//!
+//! Reproducible builds often give one image for several commits. Each of these commits is a release of its own.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_types::oci::Tag;
+use quorate_types::reason::Reason;
+
+use super::candidate::Refusal;
+use super::tally::GroupOutcome;
+use super::vote::VoteGroup;
+use crate::policy::model::tag::{ReleaseOrder, TagKind, TagMismatch, TagRule, find_tag_rule};
+use crate::policy::model::version::{ReleaseVersion, fits_version_tag};
+
+/// One commit of an image, as its votes describe it.
+#[derive(Debug, Clone)]
+pub(crate) struct Release {
+    pub group: VoteGroup,
+    pub outcome: GroupOutcome,
+    /// How close an unapproved release is to its quorum: the agreeing operators of all platforms.
+    pub agreeing_operators: usize,
+    /// Whether the quorum states the sequence. Provenances state none.
+    pub is_sequence_confirmed: bool,
+    /// The versions by which a request can name the release. One vote or dissent is enough to state one.
+    pub version_names: Vec<ReleaseVersion>,
+    /// The facts that the quorum states. Only they give the release a tag.
+    pub confirmed: ReleaseFacts,
+    /// The facts that at least one builder states. They show whether more votes would give the release a tag.
+    pub stated: ReleaseFacts,
+}
+
+/// The facts about a release that decide which tags accept it.
+#[derive(Debug, Clone)]
+pub(crate) struct ReleaseFacts {
+    /// The versions in the git tags of the commit, in ascending order.
+    pub versions: Vec<ReleaseVersion>,
+    pub sequence: u64,
+    /// Each tag rule can have its own quorum, and so has its own facts.
+    pub by_rule: Vec<TagRuleFacts>,
+}
+
+/// The facts about a release for one tag rule.
+#[derive(Debug, Clone)]
+pub(crate) struct TagRuleFacts {
+    pub rule: Arc<TagRule>,
+    /// Whether the release has the quorum of the rule's environment.
+    pub has_quorum: bool,
+    /// Whether the rule accepts builds of the commit's target and git ref.
+    pub passes_build_filter: bool,
+    pub is_sequence_confirmed: bool,
+    pub versions: Vec<ReleaseVersion>,
+    pub maturity: Maturity,
+    /// The versions that a version tag may name if the policy has no tag rules. `None` allows any version.
+    pub nameable_versions: Option<Vec<ReleaseVersion>>,
+}
+
+/// Whether a commit is a pre-release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Maturity {
+    /// The commit has a final version, or no version.
+    Regular,
+    Prerelease,
+    /// A pre-release that also has a quorum as the build of a branch. It keeps the tags that it got as such a build.
+    PrereleaseOfBranchBuild,
+}
+
+/// The position of a release among the releases that one tag accepts.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ReleasePosition<'a> {
+    /// The highest version of the release that the tag accepts.
+    pub version: Option<&'a ReleaseVersion>,
+    pub sequence: u64,
+    pub is_sequence_confirmed: bool,
+    pub tag_kind: TagKind,
+}
+
+/// Sorts the releases of one image. Earlier fields take precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ReleaseSortKey<'a> {
+    pub version: Option<&'a ReleaseVersion>,
+    pub is_sequence_confirmed: bool,
+    pub sequence: u64,
+}
+
+impl Release {
+    pub(super) fn is_approved(&self) -> bool {
+        self.outcome == GroupOutcome::Met
+    }
+
+    /// The version that reports show. An approved release only has the versions that its quorum states.
+    pub(super) fn version(&self) -> Option<&ReleaseVersion> {
+        if self.is_approved() { self.confirmed.versions.last() } else { self.stated.versions.last() }
+    }
+
+    /// The release in a message: its version, then its commit.
+    pub(super) fn describe(&self) -> String {
+        let commit = self.group.commit.as_str();
+        match self.version() {
+            Some(version) => format!("{version} (commit {commit:.8})"),
+            None => format!("commit {commit:.8}"),
+        }
+    }
+}
+
+impl ReleaseFacts {
+    /// The position at which the release would take `tag`.
+    pub(crate) fn position_for_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
+        let facts = self.facts_for_tag(tag).ok_or(TagMismatch::NoRule)?;
+        let version = facts.rule.accepted_version(tag, facts.passes_build_filter, &facts.versions)?;
+
+        if !facts.has_version_of_tag(tag) {
+            return Err(TagMismatch::Version);
+        }
+        if facts.maturity != Maturity::Regular && !facts.rule.accepts_prereleases() {
+            return Err(TagMismatch::Prerelease);
+        }
+        Ok(facts.position(version, self.sequence))
+    }
+
+    /// The position of the release if `tag` names it already.
+    pub(crate) fn position_under_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
+        let facts = self.facts_for_tag(tag).ok_or(TagMismatch::NoRule)?;
+        let keeps_tag = facts.maturity == Maturity::PrereleaseOfBranchBuild && !facts.rule.is_template();
+
+        match self.position_for_tag(tag) {
+            Err(TagMismatch::Prerelease) if keeps_tag => Ok(facts.position(None, self.sequence)),
+            position => position,
+        }
+    }
+
+    /// Whether the release has the version or line in the name of `tag`, if the rule of the tag compares versions.
+    pub(super) fn has_version_of_tag(&self, tag: &Tag) -> bool {
+        self.facts_for_tag(tag).is_none_or(|facts| facts.has_version_of_tag(tag))
+    }
+
+    /// The facts for the rule that applies to `tag`.
+    pub(super) fn facts_for_tag(&self, tag: &Tag) -> Option<&TagRuleFacts> {
+        find_tag_rule(&self.by_rule, |facts| &facts.rule, tag)
+    }
+
+    /// The tag names that the rules derive: fixed names, and names for each version. A pre-release gets no name if its
+    /// commit has a higher version.
+    pub(super) fn derived_tags(&self) -> BTreeSet<Tag> {
+        let mut tags = BTreeSet::new();
+        for TagRuleFacts { rule, versions, .. } in &self.by_rule {
+            tags.extend(rule.derive_tag(None));
+
+            let highest = rule.highest_version(versions);
+            for version in versions {
+                if rule.accepts_version(version) && (!version.is_prerelease() || Some(version) == highest) {
+                    tags.extend(rule.derive_tag(Some(version)));
+                }
+            }
+        }
+        tags
+    }
+
+    /// The derived tags that accept the release, and whose quorum it has.
+    pub(super) fn obtainable_tags(&self) -> BTreeSet<Tag> {
+        let mut tags = self.derived_tags();
+        tags.retain(|tag| self.position_for_tag(tag).is_ok());
+        tags.retain(|tag| self.facts_for_tag(tag).is_some_and(|facts| facts.has_quorum));
+        tags
+    }
+
+    /// Removes the other versions, so that they give the release no tag and no position.
+    pub(super) fn retain_versions(&mut self, is_kept: impl Fn(&ReleaseVersion) -> bool) {
+        self.versions.retain(&is_kept);
+        for facts in &mut self.by_rule {
+            facts.versions.retain(&is_kept);
+        }
+    }
+
+    /// The refusal for a tag that does not accept the release. `None` if the policy has no rule for the tag.
+    pub(crate) fn explain_mismatch(&self, tag: &Tag, mismatch: TagMismatch) -> Option<Refusal> {
+        let facts = self.facts_for_tag(tag)?;
+        let versions = facts.nameable_versions.as_ref().unwrap_or(&facts.versions);
+        let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
+        let stated = if versions.is_empty() { "no version".to_owned() } else { versions.join(", ") };
+
+        let (reason, detail) = match mismatch {
+            TagMismatch::NoRule => return None,
+            TagMismatch::BuildFilter => (
+                Reason::TagFeed,
+                format!("`{tag}` only takes releases of {}, and too few votes state that", facts.rule.feed),
+            ),
+            TagMismatch::Version => (
+                Reason::TagVersion,
+                format!("`{tag}` needs a release of the version in its name, and the votes state {stated}"),
+            ),
+            TagMismatch::Prerelease => {
+                (Reason::TagPrerelease, format!("`{tag}` does not accept pre-releases"))
+            }
+        };
+        Some(Refusal { reason, detail })
+    }
+}
+
+impl TagRuleFacts {
+    fn has_version_of_tag(&self, tag: &Tag) -> bool {
+        match &self.nameable_versions {
+            Some(versions) => fits_version_tag(tag, versions),
+            None => self.rule.accepted_version(tag, true, &self.versions) != Err(TagMismatch::Version),
+        }
+    }
+
+    fn position<'a>(&self, version: Option<&'a ReleaseVersion>, sequence: u64) -> ReleasePosition<'a> {
+        ReleasePosition {
+            version,
+            sequence,
+            is_sequence_confirmed: self.is_sequence_confirmed,
+            tag_kind: self.rule.kind,
+        }
+    }
+}
+
+impl<'a> ReleasePosition<'a> {
+    /// The key by which releases are sorted for the tag.
+    pub(super) fn release_order(&self) -> ReleaseOrder {
+        (self.ordering_version().cloned(), self.sequence)
+    }
+
+    /// Whether the position can be compared with others, by version or by sequence.
+    pub(crate) fn is_comparable(&self) -> bool {
+        self.is_sequence_confirmed || self.version.is_some()
+    }
+
+    /// The key by which the releases of one image are sorted for the tag.
+    pub(super) fn sort_key(&self) -> ReleaseSortKey<'a> {
+        ReleaseSortKey {
+            version: self.ordering_version(),
+            is_sequence_confirmed: self.is_sequence_confirmed,
+            sequence: self.sequence,
+        }
+    }
+
+    /// The version, if the tag follows versions.
+    fn ordering_version(&self) -> Option<&'a ReleaseVersion> {
+        if self.tag_kind == TagKind::Newest { self.version } else { None }
+    }
+}

@@ -1,0 +1,73 @@
+//! The ways in which a request names a release: `--expect-commit`, a candidate tag, and a version in a tag.
+
+use quorate_types::oci::Tag;
+
+use super::release::Release;
+use crate::policy::model::ImageRule;
+use crate::policy::model::tag::is_commit_hash;
+use crate::policy::model::version::{ReleaseVersion, list_versions_in_tag};
+
+/// The fewest hex digits in a tag that are compared with the commits of the votes.
+const MIN_HASH_DIGITS: usize = 4;
+/// The same limit for a word without a letter, which may be a year or a build number.
+const MIN_DECIMAL_HASH_DIGITS: usize = 7;
+
+/// A part of a request that names a release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReleaseName<'a> {
+    /// A commit, or its first digits.
+    Commit(&'a str),
+    /// A whole version that a vote or dissent states.
+    Version(&'a ReleaseVersion),
+}
+
+impl<'a> ReleaseName<'a> {
+    /// The version that a tag such as `1.4.2` or `v1.4.2-alpine` names. A line such as `1.4` names none.
+    pub(super) fn in_release_tag(tag: &Tag, rule: &ImageRule, releases: &'a [Release]) -> Option<Self> {
+        let readings = match rule.find_tag_rule(tag) {
+            Some(tag_rule) if tag_rule.is_template() => Vec::from_iter(tag_rule.parse_version_in_tag(tag)),
+            _ => list_versions_in_tag(tag),
+        };
+        readings.iter().find_map(|version| Self::of_stated_version(version, releases))
+    }
+
+    /// The release that the tag of a promoted image names, as in `1.4.2`, `git-5f1c2d9` or `git-v1.4.3`.
+    pub(super) fn in_source_tag(tag: &'a Tag, rule: &ImageRule, releases: &'a [Release]) -> Option<Self> {
+        let after_git = tag.as_str().strip_prefix("git-");
+
+        for word in tag.as_str().split(['-', '_', '.']) {
+            let may_be_number = after_git != Some(word) && word.bytes().all(|byte| byte.is_ascii_digit());
+            let min_digits = if may_be_number { MIN_DECIMAL_HASH_DIGITS } else { MIN_HASH_DIGITS };
+            if word.len() >= min_digits && Self::Commit(word).matches_any(releases) {
+                return Some(Self::Commit(word));
+            }
+        }
+
+        Self::in_release_tag(tag, rule, releases)
+            .or_else(|| Self::of_stated_version(&ReleaseVersion::find_in_name(tag.as_str())?.1, releases))
+            .or_else(|| after_git.filter(|digits| is_commit_hash(digits)).map(Self::Commit))
+    }
+
+    fn of_stated_version(version: &ReleaseVersion, releases: &'a [Release]) -> Option<Self> {
+        let mut stated = releases.iter().flat_map(|release| &release.version_names);
+        stated.find(|stated| version.is_whole_name_of(stated)).map(Self::Version)
+    }
+
+    pub(super) fn matches(self, release: &Release) -> bool {
+        match self {
+            Self::Commit(digits) => release.group.commit.as_str().starts_with(digits),
+            Self::Version(version) => release.version_names.contains(version),
+        }
+    }
+
+    pub(super) fn matches_any(self, releases: &[Release]) -> bool {
+        releases.iter().any(|release| self.matches(release))
+    }
+
+    pub(super) fn version(self) -> Option<&'a ReleaseVersion> {
+        match self {
+            Self::Commit(_) => None,
+            Self::Version(version) => Some(version),
+        }
+    }
+}

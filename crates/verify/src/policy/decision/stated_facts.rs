@@ -1,0 +1,311 @@
+//! From the votes for each commit to its release: finds the facts, such as versions, that enough votes state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
+use std::sync::Arc;
+
+use quorate_types::oci::Platform;
+
+use super::candidate::PlatformImage;
+use super::distinct_builders::count_distinct_builders;
+use super::release::{Maturity, Release, ReleaseFacts, TagRuleFacts};
+use super::tally::{CountedVote, GroupOutcome, JudgedGroup, PlatformTally};
+use super::vote::VoteGroup;
+use crate::policy::model::ImageRule;
+use crate::policy::model::tag::{TagPattern, TagRule};
+use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
+use crate::policy::question::ReleaseExpectations;
+
+/// Git refs, sorted by their versions. Refs without a version come first.
+pub(super) type VersionedGitRefs<'a> = BTreeSet<(Option<ReleaseVersion>, &'a str)>;
+
+/// The votes for each commit, after they were counted. The commits are sorted by sequence.
+pub(super) type JudgedCommits<'a> = BTreeMap<VoteGroup, JudgedGroup<'a>>;
+
+/// One of the two ways to read a version from a git ref.
+type VersionParser = fn(&GitTagTemplate, &str) -> Option<ReleaseVersion>;
+
+/// The quorums by which the votes for the images are read.
+#[derive(Clone, Copy)]
+pub(super) struct ReleaseFinder<'a> {
+    rule: &'a ImageRule,
+    /// The images that need the quorum.
+    images: &'a BTreeMap<Platform, PlatformImage>,
+    /// The quorum that the policy requires, whatever the caller adds.
+    policy_quorum: usize,
+    /// The quorum of the release.
+    pub release_quorum: usize,
+    /// The quorum that the caller requires, if it is higher.
+    raised_quorum: Option<NonZeroU32>,
+    /// Replaces `raised_quorum` for the git refs that a tag rule requires.
+    raised_quorum_for_refs: Option<NonZeroU32>,
+}
+
+/// Which votes decide the versions that a version tag may name, if the policy has no tag rules.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum VersionEvidence {
+    /// No commit with a quorum has a vote that states a version.
+    None,
+    /// Only fewer votes than the quorum state a version.
+    SomeVotes,
+    Quorum,
+}
+
+/// Votes for one commit, by platform.
+pub(super) struct VoteSet<'a> {
+    rule: &'a ImageRule,
+    by_platform: Vec<&'a [CountedVote<'a>]>,
+}
+
+impl<'a> ReleaseFinder<'a> {
+    pub(super) fn new(
+        rule: &'a ImageRule,
+        images: &'a BTreeMap<Platform, PlatformImage>,
+        expected: &ReleaseExpectations,
+        release_quorum: NonZeroU32,
+    ) -> Self {
+        // `--environment` may name the environment that the policy requires anyway.
+        let raised_quorum =
+            expected.quorum.filter(|raised| !expected.purpose.is_check() || *raised > rule.run.quorum);
+        Self {
+            rule,
+            images,
+            policy_quorum: rule.required_quorum(&expected.purpose).quorum.get() as usize,
+            release_quorum: release_quorum.get() as usize,
+            raised_quorum,
+            // For an existing tag, the quorum that applied when it was moved is enough.
+            raised_quorum_for_refs: if expected.tag.is_some() { None } else { raised_quorum },
+        }
+    }
+
+    /// The release of each commit.
+    pub(super) fn list_releases(&self, commits: &JudgedCommits<'_>) -> Vec<Release> {
+        let mut rules = Vec::new();
+        for rule in self.rule.tag_rules() {
+            let evidence = commits.values().map(|votes| self.version_evidence(rule, votes)).max();
+            rules.push((Arc::new(rule.clone()), evidence.unwrap_or(VersionEvidence::None)));
+        }
+
+        commits.iter().map(|(group, votes)| self.build_release(group, votes, &rules)).collect()
+    }
+
+    fn build_release(
+        &self,
+        group: &VoteGroup,
+        votes: &JudgedGroup<'_>,
+        rules: &[(Arc<TagRule>, VersionEvidence)],
+    ) -> Release {
+        let counted = self.counted_votes(votes);
+        let confirmed = ReleaseFacts {
+            versions: counted.confirmed_versions(self.release_quorum, GitTagTemplate::parse_version),
+            sequence: group.sequence,
+            by_rule: rules
+                .iter()
+                .map(|(rule, evidence)| self.confirmed_facts(rule, group, votes, *evidence))
+                .collect(),
+        };
+
+        // An expired vote does not make an approved release wait for another version.
+        let all_refs = votes.stated_refs();
+        let refs = if votes.outcome == GroupOutcome::Met { counted.git_refs() } else { all_refs.clone() };
+        let stated = ReleaseFacts {
+            versions: parse_versions(self.rule, &refs, GitTagTemplate::parse_version),
+            sequence: group.sequence,
+            by_rule: rules.iter().map(|(rule, _)| self.stated_facts(rule, group, &refs)).collect(),
+        };
+
+        Release {
+            group: group.clone(),
+            outcome: votes.outcome,
+            agreeing_operators: votes.agreeing_operators_if_short(),
+            is_sequence_confirmed: counted.has_quorum(self.release_quorum, |vote| vote.states_sequence),
+            version_names: parse_versions(self.rule, &all_refs, GitTagTemplate::parse_version_name),
+            confirmed,
+            stated,
+        }
+    }
+
+    /// The facts that the quorum of a tag rule states.
+    fn confirmed_facts(
+        &self,
+        rule: &Arc<TagRule>,
+        group: &VoteGroup,
+        votes: &JudgedGroup<'_>,
+        evidence: VersionEvidence,
+    ) -> TagRuleFacts {
+        let counted = self.counted_votes(votes);
+        let quorum = self.quorum_for_tag_rule(rule, self.raised_quorum);
+
+        let quorum_for_refs = self.quorum_for_tag_rule(rule, self.raised_quorum_for_refs);
+        let has_accepted_ref =
+            counted.has_quorum(quorum_for_refs, |vote| rule.feed.accepts_ref(vote.git_ref));
+
+        let parse_name = GitTagTemplate::parse_version_name;
+        let nameable_versions = match evidence {
+            VersionEvidence::None => None,
+            VersionEvidence::SomeVotes => Some(counted.stated_versions(parse_name)),
+            VersionEvidence::Quorum => {
+                Some(counted.confirmed_versions(self.quorum_for_tag_rule(rule, None), parse_name))
+            }
+        };
+
+        TagRuleFacts {
+            rule: rule.clone(),
+            has_quorum: counted.has_quorum(rule.bar.quorum.get() as usize, |_| true),
+            passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
+            is_sequence_confirmed: counted.has_quorum(quorum, |vote| vote.states_sequence),
+            versions: counted.confirmed_versions(quorum, GitTagTemplate::parse_version),
+            maturity: self.find_maturity(rule, votes),
+            nameable_versions,
+        }
+    }
+
+    /// The facts as they would be if each of these git refs had the quorum.
+    fn stated_facts(&self, rule: &Arc<TagRule>, group: &VoteGroup, refs: &BTreeSet<&str>) -> TagRuleFacts {
+        let has_accepted_ref =
+            rule.feed.accepts_any_ref() || refs.iter().any(|git_ref| rule.feed.accepts_ref(Some(git_ref)));
+
+        TagRuleFacts {
+            rule: rule.clone(),
+            has_quorum: true,
+            passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
+            is_sequence_confirmed: true,
+            versions: parse_versions(self.rule, refs, GitTagTemplate::parse_version),
+            maturity: Maturity::Regular,
+            nameable_versions: (rule.tags == TagPattern::Version)
+                .then(|| parse_versions(self.rule, refs, GitTagTemplate::parse_version_name)),
+        }
+    }
+
+    /// How well the votes for a commit state a version, for the default rule of version tags.
+    fn version_evidence(&self, rule: &TagRule, votes: &JudgedGroup<'_>) -> VersionEvidence {
+        let (votes, quorum) = self.votes_that_restrict_tags(rule, votes);
+
+        if rule.tags != TagPattern::Version
+            || !votes.has_quorum(quorum, |_| true)
+            || votes.stated_versions(GitTagTemplate::parse_version_name).is_empty()
+        {
+            VersionEvidence::None
+        } else if votes.confirmed_versions(quorum, GitTagTemplate::parse_version_name).is_empty() {
+            VersionEvidence::SomeVotes
+        } else {
+            VersionEvidence::Quorum
+        }
+    }
+
+    fn find_maturity(&self, rule: &TagRule, votes: &JudgedGroup<'_>) -> Maturity {
+        let (votes, quorum) = self.votes_that_restrict_tags(rule, votes);
+
+        let versions = votes.confirmed_versions(quorum, GitTagTemplate::parse_version);
+        if versions.is_empty() || versions.iter().any(|version| !version.is_prerelease()) {
+            return Maturity::Regular;
+        }
+
+        let is_branch_build = votes.has_quorum(quorum, |vote| {
+            let version = vote.git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref));
+            version.is_none() && rule.feed.accepts_ref(vote.git_ref)
+        });
+        if is_branch_build { Maturity::PrereleaseOfBranchBuild } else { Maturity::Prerelease }
+    }
+
+    /// The votes and the quorum for facts that forbid a tag. They ignore dissents, age and options, so that a stricter
+    /// input never hides such a fact.
+    fn votes_that_restrict_tags(&self, rule: &TagRule, votes: &'a JudgedGroup<'a>) -> (VoteSet<'a>, usize) {
+        let quorum = self.policy_quorum.min(rule.bar.quorum.get() as usize);
+        (self.select_votes(votes, |tally| &tally.cast_votes), quorum)
+    }
+
+    /// The quorum of a tag rule, which may be lower than the quorum of other tags of the release.
+    fn quorum_for_tag_rule(&self, rule: &TagRule, raised: Option<NonZeroU32>) -> usize {
+        let quorum = raised.map_or(rule.bar.quorum, |raised| raised.max(rule.bar.quorum));
+        self.release_quorum.min(quorum.get() as usize)
+    }
+
+    pub(super) fn counted_votes(&self, votes: &'a JudgedGroup<'a>) -> VoteSet<'a> {
+        self.select_votes(votes, |tally| &tally.counted_votes)
+    }
+
+    fn select_votes(
+        &self,
+        votes: &'a JudgedGroup<'a>,
+        select: fn(&'a PlatformTally<'a>) -> &'a [CountedVote<'a>],
+    ) -> VoteSet<'a> {
+        let tallies = self.images.keys().map(|platform| votes.tallies.get(platform));
+        VoteSet {
+            rule: self.rule,
+            by_platform: tallies.map(|tally| tally.map(select).unwrap_or_default()).collect(),
+        }
+    }
+}
+
+impl<'a> VoteSet<'a> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &'a CountedVote<'a>> {
+        self.by_platform.iter().copied().flatten()
+    }
+
+    /// Whether `quorum` operators state a fact, for every platform.
+    fn has_quorum(&self, quorum: usize, states_fact: impl Fn(&CountedVote<'_>) -> bool) -> bool {
+        self.by_platform.iter().all(|votes| {
+            let builders = votes.iter().filter(|vote| states_fact(vote)).map(|vote| vote.builder);
+            count_distinct_builders(builders, &self.rule.distinct_by) >= quorum
+        })
+    }
+
+    fn git_refs(&self) -> BTreeSet<&'a str> {
+        self.iter().filter_map(|vote| vote.git_ref).collect()
+    }
+
+    /// The versions that at least one vote states, in ascending order.
+    fn stated_versions(&self, parse: VersionParser) -> Vec<ReleaseVersion> {
+        parse_versions(self.rule, &self.git_refs(), parse)
+    }
+
+    /// The versions that `quorum` operators state, in ascending order.
+    fn confirmed_versions(&self, quorum: usize, parse: VersionParser) -> Vec<ReleaseVersion> {
+        let mut versions = self.stated_versions(parse);
+        versions.retain(|version| {
+            self.has_quorum(quorum, |vote| {
+                vote.git_ref.and_then(|git_ref| parse(&self.rule.git_tags, git_ref)).as_ref() == Some(version)
+            })
+        });
+        versions
+    }
+
+    /// The git refs that at least one vote states.
+    pub(super) fn stated_refs(&self) -> VersionedGitRefs<'a> {
+        self.git_refs()
+            .into_iter()
+            .map(|git_ref| (self.rule.git_tags.parse_version(git_ref), git_ref))
+            .collect()
+    }
+
+    /// The git refs that `quorum` operators state.
+    pub(super) fn confirmed_refs(&self, quorum: usize) -> VersionedGitRefs<'a> {
+        let mut refs = self.stated_refs();
+        refs.retain(|(_, git_ref)| self.has_quorum(quorum, |vote| vote.git_ref == Some(git_ref)));
+        refs
+    }
+}
+
+/// The versions in these git refs, in ascending order.
+fn parse_versions(rule: &ImageRule, refs: &BTreeSet<&str>, parse: VersionParser) -> Vec<ReleaseVersion> {
+    let versions: BTreeSet<_> = refs.iter().filter_map(|git_ref| parse(&rule.git_tags, git_ref)).collect();
+    Vec::from_iter(versions)
+}
+
+/// The git ref that represents a commit: the ref with the highest version. Pre-releases come last.
+pub(super) fn main_git_ref(refs: &VersionedGitRefs<'_>) -> Option<String> {
+    let is_final_release =
+        |version: &Option<ReleaseVersion>| version.as_ref().is_some_and(|version| !version.is_prerelease());
+    refs.iter()
+        .max_by_key(|(version, _)| (is_final_release(version), version))
+        .map(|(_, git_ref)| (*git_ref).to_owned())
+}
+
+/// A git tag that the policy reads no version from.
+pub(super) fn find_unparsed_git_tag(refs: &VersionedGitRefs<'_>) -> Option<String> {
+    let is_unparsed = |(version, git_ref): &&(Option<ReleaseVersion>, &str)| {
+        version.is_none() && git_ref.starts_with("refs/tags/")
+    };
+    refs.iter().find(is_unparsed).map(|(_, git_ref)| (*git_ref).to_owned())
+}

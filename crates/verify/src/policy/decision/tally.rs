@@ -1,0 +1,430 @@
+//! Counts the votes of one group, for each platform.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, NixSystem, Platform};
+use quorate_types::reason::Reason;
+
+use super::candidate::PlatformImage;
+use super::distinct_builders::count_distinct_builders;
+use super::verdict::VoteStatus;
+use super::vote::{PROVENANCE_NOTE, ProvenanceVote, Vote};
+use crate::attestation::summary::InputAttestation;
+use crate::attestation::{BuildContent, StatementClaim};
+use crate::policy::model::builder::Builder;
+use crate::policy::model::{AgreementLevel, ImageRule};
+
+/// How the statements of one builder count for one platform.
+pub(super) struct BuilderVoteResult {
+    pub status: VoteStatus,
+    pub reason: Option<Reason>,
+    pub detail: Option<String>,
+    pub content: Option<BuildContent>,
+    /// Whether the result comes from a full vote, not only from provenances.
+    is_full_vote: bool,
+}
+
+impl BuilderVoteResult {
+    /// Whether the builder dissents, or has conflicting votes.
+    pub(super) fn is_dissent_or_conflict(&self) -> bool {
+        matches!(self.status, VoteStatus::Dissent | VoteStatus::Equivocation)
+    }
+}
+
+/// A statement that counts towards the quorum.
+pub(super) struct CountedVote<'a> {
+    pub builder: &'a Builder,
+    /// Whether the statement states the release order. Provenances do not.
+    pub states_sequence: bool,
+    pub git_ref: Option<&'a str>,
+    pub summary_input: InputAttestation,
+}
+
+/// The result of one platform: how each builder counts, and how many operators agree.
+#[derive(Default)]
+pub(super) struct PlatformTally<'a> {
+    pub results: BTreeMap<&'a str, BuilderVoteResult>,
+    /// The SHA-256 of each statement about this platform, by builder, with the content that it states.
+    pub statements: BTreeMap<&'a str, BTreeMap<Digest, Option<BuildContent>>>,
+    /// The statements that count.
+    pub counted_votes: Vec<CountedVote<'a>>,
+    /// The votes for the image, including those that a dissent or their age keeps from counting.
+    pub cast_votes: Vec<CountedVote<'a>>,
+    /// The git refs in the signed dissents about the image.
+    dissent_refs: Vec<&'a str>,
+    /// How many distinct operators agree.
+    pub agreeing_operators: usize,
+}
+
+impl<'a> CountedVote<'a> {
+    fn from_vote(vote: &Vote<'a>) -> Self {
+        let (manifest, git_ref) = (vote.statement.manifest_digest(), vote.statement.build.git_ref.as_deref());
+        let input =
+            InputAttestation { manifest, builder: vote.builder.name.clone(), statement: vote.payload_digest };
+        Self { builder: vote.builder, states_sequence: true, git_ref, summary_input: input }
+    }
+
+    fn from_provenance(provenance: &ProvenanceVote<'a>) -> Self {
+        let (manifest, git_ref) = (provenance.statement.manifest, provenance.statement.git_ref.as_deref());
+        let input = InputAttestation {
+            manifest,
+            builder: provenance.builder.name.clone(),
+            statement: provenance.payload_digest,
+        };
+        Self { builder: provenance.builder, states_sequence: false, git_ref, summary_input: input }
+    }
+}
+
+impl<'a> PlatformTally<'a> {
+    /// Records what the builders have stated about an image, whatever the result of the count is.
+    fn record_statements(
+        &mut self,
+        votes: &[&Vote<'a>],
+        provenances: &[&ProvenanceVote<'a>],
+        image: &PlatformImage,
+    ) {
+        for vote in votes.iter().filter(|vote| vote.statement.manifest_digest() == image.digest) {
+            if vote.statement.claim != StatementClaim::Build {
+                self.dissent_refs.extend(vote.statement.build.git_ref.as_deref());
+            } else if vote.was_validly_cast() {
+                self.cast_votes.push(CountedVote::from_vote(vote));
+            }
+        }
+
+        for provenance in provenances {
+            if provenance.statement.manifest == image.digest && provenance.was_validly_cast() {
+                self.cast_votes.push(CountedVote::from_provenance(provenance));
+            }
+        }
+    }
+
+    /// Adds a statement, and keeps the most severe result of the builder.
+    fn add_result(&mut self, builder: &'a Builder, statement: Digest, result: BuilderVoteResult) {
+        self.statements.entry(&builder.name).or_default().insert(statement, result.content);
+        let kept = self.results.get(builder.name.as_str());
+        if kept.is_none_or(|kept| result_severity(kept) < result_severity(&result)) {
+            self.results.insert(&builder.name, result);
+        }
+    }
+}
+
+/// The result of one group of votes, with a tally for each platform of the index, and for each other platform
+/// that the statements name.
+pub(super) struct JudgedGroup<'a> {
+    pub outcome: GroupOutcome,
+    pub tallies: BTreeMap<Platform, PlatformTally<'a>>,
+}
+
+impl JudgedGroup<'_> {
+    /// The git refs that the votes and dissents about the images state.
+    pub(super) fn stated_refs(&self) -> BTreeSet<&str> {
+        let mut refs = BTreeSet::new();
+        for tally in self.tallies.values() {
+            refs.extend(tally.cast_votes.iter().filter_map(|vote| vote.git_ref));
+            refs.extend(&tally.dissent_refs);
+        }
+        refs
+    }
+
+    /// How many operators agree, added up over all platforms. It is 0 for a group with a quorum, so that it
+    /// does not affect the choice between such groups.
+    pub(super) fn agreeing_operators_if_short(&self) -> usize {
+        if self.outcome == GroupOutcome::Met {
+            0
+        } else {
+            self.tallies.values().map(|tally| tally.agreeing_operators).sum()
+        }
+    }
+}
+
+/// The outcome of a group. The highest one is reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum GroupOutcome {
+    Short,
+    Dissent,
+    Equivocation,
+    /// The group has a quorum, but a release of its sequence needs a platform that the index does not have.
+    PlatformMissing,
+    Met,
+}
+
+/// Judges one group of votes, for every platform that the index has or a statement names. A dissent counts
+/// for each of them, a missing vote only for a requested platform of the index.
+pub(super) fn judge_group<'a>(
+    votes: &[&'a Vote<'a>],
+    provenances: &[&'a ProvenanceVote<'a>],
+    images: &BTreeMap<Platform, PlatformImage>,
+    required_operators: usize,
+    rule: &ImageRule,
+    is_requested: &dyn Fn(&Platform) -> bool,
+) -> JudgedGroup<'a> {
+    let voted = votes.iter().map(|vote| vote.statement.build.system.platform());
+    let named = provenances.iter().filter_map(|provenance| Some(provenance.statement.system?.platform()));
+    let platforms: BTreeSet<Platform> = images.keys().cloned().chain(voted).chain(named).collect();
+    let mut tallies = BTreeMap::new();
+    let mut outcome = if images.is_empty() { GroupOutcome::Short } else { GroupOutcome::Met };
+    for platform in platforms {
+        let image = images.get(&platform);
+        let mut tally = match NixSystem::for_platform(&platform) {
+            Some(system) => tally_platform(votes, provenances, system, images, rule),
+            None => PlatformTally::default(),
+        };
+        if let Some(image) = image {
+            tally.record_statements(votes, provenances, image);
+        }
+        let has_status = |status| tally.results.values().any(|result| result.status == status);
+        let platform_outcome = if has_status(VoteStatus::Equivocation) {
+            GroupOutcome::Equivocation
+        } else if has_status(VoteStatus::Dissent) {
+            GroupOutcome::Dissent
+        } else if image.is_some() && is_requested(&platform) && tally.agreeing_operators < required_operators
+        {
+            GroupOutcome::Short
+        } else {
+            GroupOutcome::Met
+        };
+        // Any other rank takes precedence over `Met`, and the most severe one over the rest.
+        outcome = match (outcome, platform_outcome) {
+            (GroupOutcome::Met, other) | (other, GroupOutcome::Met) => other,
+            (one, other) => one.max(other),
+        };
+        tallies.insert(platform, tally);
+    }
+    JudgedGroup { outcome, tallies }
+}
+
+/// Counts the votes of a group for one system.
+fn tally_platform<'a>(
+    votes: &[&'a Vote<'a>],
+    provenances: &[&'a ProvenanceVote<'a>],
+    system: NixSystem,
+    images: &BTreeMap<Platform, PlatformImage>,
+    rule: &ImageRule,
+) -> PlatformTally<'a> {
+    let compared_content = |vote: &Vote<'_>| rule.agree.compared_part(vote.statement.build.content);
+    let image = images.get(&system.platform());
+    let is_disputing = |vote: &Vote<'_>| match vote.statement.claim {
+        // If the index does not have the platform, a dissent counts unless it is about another manifest of
+        // the index.
+        StatementClaim::Dissent { disputes } => match image {
+            Some(image) => image.digest == disputes,
+            None => images.values().all(|image| image.digest != disputes),
+        },
+        StatementClaim::Build => false,
+    };
+    let is_for_system = |vote: &Vote<'_>| vote.statement.build.system == system;
+    // A dissent about this manifest counts here, even if its builder states another system.
+    let is_foreign_dissent = |vote: &&Vote<'_>| image.is_some() && !is_for_system(vote) && is_disputing(vote);
+    let foreign_dissents: Vec<&Vote<'a>> = votes.iter().copied().filter(is_foreign_dissent).collect();
+    let system_votes: Vec<&Vote<'a>> = votes.iter().copied().filter(|vote| is_for_system(vote)).collect();
+    let manifest = image.map(|image| image.digest);
+    let provenances: Vec<&ProvenanceVote<'a>> = provenances
+        .iter()
+        .copied()
+        .filter(|provenance| provenance.is_about_system(system, manifest))
+        .collect();
+    let mut contents: BTreeMap<&str, BuilderContents> = BTreeMap::new();
+    for vote in &system_votes {
+        let part = compared_content(vote);
+        let contents = contents.entry(&vote.builder.name).or_default();
+        contents.contents.insert(part);
+        let about = manifest.unwrap_or_else(|| vote.statement.manifest_digest());
+        contents.nar_hashes.entry(about).or_default().extend(part.1);
+    }
+    for provenance in &provenances {
+        let contents = contents.entry(&provenance.builder.name).or_default();
+        let nar_hash = provenance.statement.nar_hash.filter(|_| rule.agree == AgreementLevel::Build);
+        contents.nar_hashes.entry(provenance.statement.manifest).or_default().extend(nar_hash);
+    }
+    let has_conflict =
+        |builder: &Builder| contents.get(builder.name.as_str()).is_some_and(BuilderContents::has_conflict);
+    let nar_hash_conflict = |builder: &Builder| {
+        contents.get(builder.name.as_str()).and_then(BuilderContents::describe_nar_hash_conflict)
+    };
+    let agreed = find_agreed_content(&system_votes, image, &has_conflict, &compared_content);
+    let consistent = system_votes.iter().filter(|vote| !has_conflict(vote.builder));
+    let consistent: BTreeSet<ComparedContent> = consistent.map(|vote| compared_content(vote)).collect();
+
+    let approves_other_content = system_votes.iter().any(|vote| {
+        approves_image(vote, image)
+            && !has_conflict(vote.builder)
+            && !has_config_digest(image, compared_content(vote))
+    });
+
+    let mut tally = PlatformTally::default();
+    for vote in system_votes.iter().chain(&foreign_dissents) {
+        let content = vote.statement.build.content;
+        let is_different = match agreed {
+            Some(agreed) => compared_content(vote) != agreed,
+            // Without an agreed content, different contents are a dissent. So is a content that the manifest
+            // does not have, if some builder approves the manifest with such a content.
+            None => {
+                consistent.len() > 1
+                    || (approves_other_content && !has_config_digest(image, compared_content(vote)))
+            }
+        };
+        let (status, reason, detail) = if has_conflict(vote.builder) {
+            (VoteStatus::Equivocation, Some(Reason::Equivocation), nar_hash_conflict(vote.builder))
+        } else if is_disputing(vote) {
+            (VoteStatus::Dissent, Some(Reason::SignedDissent), None)
+        } else if is_different {
+            (VoteStatus::Dissent, Some(Reason::ContentDiffers), None)
+        } else if let Some((reason, detail)) = &vote.rejection {
+            (VoteStatus::Rejected, Some(*reason), Some(detail.clone()))
+        } else if approves_image(vote, image) {
+            (VoteStatus::Counted, None, vote.note.map(str::to_owned))
+        } else {
+            (VoteStatus::Rejected, Some(Reason::OtherManifest), None)
+        };
+        let result = BuilderVoteResult { status, reason, detail, content: Some(content), is_full_vote: true };
+        tally.add_result(vote.builder, vote.payload_digest, result);
+    }
+    for provenance in &provenances {
+        let result = if has_conflict(provenance.builder) {
+            let (status, reason) = (VoteStatus::Equivocation, Some(Reason::Equivocation));
+            let detail = nar_hash_conflict(provenance.builder);
+            BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
+        } else {
+            judge_provenance(provenance, system, manifest, agreed, &consistent)
+        };
+        tally.add_result(provenance.builder, provenance.payload_digest, result);
+    }
+    let is_counted = |builder: &Builder| {
+        tally.results.get(builder.name.as_str()).is_some_and(|found| found.status == VoteStatus::Counted)
+    };
+    let full_votes = system_votes
+        .iter()
+        .filter(|vote| vote.rejection.is_none() && approves_image(vote, image) && is_counted(vote.builder));
+    let supporting_provenances = provenances.iter().filter(|provenance| {
+        agreed.is_some() && provenance.approves_manifest(system, manifest) && is_counted(provenance.builder)
+    });
+    tally.counted_votes = full_votes
+        .map(|vote| CountedVote::from_vote(vote))
+        .chain(supporting_provenances.map(|one| CountedVote::from_provenance(one)))
+        .collect();
+    tally.agreeing_operators =
+        count_distinct_builders(tally.counted_votes.iter().map(|vote| vote.builder), &rule.distinct_by);
+    tally
+}
+
+/// The part of a content that must be equal: the configuration, and the narHash if the rule compares builds.
+type ComparedContent = (Digest, Option<NarHash>);
+
+/// The contents that one builder signed for one system.
+#[derive(Default)]
+struct BuilderContents {
+    /// The contents in full votes, for any manifest.
+    contents: BTreeSet<ComparedContent>,
+    /// The narHashes in all statements, by manifest. Those of full votes are stored under the manifest of the
+    /// index, if it has one.
+    nar_hashes: BTreeMap<Digest, BTreeSet<NarHash>>,
+}
+
+impl BuilderContents {
+    /// Whether the builder signed two different results. It then counts for neither.
+    fn has_conflict(&self) -> bool {
+        self.contents.len() > 1 || self.nar_hashes.values().any(|several| several.len() > 1)
+    }
+
+    /// The conflicting narHashes, if the full votes of the builder do not already differ.
+    fn describe_nar_hash_conflict(&self) -> Option<String> {
+        let several = self.nar_hashes.values().find(|several| several.len() > 1)?;
+        let (one, other) = several.first().zip(several.last()).filter(|_| self.contents.len() < 2)?;
+        Some(format!("it signed the narHashes {one} and {other}"))
+    }
+}
+
+/// How a provenance counts for one system, given the content that full votes agree on.
+fn judge_provenance(
+    provenance: &ProvenanceVote<'_>,
+    system: NixSystem,
+    manifest: Option<Digest>,
+    agreed: Option<ComparedContent>,
+    consistent: &BTreeSet<ComparedContent>,
+) -> BuilderVoteResult {
+    // A provenance for another manifest may be about another image of the commit, with another content.
+    let is_same_manifest = manifest == Some(provenance.statement.manifest);
+    let differing_nar_hash = provenance.statement.nar_hash.filter(|_| is_same_manifest).filter(|own| {
+        let differs = |part: &ComparedContent| part.1.is_some_and(|nar_hash| nar_hash != *own);
+        agreed.as_ref().map_or_else(|| consistent.iter().any(differs), differs)
+    });
+    let (status, reason, detail) = if let Some(own) = differing_nar_hash {
+        (VoteStatus::Dissent, Some(Reason::ContentDiffers), Some(format!("it signed the narHash {own}")))
+    } else if let Some((reason, detail)) = provenance.rejection_for_system(system) {
+        (VoteStatus::Rejected, Some(reason), Some(detail))
+    } else if !provenance.approves_manifest(system, manifest) {
+        (VoteStatus::Rejected, Some(Reason::OtherManifest), None)
+    } else if agreed.is_none() {
+        (VoteStatus::Rejected, Some(Reason::UnboundAlone), None)
+    } else {
+        let also = provenance.note.map(|note| format!("{PROVENANCE_NOTE}; {note}"));
+        (VoteStatus::Counted, None, Some(also.unwrap_or_else(|| PROVENANCE_NOTE.to_owned())))
+    };
+    BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
+}
+
+fn approves_image(vote: &Vote<'_>, image: Option<&PlatformImage>) -> bool {
+    vote.statement.claim == StatementClaim::Build
+        && image.is_some_and(|image| image.digest == vote.statement.subject)
+}
+
+fn has_config_digest(image: Option<&PlatformImage>, content: ComparedContent) -> bool {
+    image.is_some_and(|image| image.config_digest == content.0)
+}
+
+/// The content of the manifest that most builders approve. `None` if no builder approves it, or two contents
+/// have equally many builders.
+fn find_agreed_content(
+    system_votes: &[&Vote<'_>],
+    image: Option<&PlatformImage>,
+    has_conflict: &dyn Fn(&Builder) -> bool,
+    compared_content: &dyn Fn(&Vote<'_>) -> ComparedContent,
+) -> Option<ComparedContent> {
+    let image = image?;
+    let mut supporters: BTreeMap<ComparedContent, BTreeSet<&str>> = BTreeMap::new();
+    for vote in system_votes {
+        let content = compared_content(vote);
+        if approves_image(vote, Some(image))
+            && vote.rejection.is_none()
+            && !has_conflict(vote.builder)
+            && has_config_digest(Some(image), content)
+        {
+            supporters.entry(content).or_default().insert(&vote.builder.name);
+        }
+    }
+    let largest = supporters.values().map(BTreeSet::len).max()?;
+    let mut leading = supporters.iter().filter(|(_, builders)| builders.len() == largest);
+    match (leading.next(), leading.next()) {
+        (Some((part, _)), None) => Some(*part),
+        _ => None,
+    }
+}
+
+/// Sorts the results of one builder. Earlier fields take precedence. The last three make the order independent of the
+/// order of the statements.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ResultSeverity<'a> {
+    status: u8,
+    /// If two results have the same status, a full vote has the more useful details.
+    is_full_vote: bool,
+    reason: Option<Reason>,
+    detail: Option<&'a str>,
+    content: Option<BuildContent>,
+}
+
+fn result_severity(result: &BuilderVoteResult) -> ResultSeverity<'_> {
+    let status = match result.status {
+        VoteStatus::Missing | VoteStatus::Rejected | VoteStatus::Waived => 0,
+        VoteStatus::Counted => 1,
+        VoteStatus::Dissent => 2,
+        VoteStatus::Equivocation => 3,
+    };
+    ResultSeverity {
+        status,
+        is_full_vote: result.is_full_vote,
+        reason: result.reason,
+        detail: result.detail.as_deref(),
+        content: result.content,
+    }
+}

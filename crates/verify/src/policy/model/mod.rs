@@ -1,0 +1,163 @@
+//! The policy as the decision uses it. Its types cannot contain an invalid policy.
+
+mod anchor;
+pub mod builder;
+pub mod git_refs;
+mod image;
+pub mod tag;
+pub mod time_values;
+mod trust;
+pub mod version;
+mod withdrawal;
+
+use std::collections::BTreeMap;
+
+pub(crate) use anchor::RepositoryScope;
+pub use anchor::{ContractRule, ReleaseLogRule};
+pub use image::{AgreementLevel, ImageRule, OptionalVoteField, Withdrawal};
+use jiff::Timestamp;
+use quorate_types::oci::{Digest, Repository, Slot, Tag};
+pub use trust::{TrustRule, TrustedRootSource};
+pub(crate) use withdrawal::{ImageDigests, ReleaseIdentity};
+
+use self::builder::Builder;
+use self::version::GitTagTemplate;
+use crate::attestation::{AcceptedSigner, NamedTrusts, Signer, SigstoreTrust};
+
+/// A policy: rules for images, and the builders that may vote.
+#[derive(Debug, Clone)]
+pub struct Policy {
+    pub(super) digest: Digest,
+    pub(super) image_rules: Vec<ImageRule>,
+    pub(super) builders: Vec<Builder>,
+    pub(super) trusts: BTreeMap<String, TrustRule>,
+    pub(super) waivers: Vec<Waiver>,
+    pub(super) release_logs: Vec<ReleaseLogRule>,
+    pub(super) contracts: Vec<ContractRule>,
+}
+
+/// Excludes one signed statement from the decision. It counts neither as a vote nor as a dissent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Waiver {
+    /// The SHA-256 of the signed statement.
+    pub statement: Digest,
+    /// The reason, which the verdict shows.
+    pub reason: String,
+    /// The end of the waiver. From then on the statement counts again.
+    pub until: Timestamp,
+}
+
+impl Policy {
+    /// The SHA-256 of the policy, which every verdict contains.
+    pub fn digest(&self) -> Digest {
+        self.digest
+    }
+
+    /// The builders that may vote, in the order of the file.
+    pub fn builders(&self) -> &[Builder] {
+        &self.builders
+    }
+
+    /// The image rules, in the order of the file.
+    pub fn image_rules(&self) -> &[ImageRule] {
+        &self.image_rules
+    }
+
+    /// The first rule for `repository`.
+    pub fn find_image_rule(&self, repository: &Repository) -> Option<&ImageRule> {
+        self.rules_for_repository(repository).into_iter().next()
+    }
+
+    /// What the votes for `repository` must have in common, by the strictest of its rules.
+    pub fn agreement(&self, repository: &Repository) -> AgreementLevel {
+        let rules = self.rules_for_repository(repository);
+        let is_image = !rules.is_empty() && rules.iter().all(|rule| rule.agree == AgreementLevel::Image);
+        if is_image { AgreementLevel::Image } else { AgreementLevel::Build }
+    }
+
+    /// The rules for `repository`, or else those for the longest path above it. Several rules for one
+    /// repository have different targets.
+    pub fn rules_for_repository(&self, repository: &Repository) -> Vec<&ImageRule> {
+        let is_matching = |rule: &&ImageRule| rule.pattern.covers(repository);
+        let longest =
+            self.image_rules.iter().filter(is_matching).map(|rule| rule.pattern.specificity()).max();
+        self.image_rules
+            .iter()
+            .filter(is_matching)
+            .filter(|rule| Some(rule.pattern.specificity()) == longest)
+            .collect()
+    }
+
+    /// The rules for `repository` that govern at least one of the `tags`, or else all its rules.
+    pub fn rules_for_tags(&self, repository: &Repository, tags: &[Tag]) -> Vec<&ImageRule> {
+        let all = self.rules_for_repository(repository);
+        let governs_a_tag = |rule: &&ImageRule| tags.iter().any(|tag| rule.find_tag_kind(tag).is_some());
+        let matching: Vec<&ImageRule> = all.iter().copied().filter(governs_a_tag).collect();
+        if matching.is_empty() { all } else { matching }
+    }
+
+    /// The form of the git tags of a repository. If its rules differ, short refs are read by the default form.
+    #[doc(hidden)]
+    pub fn git_tags_for(&self, repository: &Repository) -> GitTagTemplate {
+        let mut forms: Vec<_> =
+            self.rules_for_repository(repository).into_iter().map(|rule| &rule.git_tags).collect();
+        forms.dedup();
+        if let [form] = forms[..] { form.clone() } else { GitTagTemplate::default() }
+    }
+
+    /// The builder that made a signature.
+    pub fn find_builder(&self, signer: &Signer) -> Option<&Builder> {
+        self.builders.iter().find(|builder| builder.find_credential(signer).is_some())
+    }
+
+    /// All keys and certificate identities that may sign for a builder, each with the builder's trust.
+    pub fn accepted_signers<'a>(
+        &'a self,
+        trusts: &'a NamedTrusts,
+    ) -> impl Iterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)> {
+        self.builders
+            .iter()
+            .filter_map(|builder| Some((builder, trusts.get(&builder.trust)?)))
+            .flat_map(|(builder, trust)| builder.credentials.iter().map(move |c| (&c.may_sign, trust)))
+    }
+
+    /// All slots in which votes of builders may be stored.
+    pub fn slots(&self) -> Vec<Slot> {
+        self.builders.iter().flat_map(|builder| builder.slots.iter().cloned()).collect()
+    }
+
+    /// The trusts of all builders, by name.
+    pub fn trusts(&self) -> &BTreeMap<String, TrustRule> {
+        &self.trusts
+    }
+
+    /// The waiver of the statement with this SHA-256, if it has not ended.
+    pub fn find_waiver(&self, statement: Digest, now: Timestamp) -> Option<&Waiver> {
+        self.waivers.iter().find(|waiver| waiver.statement == statement && now < waiver.until)
+    }
+
+    /// The release logs that must contain the releases of `repository`.
+    pub fn release_logs_for(&self, repository: &Repository) -> Vec<&ReleaseLogRule> {
+        self.release_logs.iter().filter(|anchor| anchor.images.covers(repository)).collect()
+    }
+
+    /// The contracts that must have counted the votes for releases of `repository`.
+    pub fn contracts_for(&self, repository: &Repository) -> Vec<&ContractRule> {
+        self.contracts.iter().filter(|contract| contract.images.covers(repository)).collect()
+    }
+
+    /// Whether releases of `repository` must be in a release log or a contract.
+    pub fn requires_log_or_contract(&self, repository: &Repository) -> bool {
+        !self.release_logs_for(repository).is_empty() || !self.contracts_for(repository).is_empty()
+    }
+
+    /// All release logs, in the order of the file.
+    pub fn release_logs(&self) -> &[ReleaseLogRule] {
+        &self.release_logs
+    }
+
+    /// All waivers, in the order of the file.
+    pub fn waivers(&self) -> &[Waiver] {
+        &self.waivers
+    }
+}

@@ -1,0 +1,87 @@
+//! Times and durations in a policy.
+
+use jiff::{SignedDuration, Timestamp};
+use serde::Deserialize;
+use toml::Value;
+
+/// A date and time with its offset from UTC, as TOML writes it, or in quotes.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(try_from = "Value")]
+pub struct PolicyTimestamp(pub Timestamp);
+
+/// A duration: a whole number above 0 and one of `s`, `m`, `h`, `d`, `w`. A day has 24 hours.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(try_from = "String")]
+pub struct PolicyDuration(pub SignedDuration);
+
+impl TryFrom<Value> for PolicyTimestamp {
+    type Error = String;
+
+    fn try_from(value: Value) -> Result<Self, String> {
+        let written = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        written.parse().map(Self).map_err(|_| {
+            format!("`{written}` is not a date and time with an offset, such as 2026-01-31T00:00:00Z")
+        })
+    }
+}
+
+impl TryFrom<String> for PolicyDuration {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let unit_seconds = match text.bytes().last() {
+            Some(b's') => 1,
+            Some(b'm') => 60,
+            Some(b'h') => 3_600,
+            Some(b'd') => 86_400,
+            Some(b'w') => 604_800,
+            _ => 0,
+        };
+        let number = text.get(..text.len().saturating_sub(1)).unwrap_or_default();
+        let has_only_digits = !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit());
+        let seconds =
+            number.parse::<i64>().ok().filter(|_| has_only_digits).and_then(|n| n.checked_mul(unit_seconds));
+        match seconds {
+            Some(seconds @ 1..) => Ok(Self(SignedDuration::from_secs(seconds))),
+            _ => Err(format!("`{text}` is not a duration above 0, such as 12h, 7d or 4w")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn moments_may_have_quotes_and_need_an_offset() {
+        #[derive(Deserialize)]
+        struct WithUntil {
+            until: PolicyTimestamp,
+        }
+        let until =
+            |text: &str| toml::from_str::<WithUntil>(&format!("until = {text}")).map(|file| file.until.0);
+        let expected: Timestamp = "2026-01-31T12:00:00Z".parse().unwrap();
+        for text in ["2026-01-31T12:00:00Z", "2026-01-31 13:00:00+01:00"] {
+            assert_eq!(until(text).unwrap(), expected, "{text}");
+            assert_eq!(until(&format!("\"{text}\"")).unwrap(), expected, "{text} in quotes");
+        }
+        for bad in
+            ["2026-01-31", "2026-01-31T12:00:00", "\"2026-01-31\"", "\"tomorrow\"", "1769860800", "true"]
+        {
+            let why = until(bad).unwrap_err().to_string();
+            assert!(why.contains("such as 2026-01-31T00:00:00Z"), "{bad}: {why}");
+        }
+    }
+
+    #[test]
+    fn durations_have_one_unit() {
+        let seconds = |text: &str| PolicyDuration::try_from(text.to_owned()).map(|age| age.0.as_secs());
+        assert_eq!(seconds("90s"), Ok(90));
+        assert_eq!(seconds("7d"), Ok(7 * 24 * 3_600));
+        assert_eq!(seconds("2w"), Ok(14 * 24 * 3_600));
+        let too_many = format!("{}w", i64::MAX);
+        for bad in ["", "d", "7", "0d", "-1d", "+1d", "1.5h", "7 d", "7D", "1h30m", "7д", &too_many] {
+            assert!(seconds(bad).is_err(), "{bad}");
+        }
+    }
+}

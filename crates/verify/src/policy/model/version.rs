@@ -1,0 +1,625 @@
+//! Versions in git tags, and tags that are named by versions.
+
+use std::cmp::{Ordering, Reverse};
+use std::fmt;
+
+use quorate_types::glob::Glob;
+use quorate_types::oci::Tag;
+use semver::Prerelease;
+
+/// A version: one to four numbers, and an optional pre-release. Build metadata is ignored, because it has no
+/// precedence.
+#[derive(Debug, Clone)]
+pub struct ReleaseVersion {
+    /// Each number with its text: the `03` of a calendar version stays `03`.
+    numbers: Vec<(u64, String)>,
+    prerelease: Prerelease,
+}
+
+impl ReleaseVersion {
+    /// The maximum count of numbers. Debian and Chromium use four.
+    const MAX_NUMBERS: usize = 4;
+
+    /// Reads `1.4.2`, `1.4`, `2026.03.16` or `1.5.0-rc.1+build`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (text, build) = text.split_once('+').map_or((text, None), |(text, build)| (text, Some(build)));
+        if build.is_some_and(|build| semver::BuildMetadata::new(build).map_or(true, |b| b.is_empty())) {
+            return None;
+        }
+        let (numbers, pre) = text.split_once('-').map_or((text, None), |(text, pre)| (text, Some(pre)));
+        let pre =
+            pre.map_or(Some(Prerelease::EMPTY), |pre| Prerelease::new(pre).ok().filter(|p| !p.is_empty()))?;
+        let number = |text: &str| {
+            let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
+            text.parse().ok().filter(|_| digits).map(|number| (number, text.to_owned()))
+        };
+        let numbers: Vec<_> = numbers.split('.').map(number).collect::<Option<_>>()?;
+        (numbers.len() <= Self::MAX_NUMBERS).then_some(Self { numbers, prerelease: pre })
+    }
+
+    /// The version in a tag such as `v1.4.2` or `1.4`.
+    #[doc(hidden)]
+    pub fn from_tag(tag: &Tag) -> Option<Self> {
+        Self::parse(tag.as_str().strip_prefix('v').unwrap_or(tag.as_str()))
+    }
+
+    /// Reads `MAJOR.MINOR.PATCH`, as in Semantic Versioning.
+    fn parse_semver(text: &str) -> Option<Self> {
+        semver::Version::parse(text).ok().and_then(|_| Self::parse(text))
+    }
+
+    /// The version at the end of a name such as `web-v1.4.0`, and where it begins. If there are several
+    /// candidates, the one with the most numbers: `1.4.0` in `s3-proxy-1.4.0`, not `3`.
+    pub fn find_in_name(name: &str) -> Option<(usize, Self)> {
+        let starts = name.char_indices().filter(|(at, c)| {
+            let before = name[..*at].chars().next_back();
+            c.is_ascii_digit() && !before.is_some_and(|c| c.is_ascii_digit() || matches!(c, '.' | '+'))
+        });
+        let versions = starts.filter_map(|(at, _)| Some((at, Self::parse(&name[at..])?)));
+        versions.max_by_key(|(at, version)| (version.numbers.len(), Reverse(*at)))
+    }
+
+    /// Whether a tag with this version in its name may name a newer release than `other`. `1.5` may name any
+    /// 1.5.x.
+    pub(crate) fn may_name_newer_than(&self, other: &Self) -> bool {
+        let numbers = |version: &Self| -> Vec<u64> {
+            let numbers = version.numbers.iter().map(|(number, _)| *number).chain(std::iter::repeat(0));
+            numbers.take(self.numbers.len()).collect()
+        };
+        if self.is_release_line() { numbers(self) >= numbers(other) } else { self > other }
+    }
+
+    /// Whether this is a pre-release.
+    pub fn is_prerelease(&self) -> bool {
+        !self.prerelease.is_empty()
+    }
+
+    /// Whether it has fewer than three numbers, like the line `1.4`.
+    pub(crate) fn is_release_line(&self) -> bool {
+        self.numbers.len() < 3 && !self.is_prerelease()
+    }
+
+    /// Whether it is a single number, like a build number.
+    pub(crate) fn is_single_number(&self) -> bool {
+        self.numbers.len() == 1 && !self.is_prerelease()
+    }
+
+    /// Whether a tag of this version may name a release of the `other` one: it is equal, or its line.
+    pub fn equals_or_is_line_of(&self, other: &Self) -> bool {
+        self == other || (self.is_release_line() && other.numbers.starts_with(&self.numbers))
+    }
+
+    /// Whether a tag of this version names exactly the `stated` one. `1.4` names the version 1.4, but is only the line of 1.4.0.
+    pub(crate) fn is_whole_name_of(&self, stated: &Self) -> bool {
+        self == stated && (!self.is_release_line() || self.numbers.len() >= stated.numbers.len())
+    }
+
+    /// The first three numbers, for version ranges.
+    pub(super) fn to_semver(&self) -> semver::Version {
+        let number = |at: usize| self.numbers.get(at).map_or(0, |(number, _)| *number);
+        let mut version = semver::Version::new(number(0), number(1), number(2));
+        version.pre = self.prerelease.clone();
+        version
+    }
+
+    fn number_text(&self, index: usize) -> Option<&str> {
+        self.numbers.get(index).map(|(_, text)| text.as_str())
+    }
+}
+
+impl fmt::Display for ReleaseVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (at, (_, text)) in self.numbers.iter().enumerate() {
+            write!(f, "{}{text}", if at > 0 { "." } else { "" })?;
+        }
+        if self.is_prerelease() { write!(f, "-{}", self.prerelease) } else { Ok(()) }
+    }
+}
+
+/// The precedence of Semantic Versioning. Missing numbers count as 0.
+impl Ord for ReleaseVersion {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let numbers = |version: &Self| {
+            let mut numbers = [0; Self::MAX_NUMBERS];
+            for (slot, (number, _)) in numbers.iter_mut().zip(&version.numbers) {
+                *slot = *number;
+            }
+            numbers
+        };
+        numbers(self).cmp(&numbers(other)).then_with(|| self.prerelease.cmp(&other.prerelease))
+    }
+}
+
+impl PartialOrd for ReleaseVersion {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for ReleaseVersion {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for ReleaseVersion {}
+
+/// Words with which a suffix names a pre-release, as in `1.5.0-rc.1`. Other suffixes name a variant, as in `1.5.0-alpine`.
+const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
+
+/// Whether a tag that begins like a version may name a commit with these versions, if the policy has no tag rules.
+///
+/// The tag must name one of the versions or its line, with an optional `v` and suffix. Commit hashes, dates and build
+/// numbers name no version, and fit any commit.
+pub(crate) fn fits_version_tag(tag: &Tag, versions: &[ReleaseVersion]) -> bool {
+    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
+    let (numbers, rest) = name.split_at(find_end_of_numbers(name));
+    if !numbers.contains('.') && name.len() == tag.as_str().len() {
+        let major_digits = versions.iter().filter_map(|version| version.number_text(0)).map(str::len);
+        let is_longer_than_a_major = numbers.len() > major_digits.max().unwrap_or(0).max(2);
+        if is_longer_than_a_major || rest.starts_with(|c: char| c.is_ascii_alphabetic()) {
+            return true;
+        }
+    }
+
+    list_versions_in_tag(tag)
+        .iter()
+        .any(|named| versions.iter().any(|version| named.equals_or_is_line_of(version)))
+}
+
+/// The ways to read a tag as a version with an optional `v` and suffix, the longest first: `1.4.2-2` and `1.4.2`.
+pub(crate) fn list_versions_in_tag(tag: &Tag) -> Vec<ReleaseVersion> {
+    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
+    let suffix_starts = name.rmatch_indices(['-', '_']).map(|(at, _)| at);
+
+    let mut versions = Vec::new();
+    for end in [name.len()].into_iter().chain(suffix_starts).chain([find_end_of_numbers(name)]) {
+        let (version, suffix) = name.split_at(end);
+        let mut words = suffix.trim_start_matches(['-', '_']).split(|c: char| !c.is_ascii_alphabetic());
+        let word = words.next().unwrap_or_default();
+        if !PRERELEASE_WORDS.iter().any(|known| word.eq_ignore_ascii_case(known)) {
+            versions.extend(ReleaseVersion::parse(version));
+        }
+    }
+    versions
+}
+
+fn find_end_of_numbers(name: &str) -> usize {
+    name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len())
+}
+
+/// How an image's git tags contain the version.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct GitTagTemplate(Option<(String, String)>);
+
+impl GitTagTemplate {
+    /// The placeholder for the version.
+    const VERSION_PLACEHOLDER: &'static str = "{version}";
+
+    /// Reads `v{version}`, `web/v{version}` or `@scope/pkg@{version}`.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (before, after) = text.split_once(Self::VERSION_PLACEHOLDER)?;
+        let is_literal =
+            |text: &str| !text.contains(['{', '}', '*']) && !text.chars().any(char::is_whitespace);
+        (is_literal(before) && is_literal(after)).then(|| Self(Some((before.to_owned(), after.to_owned()))))
+    }
+
+    /// The version in a git ref. By default only `v1.4.2` and `1.4.2` have one, so that the git tag of one
+    /// image does not release another.
+    pub fn parse_version(&self, git_ref: &str) -> Option<ReleaseVersion> {
+        let tag = git_ref.strip_prefix("refs/tags/")?;
+        match &self.0 {
+            Some((before, after)) => {
+                ReleaseVersion::parse(tag.strip_prefix(before.as_str())?.strip_suffix(after.as_str())?)
+            }
+            None => ReleaseVersion::parse_semver(tag.strip_prefix('v').unwrap_or(tag)),
+        }
+    }
+
+    /// The version that restricts the version tags of a release. By default, `v1.4` and `v2026.03.16` have one too,
+    /// although they give the release no tag and no position.
+    pub(crate) fn parse_version_name(&self, git_ref: &str) -> Option<ReleaseVersion> {
+        if self.0.is_some() {
+            return self.parse_version(git_ref);
+        }
+
+        let tag = git_ref.strip_prefix("refs/tags/")?;
+        ReleaseVersion::parse(tag.strip_prefix('v').unwrap_or(tag))
+            .filter(|version| version.numbers.len() > 1)
+    }
+
+    /// Whether a short name or pattern means git tags of the form that the policy sets.
+    pub(super) fn is_meant_by(&self, name: &str) -> bool {
+        let Some((before, after)) = &self.0 else { return false };
+
+        let is_tag = self.parse_version(&format!("refs/tags/{}", name.replace('*', "1"))).is_some();
+        is_tag && !name.starts_with('*') || Glob::new(name).matches(&format!("{before}1.0.0{after}"))
+    }
+
+    /// The `git_tags` line that would read a version from this ref.
+    pub(crate) fn suggest_setting(git_ref: &str) -> Option<String> {
+        let tag = git_ref.strip_prefix("refs/tags/")?;
+        let (at, _) = ReleaseVersion::find_in_name(tag)?;
+        Some(format!("git_tags = \"{}{}\"", &tag[..at], Self::VERSION_PLACEHOLDER))
+    }
+}
+
+impl fmt::Display for GitTagTemplate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Some((before, after)) => write!(f, "{before}{}{after}", Self::VERSION_PLACEHOLDER),
+            None => write!(f, "v{}", Self::VERSION_PLACEHOLDER),
+        }
+    }
+}
+
+/// The name of a tag that contains the version of its release: `{version}`, `{major}.{minor}` or `{major}`,
+/// with other text around them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TagTemplate(Vec<TagTemplatePart>);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum TagTemplatePart {
+    Text(String),
+    Version,
+    /// The first or second number of the version.
+    Number(usize),
+}
+
+impl TagTemplate {
+    const PLACEHOLDERS: [(&'static str, TagTemplatePart); 3] = [
+        ("{version}", TagTemplatePart::Version),
+        ("{major}", TagTemplatePart::Number(0)),
+        ("{minor}", TagTemplatePart::Number(1)),
+    ];
+
+    /// Reads a template. `None` if it has no placeholder, or cannot be a tag.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (mut parts, mut rest) = (Vec::new(), text);
+        while let Some(at) = rest.find('{') {
+            if at > 0 {
+                parts.push(TagTemplatePart::Text(rest[..at].to_owned()));
+            }
+            let (name, part) =
+                Self::PLACEHOLDERS.into_iter().find(|(name, _)| rest[at..].starts_with(name))?;
+            parts.push(part);
+            rest = &rest[at + name.len()..];
+        }
+        if !rest.is_empty() {
+            parts.push(TagTemplatePart::Text(rest.to_owned()));
+        }
+        let numbers: Vec<&TagTemplatePart> =
+            parts.iter().filter(|part| !matches!(part, TagTemplatePart::Text(_))).collect();
+        let has_valid_placeholders = matches!(
+            numbers[..],
+            [TagTemplatePart::Version | TagTemplatePart::Number(0)]
+                | [TagTemplatePart::Number(0), TagTemplatePart::Number(1)]
+        );
+        // Two adjacent numbers could be read in several ways.
+        let are_separated =
+            !parts.windows(2).any(|two| !two.iter().any(|part| matches!(part, TagTemplatePart::Text(_))));
+        let text = parts
+            .iter()
+            .filter_map(|part| if let TagTemplatePart::Text(text) = part { Some(text) } else { None });
+        let is_valid_text = text
+            .flat_map(|text| text.bytes())
+            .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
+        (has_valid_placeholders && are_separated && is_valid_text && !has_invalid_start(&parts))
+            .then_some(Self(parts))
+    }
+
+    /// The name of the tag for a release of this version. `None` if the version does not have enough numbers.
+    pub(crate) fn format_tag(&self, version: &ReleaseVersion) -> Option<String> {
+        self.0
+            .iter()
+            .map(|part| match part {
+                TagTemplatePart::Text(text) => Some(text.clone()),
+                TagTemplatePart::Version => Some(version.to_string()),
+                TagTemplatePart::Number(at) => version.number_text(*at).map(str::to_owned),
+            })
+            .collect()
+    }
+
+    /// How specific the template is. `{version}` is the least specific placeholder.
+    pub(super) fn specificity(&self) -> usize {
+        let text: usize = self
+            .0
+            .iter()
+            .map(|part| if let TagTemplatePart::Text(text) = part { text.len() } else { 0 })
+            .sum();
+        2 * text + 1 + usize::from(!self.0.contains(&TagTemplatePart::Version))
+    }
+
+    /// A glob that matches all tags of the template, and possibly more.
+    pub(super) fn to_glob(&self) -> Glob {
+        let part = |part: &TagTemplatePart| {
+            if let TagTemplatePart::Text(text) = part { text.clone() } else { "*".to_owned() }
+        };
+        Glob::new(&self.0.iter().map(part).collect::<String>())
+    }
+
+    /// The whole version in the name of a tag.
+    pub(super) fn parse_version(&self, tag: &str) -> Option<ReleaseVersion> {
+        fn literal_text(part: Option<&TagTemplatePart>) -> &str {
+            if let Some(TagTemplatePart::Text(text)) = part { text } else { "" }
+        }
+        let at = self.0.iter().position(|part| *part == TagTemplatePart::Version)?;
+        let before = at.checked_sub(1).and_then(|at| self.0.get(at));
+        ReleaseVersion::parse(
+            tag.strip_prefix(literal_text(before))?.strip_suffix(literal_text(self.0.get(at + 1)))?,
+        )
+    }
+
+    /// The numbers in the name of a tag without a whole version: 1.4 in `v1.4-slim`, for
+    /// `v{major}.{minor}-slim`.
+    pub(super) fn parse_release_line(&self, tag: &str) -> Option<ReleaseVersion> {
+        let (mut rest, mut numbers) = (tag, Vec::new());
+        for part in &self.0 {
+            match part {
+                TagTemplatePart::Text(text) => rest = rest.strip_prefix(text.as_str())?,
+                TagTemplatePart::Number(_) => {
+                    let (number, after) =
+                        rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
+                    numbers.push(number);
+                    rest = after;
+                }
+                TagTemplatePart::Version => return None,
+            }
+        }
+        ReleaseVersion::parse(&numbers.join("."))
+    }
+
+    /// Whether a tag matches the template. A `{version}` has at least three numbers, unless
+    /// `allow_short_version` is set.
+    pub(super) fn matches(&self, tag: &str, allow_short_version: bool) -> bool {
+        let mut rest = tag;
+        for (at, part) in self.0.iter().enumerate() {
+            match part {
+                TagTemplatePart::Text(text) => match rest.strip_prefix(text.as_str()) {
+                    Some(after) => rest = after,
+                    None => return false,
+                },
+                TagTemplatePart::Number(_) => {
+                    let after = rest.trim_start_matches(|c: char| c.is_ascii_digit());
+                    if after.len() == rest.len() {
+                        return false;
+                    }
+                    rest = after;
+                }
+                // Only text can follow a version.
+                TagTemplatePart::Version => {
+                    let end = self
+                        .0
+                        .get(at + 1)
+                        .map_or("", |part| if let TagTemplatePart::Text(text) = part { text } else { "" });
+                    let version = rest.strip_suffix(end).and_then(ReleaseVersion::parse);
+                    return version.is_some_and(|version| allow_short_version || version.numbers.len() > 2);
+                }
+            }
+        }
+        rest.is_empty()
+    }
+}
+
+/// A tag must begin with a letter, a digit or `_`.
+fn has_invalid_start(parts: &[TagTemplatePart]) -> bool {
+    matches!(parts.first(), Some(TagTemplatePart::Text(text)) if text.starts_with(['.', '-']))
+}
+
+impl fmt::Display for TagTemplate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|part| match part {
+            TagTemplatePart::Text(text) => f.write_str(text),
+            TagTemplatePart::Version => f.write_str("{version}"),
+            TagTemplatePart::Number(0) => f.write_str("{major}"),
+            TagTemplatePart::Number(_) => f.write_str("{minor}"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_tag_names_a_version_or_its_line() {
+        for (version, fitting, other) in [
+            (
+                "1.4.2",
+                "1.4.2 v1.4.2 1.4 1 v1 1.4.2-alpine 1.4-alpine3.20 1-slim 1.4.2_k3s2 1.4.2-2 1.4.2jre",
+                "1.4.3 1.4.20 1.5 2 v2 v1532 14 1.4.2.1 1.4.3-alpine 2-slim 1.4.2-rc.1 1.4.2rc1 1.4.2-Beta 1..4 1.",
+            ),
+            ("1.5.0-rc.1", "1.5.0-rc.1 1.5.0-rc.1-alpine 1.5", "1.5.0 1.5.0-rc.10 1.5.0-rc.2 1.5.0-alpine"),
+            ("1.4.2", "1532 20260105 20260105-amd64 91bcabc 3f6a5c2d-arm64", "2026.01.05"),
+            ("2026.03.16", "2026.03.16 2026.03 2026 20260316", "2025 2026.04"),
+        ] {
+            let fits = |tag: &str| {
+                fits_version_tag(&tag.parse().unwrap(), &[ReleaseVersion::parse(version).unwrap()])
+            };
+            assert_eq!(fitting.split(' ').find(|tag| !fits(tag)), None, "{version}");
+            assert_eq!(other.split(' ').find(|tag| fits(tag)), None, "{version}");
+        }
+    }
+
+    fn parse_version(text: &str) -> ReleaseVersion {
+        ReleaseVersion::parse(text).unwrap()
+    }
+
+    #[test]
+    fn versions_have_semantic_precedence() {
+        let rising = [
+            "0.9",
+            "1.0.0-alpha",
+            "1.0.0-alpha.1",
+            "1.0.0-rc.2",
+            "1.0.0-rc.10",
+            "1.0.0",
+            "1.0.0.1",
+            "1.2.0",
+            "1.10.0",
+            "2026.03.16",
+            "2026.11.2",
+        ];
+        for (at, one) in rising.iter().enumerate() {
+            for (other_at, other) in rising.iter().enumerate() {
+                assert_eq!(parse_version(one).cmp(&parse_version(other)), at.cmp(&other_at), "{one} {other}");
+            }
+        }
+        assert_eq!(parse_version("1.4"), parse_version("1.4.0+build.7"));
+        assert_eq!(parse_version("2026.03.16").to_string(), "2026.03.16");
+        assert_eq!(parse_version("1.5.0-rc.1+build").to_string(), "1.5.0-rc.1");
+        for bad in [
+            "",
+            "1.",
+            ".1",
+            "1..2",
+            "v1",
+            "1.2.3.4.5",
+            "1.x",
+            "1.2-",
+            "1.2+",
+            "1.2.3-é",
+            "+1",
+            "99999999999999999999",
+        ] {
+            assert_eq!(ReleaseVersion::parse(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_git_tag_only_states_the_version_of_its_own_image() {
+        for (written, git_ref, read) in [
+            ("", "refs/tags/v1.4.3", Some("1.4.3")),
+            ("", "refs/tags/1.4.3", Some("1.4.3")),
+            ("", "refs/tags/v1.4", None),
+            ("", "refs/tags/web-v1.4.3", None),
+            ("", "refs/heads/v1.4.3", None),
+            ("v{version}", "refs/tags/v1.4", Some("1.4")),
+            ("v{version}", "refs/tags/1.4", None),
+            ("{version}", "refs/tags/2026.03.16", Some("2026.03.16")),
+            ("web-v{version}", "refs/tags/web-v1.4.3", Some("1.4.3")),
+            ("web-v{version}", "refs/tags/api-v1.4.3", None),
+            ("web/v{version}", "refs/tags/web/v1.4.3-rc.1", Some("1.4.3-rc.1")),
+            ("@scope/pkg@{version}", "refs/tags/@scope/pkg@1.2.3", Some("1.2.3")),
+        ] {
+            let tags = if written.is_empty() {
+                GitTagTemplate::default()
+            } else {
+                GitTagTemplate::parse(written).unwrap()
+            };
+            assert_eq!(
+                tags.parse_version(git_ref).map(|v| v.to_string()).as_deref(),
+                read,
+                "{written} {git_ref}"
+            );
+        }
+        for bad in ["", "v", "v*", "{version}{version}", "{version} "] {
+            assert_eq!(GitTagTemplate::parse(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn the_suggested_line_reads_the_git_tag() {
+        for (tag, line) in [
+            ("web-v1.4.3", Some("git_tags = \"web-v{version}\"")),
+            ("web/v1.4.3", Some("git_tags = \"web/v{version}\"")),
+            ("@scope/pkg@1.2.3-rc.1", Some("git_tags = \"@scope/pkg@{version}\"")),
+            ("2026.03.16", Some("git_tags = \"{version}\"")),
+            ("v1.4", Some("git_tags = \"v{version}\"")),
+            ("s3-proxy-1.4.0", Some("git_tags = \"s3-proxy-{version}\"")),
+            ("nightly", None),
+        ] {
+            let git_ref = format!("refs/tags/{tag}");
+            assert_eq!(GitTagTemplate::suggest_setting(&git_ref).as_deref(), line, "{tag}");
+            if let Some(line) = line {
+                let tags = GitTagTemplate::parse(line.split('"').nth(1).unwrap()).unwrap();
+                assert!(tags.parse_version(&git_ref).is_some(), "{tag}");
+            }
+        }
+    }
+
+    #[test]
+    fn templates_name_and_recognise_tags() {
+        for (template, named, fits, others) in [
+            (
+                "{version}",
+                "1.4.3",
+                vec!["1.4.3", "1.4.3-rc.1", "2026.03.16"],
+                vec!["1.4", "1", "latest", "v1.4.3"],
+            ),
+            ("v{version}-cuda", "v1.4.3-cuda", vec!["v0.0.1-cuda"], vec!["v0.0.1", "0.0.1-cuda"]),
+            ("{major}.{minor}", "1.4", vec!["10.0"], vec!["1", "1.4.3", "1.x"]),
+            ("{major}", "1", vec!["12"], vec!["1.4", "v1", ""]),
+            ("v{major}-slim", "v1-slim", vec!["v2-slim"], vec!["v2"]),
+        ] {
+            let parsed = TagTemplate::parse(template).unwrap();
+            assert_eq!(parsed.to_string(), template);
+            assert_eq!(parsed.format_tag(&parse_version("1.4.3")).as_deref(), Some(named));
+            assert!(parsed.matches(named, false), "{template} {named}");
+            let whole = template.contains("{version}").then(|| parse_version("1.4.3"));
+            assert_eq!(parsed.parse_version(named), whole, "{template}");
+            for tag in fits {
+                assert!(parsed.matches(tag, false), "{template} {tag}");
+            }
+            for tag in others {
+                assert!(!parsed.matches(tag, false), "{template} {tag}");
+            }
+        }
+        assert!(TagTemplate::parse("{version}").unwrap().matches("1.4", true));
+        assert_eq!(TagTemplate::parse("{major}.{minor}").unwrap().format_tag(&parse_version("7")), None);
+        for bad in [
+            "latest",
+            "{minor}",
+            "{major}{minor}",
+            "{version}.{major}",
+            "{patch}",
+            "-{version}",
+            "{version}*",
+            "{",
+            "{version}}",
+        ] {
+            assert_eq!(TagTemplate::parse(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn tag_names_give_hints_about_newer_versions() {
+        for (tag, other, newer) in [
+            ("1.5.0", "1.4.3", true),
+            ("1.4.3", "1.4.3", false),
+            ("1.4.2", "1.4.3", false),
+            ("1.5.0-rc.1", "1.5.0", false),
+            ("1.5", "1.4.3", true),
+            ("1.4", "1.4.3", true),
+            ("1.3", "1.4.3", false),
+            ("1", "1.4.3", true),
+            ("2", "1.4.3", true),
+        ] {
+            assert_eq!(parse_version(tag).may_name_newer_than(&parse_version(other)), newer, "{tag} {other}");
+        }
+        let line = |template: &str, tag: &str| {
+            Some(TagTemplate::parse(template)?.parse_release_line(tag)?.to_string())
+        };
+        assert_eq!(line("v{major}.{minor}-slim", "v1.4-slim").as_deref(), Some("1.4"));
+        for (template, tag) in [("{major}.{minor}", "1"), ("{major}", "x"), ("{version}", "1.4.3")] {
+            assert_eq!(line(template, tag), None, "{template} {tag}");
+        }
+        let within = |name: &str| ReleaseVersion::find_in_name(name).map(|(_, version)| version.to_string());
+        assert_eq!(within("release-1.5.0").as_deref(), Some("1.5.0"));
+        assert_eq!(within("build-17").as_deref(), Some("17"));
+        assert_eq!(within("stable"), None);
+    }
+
+    #[test]
+    fn a_tag_covers_its_version_or_its_line() {
+        let covers = |tag: &str, other: &str| {
+            ReleaseVersion::parse(tag).unwrap().equals_or_is_line_of(&ReleaseVersion::parse(other).unwrap())
+        };
+        for (tag, other) in [("1.4.2", "1.4.2"), ("1.4", "1.4.2"), ("2026.03", "2026.03"), ("1", "1.4.2")] {
+            assert!(covers(tag, other), "{tag} {other}");
+        }
+        for (tag, other) in [("1.4.2", "1.4.3"), ("1.4", "1.5.0"), ("2026.03", "2025.11"), ("1.4.2", "1.4")] {
+            assert!(!covers(tag, other), "{tag} {other}");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The errors of the policy file, and the checks that all its tables share.
+
+use quorate_types::text::is_hidden_char;
+
+/// Why a policy is refused.
+#[derive(Debug, thiserror::Error)]
+pub enum PolicyError {
+    /// Not TOML, an unknown field, or a field of the wrong type. The message shows the position.
+    #[error("{0}")]
+    Toml(#[from] toml::de::Error),
+    /// A table with an invalid or contradictory value.
+    #[error("{}{place}: {why}", .line.map(|line| format!("line {line}: ")).unwrap_or_default())]
+    Rule {
+        /// The line of the field, or else the line on which its table begins. The first line is 1.
+        line: Option<usize>,
+        /// The table, such as `[[builder]] garnix`.
+        place: String,
+        /// The problem.
+        why: String,
+    },
+}
+
+/// The line that contains the byte at `offset`. The first line is 1.
+pub fn line_at_offset(text: &str, offset: usize) -> Option<usize> {
+    text.get(..offset).map(|before| before.matches('\n').count() + 1)
+}
+
+pub fn table_error(table: &str, why: impl Into<String>) -> PolicyError {
+    PolicyError::Rule { line: None, place: table.to_owned(), why: why.into() }
+}
+
+impl PolicyError {
+    /// Adds the line of the table to the error.
+    pub fn with_line(self, line: Option<usize>) -> Self {
+        match self {
+            Self::Rule { place, why, .. } => Self::Rule { line, place, why },
+            toml @ Self::Toml(_) => toml,
+        }
+    }
+
+    /// Moves the line of the error from its table to the field that its message begins with, if the table has the field.
+    pub(super) fn point_at_field(self, policy_text: &str) -> Self {
+        let Self::Rule { line: Some(table_line), why, .. } = &self else { return self };
+        let field = why.trim_start_matches('`').split([':', '`', ' ']).next().unwrap_or_default();
+        let lines = (1..).zip(policy_text.lines().map(str::trim_start)).skip(*table_line);
+        let mut lines = lines.take_while(|(_, line)| !line.starts_with('['));
+        let found = lines.find(|(_, line)| line.split_once('=').is_some_and(|(key, _)| key.trim() == field));
+        let line = found.map_or(*table_line, |(number, _)| number);
+        self.with_line(Some(line))
+    }
+}
+
+/// Checks a name for output: it must be short, printable and not empty.
+pub(super) fn check_name(table: &str, field: &str, name: &str) -> Result<(), PolicyError> {
+    check_text(table, field, name, 100)
+}
+
+/// Checks the sources, targets or git refs of a rule. They can be as long as in a vote.
+pub(super) fn check_vote_values(table: &str, field: &str, values: &[String]) -> Result<(), PolicyError> {
+    values.iter().try_for_each(|value| check_text(table, field, value, 1024))
+}
+
+/// Checks a text for output: it must be printable, not empty, and have at most `max_bytes`.
+pub fn check_text(table: &str, field: &str, text: &str, max_bytes: usize) -> Result<(), PolicyError> {
+    if text.trim() != text || text.is_empty() || text.len() > max_bytes || text.chars().any(is_hidden_char) {
+        return Err(table_error(
+            table,
+            format!("`{field}` must have 1 to {max_bytes} printable characters, without spaces at the ends"),
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,80 @@
+//! An image under a tag that the policy no longer approves: which release it was, and how to get it approved again.
+
+use std::collections::BTreeSet;
+
+use quorate_types::oci::Tag;
+use quorate_types::reason::Reason;
+
+use crate::attestation::{CommitHash, StatementClaim};
+use crate::policy::decision::candidate::Candidate;
+use crate::policy::decision::ownership::{IndexOwnership, list_builder_statements};
+use crate::policy::decision::verdict::{Verdict, VerdictOutcome};
+use crate::policy::model::Policy;
+use crate::policy::model::tag::TagKind;
+use crate::policy::model::version::ReleaseVersion;
+use crate::policy::question::ImageEvidence;
+
+pub(super) struct FormerRelease {
+    pub(super) sequence: u64,
+    pub(super) commit: CommitHash,
+    pub(super) version: Option<ReleaseVersion>,
+}
+
+/// The newest release that the verified statements about an unapproved image show. `None` if it has no vote.
+pub(super) fn find_former_release(
+    policy: &Policy,
+    candidate: &Candidate,
+    evidence: &ImageEvidence,
+    tag: &Tag,
+) -> Option<FormerRelease> {
+    let rules = policy.rules_for_repository(candidate.repository());
+    let (rule, tag_rule) = rules.into_iter().find_map(|rule| Some((rule, rule.find_tag_rule(tag)?)))?;
+
+    let statements = list_builder_statements(policy, candidate, evidence);
+    if statements.iter().all(|statement| statement.claim != StatementClaim::Build) {
+        return None;
+    }
+    let ownership =
+        IndexOwnership::new(rule, candidate, statements.iter().map(|statement| statement.build.sequence));
+
+    let builds = statements.iter().map(|statement| {
+        let build = &statement.build;
+        (build, build.git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref)))
+    });
+    // Statements about another index or another line only count if there are no others.
+    let (build, version) = builds.max_by_key(|(build, version)| {
+        let can_own = ownership.can_belong_to(build.sequence, build.target.as_deref(), version.as_slice());
+        let has_accepted_ref = tag_rule.feed.accepts_ref(build.git_ref.as_deref());
+        let is_accepted = tag_rule.accepted_version(tag, has_accepted_ref, version.as_slice()).is_ok();
+        let ordering_version = if tag_rule.kind == TagKind::Newest { version.clone() } else { None };
+        (can_own, is_accepted, ordering_version, build.sequence, &build.commit)
+    })?;
+
+    Some(FormerRelease { sequence: build.sequence, commit: build.commit.clone(), version })
+}
+
+/// The step that gets an earlier release approved again. `None` if the verdict shows no cause but missing votes.
+pub fn suggest_repair(verdict: &Verdict) -> Option<&'static str> {
+    const REPAIRS: [(Reason, &str); 7] = [
+        (Reason::PlatformMissing, "move the new platform from `platforms` to `since` in the policy"),
+        (Reason::PlatformExtra, "list the dropped platform in `optional` in the policy"),
+        (Reason::SourceNotAllowed, "keep the former git repository in `sources` in the policy"),
+        (Reason::NameMismatch, "keep the former image repository in `names` in the policy"),
+        (Reason::RefNotAllowed, "keep its git ref in `refs` in the policy"),
+        (Reason::SignerUnknown, "keep the builder's former key in `keys` in the policy, with `until`"),
+        (Reason::AnchorMissing, "add it to the release log with `quorate anchor submit`"),
+    ];
+
+    let reasons: BTreeSet<Reason> = match verdict.outcome {
+        VerdictOutcome::Met(_) => return None,
+        VerdictOutcome::Dissent | VerdictOutcome::Equivocation => {
+            return Some("waive the dissent in the policy, if the dissent is a mistake");
+        }
+        VerdictOutcome::Refused => verdict.refusals.iter().map(|refusal| refusal.reason).collect(),
+        VerdictOutcome::Short => {
+            let rejected = verdict.platforms.iter().flat_map(|row| &row.cells).filter_map(|cell| cell.reason);
+            rejected.chain(verdict.ignored.iter().map(|statement| statement.reason)).collect()
+        }
+    };
+    REPAIRS.into_iter().find(|(reason, _)| reasons.contains(reason)).map(|(_, repair)| repair)
+}

@@ -1,0 +1,174 @@
+//! The plan of a promotion: what happens to each tag, given the images that the tags name now.
+
+pub mod former_release;
+pub mod moves;
+
+use std::collections::BTreeMap;
+
+use quorate_types::oci::{Digest, Tag};
+use quorate_types::reason::Reason;
+
+use self::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances, TagMove};
+use super::decision::approval::{Approval, TagSearchScope};
+use super::decision::candidate::Refusal;
+use super::model::tag::TagKind;
+
+/// The options of a promotion that affect its tags.
+#[derive(Debug, Clone, Default)]
+pub struct TagMoveOptions {
+    /// Whether the caller named the tags. Otherwise the policy derives them from the votes.
+    pub are_tags_named: bool,
+    /// The images that the caller expects tags to name now.
+    pub expected_targets: BTreeMap<Tag, ExpectedTagTarget>,
+    /// Whether tags may move back to an older release.
+    pub allow_rollback: bool,
+    /// Unapproved images that tags may leave.
+    pub adopted_digests: Vec<Digest>,
+}
+
+/// A tag before the promotion.
+#[derive(Debug, Clone)]
+pub struct CurrentTag {
+    pub tag: Tag,
+    pub kind: TagKind,
+    pub target: CurrentTagTarget,
+    /// A tag with a higher version that names the same unapproved image. Such an image may have lost its votes.
+    pub higher_version_tag: Option<Tag>,
+}
+
+/// The result of the search for a newer release than the promoted one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NewerReleaseResult {
+    /// The promoted release is the newest valid one.
+    NoNewerRelease,
+    /// This tag names the newest valid release, which is approved for the searched tag.
+    NewerRelease(Tag),
+}
+
+/// What a promotion does with one tag.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TagStep {
+    /// The tag already names the release.
+    Keep,
+    /// The tag is written, and then names the release.
+    Write(TagMove),
+    /// The tag is written, and then names the newer release that has the given tag.
+    WriteNewer(TagMove, Tag),
+    /// The tag stays, and the promotion can still succeed.
+    Skip(Refusal),
+    /// The tag stays, because the search for a newer release has no result.
+    SearchIncomplete,
+    /// A rule forbids the move, so no tag is written.
+    Refuse(Refusal),
+}
+
+/// The steps for all tags of a promotion.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TagPlan {
+    /// One step for each current tag, in the same order.
+    pub steps: Vec<TagStep>,
+    /// Whether the promotion is refused. Then nothing is recorded, logged or written.
+    pub is_refused: bool,
+}
+
+/// The tags for which [`plan_tags`] needs the result of a search for newer releases.
+pub fn list_needed_searches<'a>(
+    approval: &Approval,
+    current: &'a [CurrentTag],
+    options: &TagMoveOptions,
+) -> Vec<(&'a CurrentTag, TagSearchScope)> {
+    let steps: Vec<TagStep> = current.iter().map(|tag| plan_step_by_rules(approval, tag, options)).collect();
+    if steps.iter().any(|step| matches!(step, TagStep::Refuse(_))) {
+        return Vec::new();
+    }
+    let written = current.iter().zip(steps).filter(|(_, step)| matches!(step, TagStep::Write(_)));
+    written.filter_map(|(tag, _)| Some((tag, needed_search_scope(approval, tag, options)?))).collect()
+}
+
+/// Whether a tag stays where it is because it names a newer release.
+pub fn stays_on_newer_release(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> bool {
+    let step = plan_step_by_rules(approval, current, options);
+    matches!(step, TagStep::Skip(Refusal { reason: Reason::TagNotNewest, .. }))
+}
+
+/// Whether the plan needs the [`CurrentTag::higher_version_tag`] of a tag.
+pub fn needs_higher_version_tag(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> bool {
+    let is_unapproved =
+        matches!(current.target, CurrentTagTarget::Former { .. } | CurrentTagTarget::Other { .. });
+    let depends_on_order = matches!(
+        plan_step_by_rules(approval, current, options),
+        TagStep::Write(TagMove::Replace) | TagStep::Refuse(Refusal { reason: Reason::TagUnverified, .. })
+    );
+    is_unapproved && depends_on_order && !options.allow_rollback
+}
+
+/// Plans all tags of a promotion. If `searches` lacks one of the [`list_needed_searches`], that tag is unsettled.
+pub fn plan_tags(
+    approval: &Approval,
+    current: &[CurrentTag],
+    searches: &BTreeMap<Tag, NewerReleaseResult>,
+    options: &TagMoveOptions,
+) -> TagPlan {
+    let needed = list_needed_searches(approval, current, options);
+    let plan_tag = |current: &CurrentTag| {
+        let is_searched = needed.iter().any(|(searched, _)| searched.tag == current.tag);
+        match (plan_step_by_rules(approval, current, options), searches.get(&current.tag)) {
+            (TagStep::Write(_), None) if is_searched => TagStep::SearchIncomplete,
+            (TagStep::Write(tag_move), Some(NewerReleaseResult::NewerRelease(newer))) if is_searched => {
+                TagStep::WriteNewer(tag_move, newer.clone())
+            }
+            (step, _) => step,
+        }
+    };
+    let steps: Vec<TagStep> = current.iter().map(plan_tag).collect();
+    let is_success = |(current, step): (&CurrentTag, &TagStep)| match step {
+        TagStep::Keep | TagStep::Write(_) => true,
+        TagStep::WriteNewer(..) => matches!(current.target, CurrentTagTarget::Withdrawn { .. }),
+        TagStep::Skip(_) | TagStep::SearchIncomplete | TagStep::Refuse(_) => false,
+    };
+    let has_no_effect = options.are_tags_named && !current.iter().zip(&steps).any(is_success);
+    let is_refused = has_no_effect || steps.iter().any(|step| matches!(step, TagStep::Refuse(_)));
+    TagPlan { steps, is_refused }
+}
+
+/// The step for a tag if no newer release exists.
+fn plan_step_by_rules(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> TagStep {
+    let CurrentTag { tag, kind, target: before, higher_version_tag } = current;
+    let expected = options.expected_targets.get(tag).copied().unwrap_or_default();
+    let adopt = before.other_digest().filter(|digest| options.adopted_digests.contains(digest));
+    let allowances = MoveAllowances { rollback: options.allow_rollback, adopt };
+    let tag_move = moves::plan_tag_move(approval, tag, *kind, before, expected, &allowances);
+
+    if let Some(higher) = higher_version_tag
+        && matches!(tag_move, Ok(TagMove::Replace) | Err((Reason::TagUnverified, _)))
+    {
+        let detail = format!("`{tag}` names the image of `{higher}`, which is newer, but not approved");
+        return TagStep::Refuse(Refusal { reason: Reason::TagUnverified, detail });
+    }
+
+    match tag_move {
+        Ok(TagMove::Keep) => TagStep::Keep,
+        Ok(tag_move) => TagStep::Write(tag_move),
+        Err((reason, detail)) if reason.only_skips_tag() => TagStep::Skip(Refusal { reason, detail }),
+        Err((reason, detail)) => TagStep::Refuse(Refusal { reason, detail }),
+    }
+}
+
+/// Where to search for a newer release before a tag is written. `None` if no search is needed.
+fn needed_search_scope(
+    approval: &Approval,
+    current: &CurrentTag,
+    options: &TagMoveOptions,
+) -> Option<TagSearchScope> {
+    match (&current.target, current.kind) {
+        _ if options.allow_rollback => None,
+        // The tag does not show how far the releases have come.
+        (CurrentTagTarget::Withdrawn { .. } | CurrentTagTarget::Misplaced { .. }, _) => {
+            Some(TagSearchScope::AllTags)
+        }
+        (_, TagKind::Immutable | TagKind::Forward) => None,
+        // A build without a version replaces another one. The names of tags do not show which build is newer.
+        (CurrentTagTarget::Release { .. }, _) if approval.version_for(&current.tag).is_none() => None,
+        _ => Some(TagSearchScope::HigherVersions),
+    }
+}

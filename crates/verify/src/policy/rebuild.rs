@@ -1,0 +1,281 @@
+//! Decides what a second builder has to build.
+//!
+//! A vote only shows that there is work. Source, ref, commit and sequence come from git, and the target from the policy or
+//! the owner of the machine. Otherwise an attacker with one key would control two votes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use quorate_types::oci::{Digest, NixSystem};
+use quorate_types::reason::Reason;
+use quorate_types::text::truncate_explanation;
+
+use super::decision::candidate::{Candidate, PlatformImage};
+use super::decision::vote::{ProvenanceVote, Vote};
+use super::model::{ImageRule, Policy};
+use super::question::ImageEvidence;
+use crate::attestation::source::normalize_source;
+use crate::attestation::{Attestation, BuildContent, CommitHash, StatementClaim};
+
+/// A git ref to rebuild. No field comes from a vote or a registry.
+#[derive(Debug, Clone, Copy)]
+pub struct RefToRebuild<'a> {
+    /// The name of this builder in the policy.
+    pub builder: &'a str,
+    /// The git repository, as a normalized `sourceUri`.
+    pub source: Option<&'a str>,
+    /// The full name of the branch or tag.
+    pub git_ref: &'a str,
+    /// The commit that the ref names now.
+    pub commit: &'a CommitHash,
+    /// All branches and tags that name this commit now.
+    pub refs_of_commit: &'a [&'a str],
+    /// The committer time.
+    pub sequence: u64,
+    /// The only target that the owner of the machine allows, if there is one.
+    pub target: Option<&'a str>,
+    /// The system to build for.
+    pub system: NixSystem,
+}
+
+/// What a builder has to do about a candidate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RebuildAction {
+    /// Nothing yet: no other builder has voted for this ref.
+    Wait,
+    /// Nothing: this builder has voted.
+    Voted,
+    /// Nothing: this builder has signed another result.
+    Dissented,
+    /// Report a vote that contradicts git or the policy.
+    Contradiction(String),
+    /// Stop: a vote names this target, and neither the policy nor the owner lists the allowed targets.
+    UnlistedTarget(String),
+    /// Build, compare and vote.
+    Build(Box<RebuildOrder>),
+}
+
+/// A build that another builder has voted for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RebuildOrder {
+    /// An allowed target.
+    pub target: Option<String>,
+    /// The manifest to vote for.
+    pub manifest: Digest,
+    /// The configuration of that manifest.
+    pub config_digest: Digest,
+    /// The results of the other builders.
+    pub other_results: BTreeSet<BuildContent>,
+    /// Whether the image is known to be a build of this ref. If it may be the build of another ref of the commit, a
+    /// different result contradicts no builder.
+    pub is_build_of_ref: bool,
+}
+
+/// Whether a rule lets votes name this git ref.
+pub fn rule_allows_ref(rule: &ImageRule, git_ref: &str) -> bool {
+    rule.allows_ref(Some(git_ref))
+}
+
+/// The work for one ref and system. It is empty if the candidate has no image for the system.
+pub fn plan_rebuild_actions(
+    policy: &Policy,
+    candidate: &Candidate,
+    evidence: &ImageEvidence,
+    checkout: RefToRebuild<'_>,
+    now: Timestamp,
+) -> Vec<RebuildAction> {
+    let rules = policy.rules_for_repository(candidate.repository());
+    let image = rules
+        .iter()
+        .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
+    let Some(image) = image else { return Vec::new() };
+    let search = RebuildPlanner { policy, rules: &rules, candidate, image, checkout, now };
+    let (votes, mut actions) = search.collect_votes(evidence);
+    let (own, others): (Vec<_>, Vec<_>) =
+        votes.iter().partition(|(vote, _)| vote.builder.name == checkout.builder);
+    let mut results: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
+    let others: Vec<_> =
+        others.into_iter().filter(|(vote, _)| vote.statement.claim == StatementClaim::Build).collect();
+    for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejection.is_none()) {
+        let build = &vote.statement.build;
+        if build.git_ref.as_deref() == Some(checkout.git_ref) {
+            match search.check_vote_against_git(vote, rule) {
+                Ok(()) => drop(results.entry(build.target.as_deref()).or_default().insert(build.content)),
+                Err(problem) => actions.extend(problem),
+            }
+        }
+    }
+    let mut is_of_ref = true;
+    if results.is_empty() {
+        let refs = search.provenance_refs(evidence);
+        is_of_ref = refs.contains(&Some(checkout.git_ref)) || checkout.refs_of_commit.len() == 1;
+        if refs.contains(&Some(checkout.git_ref)) || refs.contains(&None) {
+            results.insert(checkout.target, BTreeSet::new());
+        }
+    }
+    let own: Vec<&Vote<'_>> = own.into_iter().map(|(vote, _)| vote).collect();
+    actions.extend(
+        results
+            .into_iter()
+            .map(|(target, results)| search.action_for_target(&own, target, results, is_of_ref)),
+    );
+    if actions.is_empty() {
+        let others: Vec<&Vote<'_>> = others.into_iter().map(|(vote, _)| vote).collect();
+        actions.push(search.find_vote_for_unknown_tag(&others).unwrap_or(RebuildAction::Wait));
+    }
+    actions.dedup();
+    actions
+}
+
+struct RebuildPlanner<'a> {
+    policy: &'a Policy,
+    rules: &'a [&'a ImageRule],
+    candidate: &'a Candidate,
+    image: PlatformImage,
+    checkout: RefToRebuild<'a>,
+    now: Timestamp,
+}
+
+impl<'a> RebuildPlanner<'a> {
+    /// The votes on this image and commit, each with its rule. Also the votes whose source or target no rule allows.
+    fn collect_votes(
+        &self,
+        evidence: &'a ImageEvidence,
+    ) -> (Vec<(Vote<'a>, &'a ImageRule)>, Vec<RebuildAction>) {
+        let (mut votes, mut contradictions) = (Vec::new(), Vec::new());
+        // A registry can point the candidate's tag to any other release. That is no fault of a builder.
+        let is_about_checkout = |attestation: &&Attestation| {
+            let statement = attestation.statement();
+            (statement.manifest_digest(), &statement.build.commit, statement.build.system)
+                == (self.image.digest, self.checkout.commit, self.checkout.system)
+        };
+        for attestation in evidence.attestations.iter().filter(is_about_checkout) {
+            let (earlier_count, mut refusal) = (votes.len(), None);
+            for rule in self.rules {
+                match Vote::new(attestation, self.policy, rule, self.candidate.repository(), self.now, None) {
+                    Ok(vote) => votes.push((vote, *rule)),
+                    Err(no_vote) => refusal = Some(no_vote),
+                }
+            }
+            let is_waived = self.policy.find_waiver(attestation.payload_digest(), self.now).is_some();
+            if let Some(refusal) = refusal.filter(|_| votes.len() == earlier_count && !is_waived)
+                && let Some(builder) = refusal.builder
+                && let Reason::SourceMissing
+                | Reason::SourceNotAllowed
+                | Reason::TargetMissing
+                | Reason::TargetNotAllowed = refusal.reason
+            {
+                contradictions.push(report_contradiction(
+                    &builder.name,
+                    &format!("{} ({})", refusal.detail, refusal.reason),
+                ));
+            }
+        }
+        (votes, contradictions)
+    }
+
+    fn is_checkout_source(&self, stated: Option<&str>) -> bool {
+        stated.map(normalize_source).as_deref() == self.checkout.source
+    }
+
+    /// Compares a vote with git and the options. The error is `None` for an allowed build that this run leaves out.
+    fn check_vote_against_git(&self, vote: &Vote<'_>, rule: &ImageRule) -> Result<(), Option<RebuildAction>> {
+        let build = &vote.statement.build;
+        let report_difference = |field: &str, stated: Option<&str>, expected: Option<&str>| {
+            let [stated, expected] = [stated, expected].map(|value| value.unwrap_or("none"));
+            Some(report_contradiction(
+                &vote.builder.name,
+                &format!("its {field} is {stated}, not {expected}"),
+            ))
+        };
+        if !self.is_checkout_source(build.source_uri.as_deref()) {
+            let problem = report_difference("source", build.source_uri.as_deref(), self.checkout.source);
+            return Err(problem.filter(|_| rule.sources.is_empty()));
+        }
+        if build.sequence != self.checkout.sequence {
+            let expected = format!("the committer time {}", self.checkout.sequence);
+            return Err(report_difference("sequence", Some(&build.sequence.to_string()), Some(&expected)));
+        }
+        match (build.target.as_deref(), self.checkout.target) {
+            (stated, expected) if stated == expected => Ok(()),
+            (Some(stated), None) if rule.targets.contains(stated) => Ok(()),
+            (Some(stated), None) => Err(Some(RebuildAction::UnlistedTarget(stated.to_owned()))),
+            (stated, expected) => {
+                Err(report_difference("target", stated, expected).filter(|_| rule.targets.is_empty()))
+            }
+        }
+    }
+
+    /// The refs in the statements of another type with which other builders have confirmed the image. Such a statement
+    /// names no build result, and may name no ref.
+    fn provenance_refs(&self, evidence: &'a ImageEvidence) -> BTreeSet<Option<&'a str>> {
+        let RefToRebuild { builder, commit, system, .. } = self.checkout;
+        let repository = self.candidate.repository();
+        let pairs =
+            evidence.provenances.iter().flat_map(|one| self.rules.iter().map(move |rule| (one, rule)));
+        let votes = pairs.filter_map(|(one, rule)| {
+            ProvenanceVote::new(one, self.policy, rule, repository, self.now, None).ok()
+        });
+        let confirming = votes.filter(|vote| {
+            vote.builder.name != builder
+                && vote.approves_manifest(system, Some(self.image.digest))
+                && vote.statement.commit == *commit
+        });
+        confirming.map(|vote| vote.statement.git_ref.as_deref()).collect()
+    }
+
+    /// A vote of this builder for this ref ends the work. Its votes for other refs never replace a build: a thief of one
+    /// of its keys could have signed them.
+    fn action_for_target(
+        &self,
+        own_votes: &[&Vote<'_>],
+        target: Option<&str>,
+        results: BTreeSet<BuildContent>,
+        is_of_ref: bool,
+    ) -> RebuildAction {
+        let agree = self.policy.agreement(self.candidate.repository());
+        let mut has_voted = false;
+        for vote in own_votes {
+            let build = &vote.statement.build;
+            let is_same_build = self.is_checkout_source(build.source_uri.as_deref())
+                && (build.sequence, build.target.as_deref()) == (self.checkout.sequence, target);
+            let agrees = results.is_empty()
+                || results.iter().any(|one| agree.compared_part(*one) == agree.compared_part(build.content));
+            if is_same_build && (vote.statement.claim != StatementClaim::Build || !agrees) {
+                return RebuildAction::Dissented;
+            }
+            has_voted |= is_same_build
+                && vote.rejection.is_none()
+                && build.git_ref.as_deref() == Some(self.checkout.git_ref);
+        }
+        if has_voted {
+            return RebuildAction::Voted;
+        }
+        let PlatformImage { digest: manifest, config_digest, .. } = self.image;
+        let target = target.map(str::to_owned);
+        RebuildAction::Build(Box::new(RebuildOrder {
+            target,
+            manifest,
+            config_digest,
+            other_results: results,
+            is_build_of_ref: is_of_ref,
+        }))
+    }
+
+    /// A vote for a tag that git does not have on this commit. Branches move on, and tags are deleted or moved, so this is
+    /// only reported if git confirms none of the votes.
+    fn find_vote_for_unknown_tag(&self, votes: &[&Vote<'_>]) -> Option<RebuildAction> {
+        let refs = votes.iter().filter_map(|vote| Some((vote, vote.statement.build.git_ref.as_deref()?)));
+        if refs.clone().any(|(_, git_ref)| self.checkout.refs_of_commit.contains(&git_ref)) {
+            return None;
+        }
+        let (vote, git_ref) = refs.clone().find(|(_, git_ref)| git_ref.starts_with("refs/tags/"))?;
+        Some(report_contradiction(&vote.builder.name, &format!("git has no {git_ref} on this commit")))
+    }
+}
+
+fn report_contradiction(builder: &str, detail: &str) -> RebuildAction {
+    RebuildAction::Contradiction(truncate_explanation(format!(
+        "the vote of {builder} is not rebuilt: {detail}"
+    )))
+}

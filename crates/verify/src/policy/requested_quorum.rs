@@ -1,0 +1,58 @@
+//! The quorum that a caller requires in addition to the policy.
+
+use std::num::NonZeroU32;
+
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+
+use super::{Policy, RequiredQuorum, VerdictPurpose};
+
+/// The values of `--quorum` and `--environment`. They can raise the quorum of the policy, but never lower it.
+#[derive(Debug, Clone, Copy)]
+pub struct RequestedQuorum<'a> {
+    /// How many operators must agree.
+    pub operators: Option<NonZeroU32>,
+    /// The environment of the policy whose quorum must be met.
+    pub environment: Option<&'a str>,
+}
+
+impl RequestedQuorum<'_> {
+    /// The quorum that the request requires for an image in `repository`; `None` if it requires nothing.
+    ///
+    /// # Errors
+    /// If the policy does not have the environment, or if its quorum is too low for `purpose`.
+    pub fn resolve(
+        self,
+        policy: &Policy,
+        repository: &Repository,
+        purpose: &VerdictPurpose,
+    ) -> Result<Option<RequiredQuorum>, Error> {
+        let rules = policy.rules_for_repository(repository);
+        let Some(name) = self.environment.filter(|_| !rules.is_empty()) else {
+            return Ok(self.operators.map(|quorum| RequiredQuorum { quorum, environment: None }));
+        };
+        // The rule of the release is not known yet, so the strictest rule counts.
+        let strictest = rules.iter().filter_map(|rule| Some((rule.environments.get(name)?, rule)));
+        let Some((quorum, rule)) = strictest.max_by_key(|(quorum, _)| **quorum) else {
+            let known = rules.iter().flat_map(|rule| rule.environments.keys().map(String::as_str));
+            let known: Vec<&str> = known.collect();
+            return Err(Error::invalid_request(format!(
+                "the policy has no environment `{name}` for `{repository}`"
+            ))
+            .hint(if known.is_empty() {
+                "the policy has no environments for this image".to_owned()
+            } else {
+                format!("use one of: {}", known.join(", "))
+            }));
+        };
+        let policy_quorum = rule.required_quorum(purpose).quorum;
+        if *quorum < policy_quorum {
+            return Err(Error::invalid_request(format!(
+                "`--environment {name}` requires {quorum} operators for `{repository}`, but the policy requires {policy_quorum}"
+            ))
+            .hint("the option can raise the quorum, never lower it"));
+        }
+        let quorum = self.operators.map_or(*quorum, |raised| raised.max(*quorum));
+        Ok(Some(RequiredQuorum { quorum, environment: Some(name.to_owned()) }))
+    }
+}

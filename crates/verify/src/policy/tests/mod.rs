@@ -1,0 +1,8 @@
+//! The tests of the decision and of the tag plan as a whole, and their sample data.
+
+mod promotions;
+mod props;
+pub(crate) mod samples;
+mod second_model;
+mod small_world;
+pub(crate) mod vectors;

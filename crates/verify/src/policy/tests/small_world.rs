@@ -1,0 +1,344 @@
+//! Checks the rules for releases in every state of a small world.
+//!
+//! One image has two or three commits. Each commit has a kind of git ref, and each of three builders votes, dissents or
+//! is absent. The builders are interchangeable, so only their numbers are varied. The quorum is two.
+
+use std::collections::BTreeSet;
+use std::num::NonZeroU32;
+
+use quorate_types::oci::{Digest, Tag};
+
+use super::samples::{SampleImage, sample_policy};
+use super::vectors::sample_commit;
+use crate::policy::decision::promotion::{CommitHints, decide_promotion};
+use crate::policy::{Approval, Policy, ReleaseExpectations, Verdict, VerdictPurpose};
+
+const VERSION_RULES: &str = r#"tag = [
+    { name = "{version}", rule = "immutable" },
+    { name = "{major}.{minor}", rule = "newest" },
+    { name = "latest", rule = "newest", refs = ["refs/tags/v*"] },
+]"#;
+
+/// The possible numbers of votes and dissents for a commit. The first six have at most one dissent.
+const COUNTS: [(usize, usize); 9] = [(1, 0), (2, 0), (3, 0), (0, 1), (1, 1), (2, 1), (0, 2), (1, 2), (0, 3)];
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum RefKind {
+    Branch,
+    Version,
+    Prerelease,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+struct Commit {
+    /// The digit of its hash, and its sequence in hex.
+    digit: char,
+    kind: RefKind,
+    votes: usize,
+    dissents: usize,
+}
+
+impl Commit {
+    /// The last commit is a fix for an older line.
+    fn line(self) -> &'static str {
+        match self.digit {
+            'a' => "1.4",
+            'b' => "1.5",
+            _ => "1.3",
+        }
+    }
+
+    /// The version that the commit has, or would have with a git tag.
+    fn version(self) -> String {
+        format!("{}.0{}", self.line(), if self.kind == RefKind::Prerelease { "-rc.1" } else { "" })
+    }
+
+    fn states_version(self) -> bool {
+        self.kind != RefKind::Branch && self.votes + self.dissents > 0
+    }
+
+    fn is_approved(self) -> bool {
+        self.votes >= 2 && self.dissents == 0
+    }
+
+    fn sequence(self) -> u64 {
+        self.digit.to_digit(16).unwrap().into()
+    }
+
+    fn to_sample_line(self) -> String {
+        let git_ref =
+            if self.kind == RefKind::Branch { "main".to_owned() } else { format!("v{}", self.version()) };
+        let statements =
+            format!(" {git_ref}").repeat(self.votes) + &format!(" !{git_ref}").repeat(self.dissents);
+        format!("{}{statements} -", self.digit)
+    }
+
+    fn own_tags(self, has_rules: bool) -> BTreeSet<String> {
+        match (self.kind, has_rules) {
+            (RefKind::Branch, true) => [].into(),
+            (RefKind::Branch, false) => ["latest".to_owned()].into(),
+            (_, false) | (RefKind::Prerelease, true) => [self.version(), "latest".to_owned()].into(),
+            (RefKind::Version, true) => [self.version(), self.line().to_owned(), "latest".to_owned()].into(),
+        }
+    }
+}
+
+fn list_worlds(digits: &str, counts: &[(usize, usize)]) -> Vec<Vec<Commit>> {
+    let mut worlds = vec![Vec::new()];
+    for digit in digits.chars() {
+        let mut commits = vec![Commit { digit, kind: RefKind::Branch, votes: 0, dissents: 0 }];
+        for kind in [RefKind::Branch, RefKind::Version, RefKind::Prerelease] {
+            commits.extend(counts.iter().map(|&(votes, dissents)| Commit { digit, kind, votes, dissents }));
+        }
+        worlds = worlds
+            .iter()
+            .flat_map(|world| commits.iter().map(move |commit| [&world[..], &[*commit]].concat()))
+            .collect();
+    }
+    worlds
+}
+
+fn build_image(world: &[Commit], time: Option<u64>) -> SampleImage {
+    let lines: Vec<String> = world.iter().map(|commit| commit.to_sample_line()).collect();
+    SampleImage::with_commit_time("app", time, &lines)
+}
+
+fn parse_tag(name: &str) -> Tag {
+    name.parse().unwrap()
+}
+
+/// The checks of `IMAGE:TAG` and `IMAGE:TAG@DIGEST`.
+fn list_tag_checks(name: &str) -> [ReleaseExpectations; 2] {
+    [
+        ReleaseExpectations { tag: Some(parse_tag(name)), ..ReleaseExpectations::default() },
+        ReleaseExpectations {
+            purpose: VerdictPurpose::VerifyPinned(parse_tag(name)),
+            ..ReleaseExpectations::default()
+        },
+    ]
+}
+
+fn expect_commit(commit: Commit, request: ReleaseExpectations) -> ReleaseExpectations {
+    ReleaseExpectations { commit: Some(sample_commit(commit.digit)), ..request }
+}
+
+fn promote_to(tags: &[&str]) -> ReleaseExpectations {
+    let tags = tags.iter().copied().map(parse_tag).collect();
+    ReleaseExpectations { purpose: VerdictPurpose::Promote(tags), ..ReleaseExpectations::default() }
+}
+
+/// A policy, and its stricter forms.
+struct Rules {
+    restricts_tags: bool,
+    policy: Policy,
+    stricter: Vec<Policy>,
+    /// Withdraws the first commit.
+    withdrawal: Policy,
+}
+
+impl Rules {
+    fn new(restricts_tags: bool) -> Self {
+        let tag_rules = if restricts_tags { VERSION_RULES } else { "" };
+        let with_line = |line: &str| sample_policy(&format!("quorum = 2\n{tag_rules}\n{line}"), "");
+        let withdrawal = format!(
+            "withdrawn = [{{ configs = [\"{}\"], commit = \"{}\", reason = \"bad\" }}]",
+            Digest::of(b"another image"),
+            sample_commit('a')
+        );
+
+        Self {
+            restricts_tags,
+            policy: with_line(""),
+            stricter: ["min_sequence = 11", "min_sequence = 12", &withdrawal].map(with_line).into(),
+            withdrawal: with_line(&withdrawal),
+        }
+    }
+
+    fn promote(&self, image: &SampleImage, request: &ReleaseExpectations, hints: &CommitHints) -> Verdict {
+        decide_promotion(&image.to_decision_input(&self.policy, request), hints)
+    }
+
+    /// The named release decides, whatever the other commits are.
+    fn check_named_release(&self, world: &[Commit], image: &SampleImage, named: Commit) {
+        let mut checks = vec![expect_commit(named, ReleaseExpectations::default())];
+        let mut promotions = vec![
+            (expect_commit(named, promote_to(&[])), None),
+            (promote_to(&[]), Some(format!("git-{:.7}", sample_commit(named.digit).as_str()))),
+        ];
+        if named.states_version() {
+            checks.extend(list_tag_checks(&named.version()));
+            promotions.push((promote_to(&[&named.version(), "latest"]), None));
+            promotions.push((promote_to(&[]), Some(named.version())));
+            promotions.push((promote_to(&[]), Some(format!("git-v{}", named.version()))));
+        }
+
+        let mut verdicts: Vec<Verdict> =
+            checks.iter().map(|check| image.verdict(&self.policy, check)).collect();
+        for (request, source) in &promotions {
+            for waits_for_votes in [false, true] {
+                let checked_out_commit = waits_for_votes.then(|| sample_commit('b'));
+                let hints = CommitHints {
+                    source_tag: source.as_deref().map(parse_tag),
+                    checked_out_commit,
+                    waits_for_votes,
+                };
+                verdicts.push(self.promote(image, request, &hints));
+            }
+        }
+
+        for (number, verdict) in verdicts.iter().enumerate() {
+            assert_eq!(
+                verdict.approval().is_some(),
+                named.is_approved(),
+                "request {number} for {named:?} in {world:?}"
+            );
+            if let Some(approval) = verdict.approval() {
+                self.check_tags(world, approval, named);
+                let dissents: usize = world.iter().map(|commit| commit.dissents).sum();
+                assert_eq!(verdict.other_dissents.len(), dissents, "{world:?}");
+            }
+        }
+    }
+
+    /// An approval only gives the tags of its release, at the position of that release.
+    fn check_tags(&self, world: &[Commit], approval: &Approval, release: Commit) {
+        assert_eq!(*approval.commit(), sample_commit(release.digit), "{world:?}");
+
+        let tags: BTreeSet<String> = approval.release_tags().iter().map(Tag::to_string).collect();
+        assert_eq!(tags, release.own_tags(self.restricts_tags), "{release:?} in {world:?}");
+
+        if let Some((version, sequence)) = approval.release_order_for(&parse_tag("latest")) {
+            assert_eq!(
+                version.map(|version| version.to_string()),
+                release.states_version().then(|| release.version())
+            );
+            assert_eq!(sequence, release.sequence(), "{release:?} in {world:?}");
+        }
+    }
+
+    /// A promotion by digest chooses one approved release. `owner` is the commit whose time the index has.
+    fn check_unnamed_promotion(&self, world: &[Commit], image: &SampleImage, owner: Option<Commit>) {
+        let owner = owner.filter(|owner| owner.votes + owner.dissents > 0);
+        let versions = world.iter().copied().filter(|commit| commit.is_approved() && commit.states_version());
+        let highest = versions.max_by_key(|commit| commit.line());
+
+        for checkout in world.iter().map(Some).chain([None]) {
+            let checked_out_commit = checkout.map(|commit| sample_commit(commit.digit));
+            let hints =
+                CommitHints { source_tag: None, waits_for_votes: checkout.is_some(), checked_out_commit };
+            let verdict = self.promote(image, &promote_to(&[]), &hints);
+            let Some(group) = &verdict.group else { continue };
+
+            let chosen = *world.iter().find(|commit| commit.sequence() == group.sequence).unwrap();
+            let expected = owner.or(checkout.copied().filter(|commit| commit.states_version())).or(highest);
+            // The checkout of a branch can also advance `latest`.
+            let is_checkout = owner.is_none() && checkout == Some(&chosen);
+            assert!(
+                expected.is_none_or(|expected| expected == chosen) || is_checkout,
+                "{chosen:?} in {world:?}"
+            );
+
+            assert_eq!(verdict.approval().is_some(), chosen.is_approved(), "{chosen:?} in {world:?}");
+            if let Some(approval) = verdict.approval() {
+                self.check_tags(world, approval, chosen);
+            }
+        }
+    }
+
+    fn check_two_named_releases(&self, world: &[Commit], image: &SampleImage, has_time: bool) {
+        let [first, second, ..] = *world else { return };
+        if first.states_version() && second.states_version() {
+            let verdict = self.promote(
+                image,
+                &promote_to(&[&first.version(), &second.version()]),
+                &CommitHints::default(),
+            );
+            assert_eq!(
+                verdict.approval().is_some(),
+                first.is_approved() && second.is_approved() && !has_time,
+                "{world:?}"
+            );
+        }
+    }
+
+    /// A refusal stays after a further dissent, a withdrawal, a higher quorum or a higher `min_sequence`.
+    fn check_stricter_inputs(&self, world: &[Commit]) {
+        let image = build_image(world, None);
+        let mut disputed = Vec::new();
+        for commit in world {
+            let mut lines: Vec<String> = world.iter().map(|commit| commit.to_sample_line()).collect();
+            lines.push(format!("{} - - !v{}", commit.digit, commit.version()));
+            disputed.push(SampleImage::new("app", &lines));
+        }
+
+        let mut checks = vec![ReleaseExpectations::default()];
+        checks.extend(["latest", "9.9.9"].into_iter().flat_map(list_tag_checks));
+        for commit in world {
+            checks.extend([&commit.version(), commit.line()].into_iter().flat_map(list_tag_checks));
+            checks.push(expect_commit(*commit, ReleaseExpectations::default()));
+        }
+
+        for check in checks {
+            let raised = ReleaseExpectations { quorum: NonZeroU32::new(3), ..check.clone() };
+            let mut stricter = Vec::new();
+            if world[0].votes > 0 {
+                stricter.extend([&check, &raised].map(|check| image.verdict(&self.withdrawal, check)));
+            }
+            if image.verdict(&self.policy, &check).approval().is_none() {
+                stricter.push(image.verdict(&self.policy, &raised));
+                stricter.extend(self.stricter.iter().map(|policy| image.verdict(policy, &check)));
+                stricter.extend(disputed.iter().map(|image| image.verdict(&self.policy, &check)));
+            }
+            assert_eq!(
+                stricter.iter().position(|verdict| verdict.approval().is_some()),
+                None,
+                "{check:?} in {world:?}"
+            );
+        }
+    }
+
+    fn check_world(&self, world: &[Commit]) {
+        self.check_stricter_inputs(world);
+
+        // All commits share one index, or the first commit has its own. Then the other versions may have their tags.
+        for (owner, are_others_tagged) in [(None, false), (Some(world[0]), false), (Some(world[0]), true)] {
+            let mut image = build_image(world, owner.map(Commit::sequence));
+            let tagged = if are_others_tagged { &world[1..] } else { &[] };
+            let tags = tagged
+                .iter()
+                .map(|commit| (parse_tag(&commit.version()), [Digest::of(b"another index")].into()));
+            image.candidate.set_version_tags(tags.collect());
+
+            for commit in world {
+                self.check_named_release(world, &image, *commit);
+            }
+            self.check_two_named_releases(world, &image, owner.is_some());
+            if !are_others_tagged || world[0].votes > 0 {
+                self.check_unnamed_promotion(world, &image, owner);
+            }
+        }
+    }
+}
+
+fn check_all_worlds(worlds: &[Vec<Commit>]) {
+    for rules in [false, true].map(Rules::new) {
+        for world in worlds {
+            rules.check_world(world);
+        }
+    }
+}
+
+#[test]
+fn the_rules_hold_for_two_commits() {
+    let worlds = list_worlds("ab", &COUNTS);
+    assert_eq!(worlds.len(), 28 * 28);
+    check_all_worlds(&worlds);
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_the_rules_hold_for_three_commits_with_up_to_one_dissent_each() {
+    let worlds = list_worlds("abc", &COUNTS[..6]);
+    assert_eq!(worlds.len(), 19 * 19 * 19);
+    check_all_worlds(&worlds);
+}

@@ -1,0 +1,310 @@
+//! Warnings about weak spots of a policy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_types::glob::Glob;
+use quorate_types::reason::WeakSpotCode;
+use sigstore_crypto::KeyAlgorithm;
+use unicode_security::skeleton;
+
+use super::model::builder::{Builder, CommitClaimSource, IndependenceDomain};
+use super::model::git_refs::expand_short_ref;
+use super::model::{ImageRule, Policy};
+use crate::attestation::{AcceptedSigner, CertificateClaim, CertificateMatcher, TransparencyRequirement};
+
+/// Something that a policy allows, but that its owner may not intend.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WeakSpot {
+    /// A stable code, in lower case with dashes.
+    pub code: &'static str,
+    /// The weakness in words.
+    pub detail: String,
+}
+
+impl WeakSpot {
+    pub fn new(code: WeakSpotCode, detail: String) -> Self {
+        Self { code: code.code(), detail }
+    }
+}
+
+/// Finds the weak spots of `rule`, in a fixed order.
+pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
+    let mut spots = Vec::new();
+    let mut report = |code, detail: String| spots.push(WeakSpot::new(code, detail));
+    let builders: Vec<&Builder> =
+        policy.builders().iter().filter(|builder| builder.has_uncompromised_credential()).collect();
+    let has_certificate = |builder: &&Builder| builder.credentials.iter().any(|c| c.issuer().is_some());
+    if rule.run.quorum.get() < 2 {
+        let single = "a single builder can approve an image".to_owned();
+        let by_job = ": anyone who can start its job, for example by pushing a git tag, can release";
+        report(
+            WeakSpotCode::QuorumBelowTwo,
+            single + if builders.iter().any(has_certificate) { by_job } else { "" },
+        );
+    }
+    if rule.voices < 2 {
+        report(WeakSpotCode::OneVoice, "only one operator can ever agree on some platform".to_owned());
+    }
+    if let Some(strictest) = rule.environments.values().max().filter(|most| **most > rule.run.quorum) {
+        let run = rule.run.quorum;
+        report(
+            WeakSpotCode::VerifyBelowStrictest,
+            format!("images run with a quorum of {run}, but an environment requires {strictest}"),
+        );
+    }
+    if rule.sources.is_empty() {
+        report(WeakSpotCode::NoSources, "builders may agree on a build of any repository".to_owned());
+    }
+    if rule.refs.is_empty() && rule.tag_rules().iter().any(|tag| !tag.feed.refs.is_empty()) {
+        report(
+            WeakSpotCode::AnyBranch,
+            "only tag rules have `refs`, so the image of any branch can run by its digest".to_owned(),
+        );
+    }
+    if !rule.types.is_empty() {
+        report(
+            WeakSpotCode::Unbound,
+            "statements count that name a manifest and a commit, but no content".to_owned(),
+        );
+    }
+    let issuer = builders.iter().all(has_certificate).then_some(IndependenceDomain::Issuer);
+    for domain in [
+        IndependenceDomain::Organisation,
+        IndependenceDomain::Jurisdiction,
+        IndependenceDomain::Infrastructure,
+    ]
+    .into_iter()
+    .chain(issuer)
+    {
+        let named: Option<BTreeSet<&str>> =
+            builders.iter().map(|builder| builder.domain_value(domain)).collect();
+        if let Some(one) = named.filter(|named| named.len() == 1).and_then(|named| named.first().copied()) {
+            report(
+                WeakSpotCode::OneDomain,
+                format!("all builders have the same {}, {one:?}", domain.as_str()),
+            );
+        }
+    }
+    for domain in rule.distinct_by.iter() {
+        for (one, other) in find_similar_names(&builders, domain) {
+            report(
+                WeakSpotCode::Alike,
+                format!(
+                    "{one:?} and {other:?} count as two {}s; check that they are not the same",
+                    domain.as_str()
+                ),
+            );
+        }
+    }
+    for (one, other) in find_shared_workflow_repositories(&builders) {
+        report(
+            WeakSpotCode::OneRepository,
+            format!(
+                "{one} and {other} count as two, but anyone who can write to their common repository can sign as both"
+            ),
+        );
+    }
+    for builder in builders {
+        report_loose_certificates(rule, builder, &mut report);
+        report_monitoring_gaps(policy, builder, &mut report);
+    }
+    spots.extend(find_release_log_weak_spots(policy, rule));
+    spots.extend(find_unmatchable_values(rule));
+    spots
+}
+
+/// Finds the identities of a builder that accept the certificates of other owners or refs.
+fn report_loose_certificates(
+    rule: &ImageRule,
+    builder: &Builder,
+    report: &mut impl FnMut(WeakSpotCode, String),
+) {
+    let name = &builder.name;
+    for (matcher, claims) in builder.credentials.iter().filter_map(|credential| match &credential.may_sign {
+        AcceptedSigner::Certificate(matcher) => Some((matcher, credential.claims)),
+        AcceptedSigner::Key(_) => None,
+    }) {
+        if matcher.san.is_uri() && !requires_stable_id(matcher) {
+            report(
+                WeakSpotCode::NoOwnerId,
+                format!(
+                    "{name}: if the repository's owner is renamed, the next owner of the name can sign; add an id to `require`"
+                ),
+            );
+        }
+        let is_foreign_workflow =
+            claims == CommitClaimSource::Source && !is_workflow_in_sources(matcher, &rule.sources);
+        if rule.refs.is_empty() && (accepts_any_ref(matcher) || is_foreign_workflow && !requires_ref(matcher))
+        {
+            report(WeakSpotCode::AnyRef, format!("{name}: certificates for more than one ref are accepted"));
+        }
+    }
+}
+
+/// Finds out whether logs show every signature of a builder, so that its owner can monitor them.
+fn report_monitoring_gaps(policy: &Policy, builder: &Builder, report: &mut impl FnMut(WeakSpotCode, String)) {
+    let name = &builder.name;
+    let trust = policy.trusts().get(&builder.trust);
+    if let Some(TransparencyRequirement::Rekor { witnesses, .. }) = trust.map(|trust| &trust.transparency) {
+        // The version of Rekor is only known once there is an entry.
+        if builder.credentials.iter().any(|credential| is_ed25519(&credential.may_sign)) {
+            report(
+                WeakSpotCode::RekorV1Only,
+                format!(
+                    "{name}: Rekor v2 does not accept its Ed25519 key, so only Rekor v1 can log its votes"
+                ),
+            );
+        }
+        if witnesses.allows_split_view() {
+            report(
+                WeakSpotCode::WitnessesApart,
+                format!(
+                    "{name}: {} of {} witnesses are enough, so a log can show two different histories",
+                    witnesses.required_count(),
+                    witnesses.trusted().len()
+                ),
+            );
+        }
+    } else {
+        report(
+            WeakSpotCode::NoLog,
+            format!("{name}: its signatures need not be in a log, so they cannot be monitored"),
+        );
+    }
+}
+
+/// Finds the sources, targets and git refs that no vote of a CI job or of `rebuild` can have.
+fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
+    let filters = || rule.tag_rules().iter().map(|tag| &tag.feed);
+    let sources = rule.sources.iter().map(|source| {
+        let why = if source.contains('*') {
+            Some("`*` is not a pattern here; list each repository")
+        } else if source.contains(['?', '#']) || source.contains("/-/") || source.contains("@refs/") {
+            Some("a source is the address of a repository, without a branch, page or query")
+        } else {
+            let is_address = source.contains(':') || source.starts_with('/');
+            (!is_address).then_some("write the whole address, such as `https://github.com/acme/app`")
+        };
+        ("sources", source.as_str(), why)
+    });
+    let targets = rule.targets.iter().chain(filters().flat_map(|feed| &feed.targets)).map(|target| {
+        (
+            "targets",
+            target.as_str(),
+            target.contains('*').then_some("`*` is not a pattern here; list each target"),
+        )
+    });
+    let refs =
+        rule.refs.iter().map(String::as_str).chain(filters().flat_map(|feed| &feed.refs).map(Glob::as_str));
+    // A clear short form is checked by its full name.
+    let is_unclear = |name: &str| expand_short_ref(name, &rule.git_tags).is_err();
+    let refs = refs
+        .filter(|name| name.starts_with("refs/") || name.starts_with("*/") || is_unclear(name))
+        .map(|name| {
+            let misspelled =
+                ["refs/head/", "refs/tag/", "refs/branches/", "refs/remotes/", "refs/heads/origin/"];
+            let why = if name.contains(['[', '?', '^', '~', ':', '\\', ' ']) || name.ends_with('/') {
+                Some("git does not allow this name, and only `*` is a pattern")
+            } else {
+                let is_misspelled = misspelled.iter().any(|start| name.starts_with(start));
+                (is_misspelled || is_unclear(name))
+                    .then_some("a branch is `refs/heads/NAME`, and a git tag is `refs/tags/NAME`")
+            };
+            ("refs", name, why)
+        });
+    let found = sources.chain(targets).chain(refs);
+    let details: BTreeSet<String> = found
+        .filter_map(|(field, value, why)| Some(format!("no vote matches {value:?} in `{field}`: {}", why?)))
+        .collect();
+    details.into_iter().map(|detail| WeakSpot::new(WeakSpotCode::NeverMatches, detail)).collect()
+}
+
+/// Finds the weak spots of the release logs that apply to `rule`.
+fn find_release_log_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
+    let mut spots = Vec::new();
+    for log_rule in policy.release_logs().iter().filter(|log_rule| log_rule.images.overlaps(rule.pattern())) {
+        let log = log_rule.key();
+        if log_rule.log.allows_split_view() {
+            let detail = format!(
+                "the log {log}: half of its witnesses or fewer are enough, so it can show two different histories"
+            );
+            spots.push(WeakSpot::new(WeakSpotCode::WitnessesApart, detail));
+        }
+        if log_rule.may_be_missed {
+            let detail = format!("the log {log}: images run even if an attacker withholds it");
+            spots.push(WeakSpot::new(WeakSpotCode::LogMissed, detail));
+        }
+    }
+    spots
+}
+
+/// Pairs of names that only differ in case, spaces or punctuation, or that look alike (Unicode Technical
+/// Standard 39).
+fn find_similar_names<'a>(builders: &[&'a Builder], domain: IndependenceDomain) -> Vec<(&'a str, &'a str)> {
+    let simplify = |name: &str| -> String {
+        let kept = |c: &char| !c.is_whitespace() && !matches!(c, '-' | '_' | '.' | ',');
+        name.chars().filter(kept).flat_map(char::to_lowercase).collect()
+    };
+    let to_skeleton = |name: &str| -> String { skeleton(name).collect() };
+    let mut seen: BTreeMap<String, &str> = BTreeMap::new();
+    let names: BTreeSet<&str> = builders.iter().filter_map(|builder| builder.domain_value(domain)).collect();
+    let pairs = names.into_iter().filter_map(|name| {
+        // Case changes how a name looks. Both orders are needed, so that `AI` matches `ai` and `Al`.
+        let forms =
+            BTreeSet::from([simplify(name), simplify(&to_skeleton(name)), to_skeleton(&simplify(name))]);
+        let others: Vec<&str> = forms.into_iter().filter_map(|form| seen.insert(form, name)).collect();
+        others.first().map(|other| (*other, name))
+    });
+    pairs.collect()
+}
+
+/// Pairs of builders with different operators, but with workflows in the same repository.
+fn find_shared_workflow_repositories<'a>(builders: &[&'a Builder]) -> BTreeSet<(&'a str, &'a str)> {
+    let mut seen: BTreeMap<(&str, &str), &Builder> = BTreeMap::new();
+    let mut pairs = BTreeSet::new();
+    for builder in builders {
+        for credential in &builder.credentials {
+            let AcceptedSigner::Certificate(matcher) = &credential.may_sign else { continue };
+            // GitHub and Forgejo have workflows in a folder that begins with a dot, GitLab in such a file.
+            let Some((repository, _)) = matcher.san.glob().as_str().split_once("/.") else { continue };
+            let first = *seen.entry((&matcher.issuer, repository)).or_insert(builder);
+            if first.operator != builder.operator {
+                pairs.insert((first.name.as_str(), builder.name.as_str()));
+            }
+        }
+    }
+    pairs
+}
+
+fn is_ed25519(signer: &AcceptedSigner) -> bool {
+    matches!(signer, AcceptedSigner::Key(key) if key.algorithm() == KeyAlgorithm::Ed25519)
+}
+
+/// Whether `require` contains an id. Unlike a name, an id is never given to another owner.
+fn requires_stable_id(matcher: &CertificateMatcher) -> bool {
+    [CertificateClaim::SourceRepositoryOwnerIdentifier, CertificateClaim::SourceRepositoryIdentifier]
+        .iter()
+        .any(|claim| matcher.claims.contains_key(claim))
+}
+
+/// Whether any git ref is accepted: `san` has none after its `@`, and `require` has none.
+fn accepts_any_ref(matcher: &CertificateMatcher) -> bool {
+    let pattern = matcher.san.glob();
+    let has_fixed_ref = pattern.as_str().rsplit_once('@').is_some_and(|(_, git_ref)| !git_ref.contains('*'));
+    matcher.san.is_uri() && !pattern.is_exact() && !has_fixed_ref && !requires_ref(matcher)
+}
+
+fn requires_ref(matcher: &CertificateMatcher) -> bool {
+    matcher.claims.contains_key(&CertificateClaim::SourceRepositoryRef)
+}
+
+/// Whether the workflow in `san` belongs to one of the sources, if the rule has any. For a reusable workflow,
+/// `san` contains the ref of the workflow, not of the code that was built.
+fn is_workflow_in_sources(matcher: &CertificateMatcher, sources: &BTreeSet<String>) -> bool {
+    let name = matcher.san.glob();
+    let contains_workflow = |source: &String| {
+        let source = source.strip_prefix("git+").unwrap_or(source);
+        name.as_str().strip_prefix(source).is_some_and(|rest| rest.starts_with('/'))
+    };
+    !matcher.san.is_uri() || sources.is_empty() || sources.iter().any(contains_workflow)
+}

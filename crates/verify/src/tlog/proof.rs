@@ -1,0 +1,119 @@
+//! Offline proofs that an entry is in a log (C2SP `tlog-proof`).
+
+use std::fmt;
+use std::str::FromStr;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_types::oci::Digest;
+use sigstore_types::Checkpoint;
+
+use super::{SignedCheckpoint, merkle};
+
+const PROOF_HEADER: &str = "c2sp.org/tlog-proof@v1";
+/// Indexes have 64 bits, so no tree is higher.
+const MAX_HASHES: usize = 64;
+const MAX_PROOF_BYTES: usize = 1 << 17;
+
+/// A proof that an entry is in a log. It proves nothing until [`LogPolicy::verify_cosignature_time`](super::LogPolicy::verify_cosignature_time)
+/// accepts its checkpoint.
+#[derive(Debug, Clone)]
+pub struct InclusionProof {
+    index: u64,
+    hashes: Vec<Digest>,
+    /// The `extra` line of the proof. `quorate` writes the entry there.
+    entry: Vec<u8>,
+    note: SignedCheckpoint,
+}
+
+/// A text is not a proof.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("not a log proof: {0}")]
+pub struct InclusionProofError(&'static str);
+
+impl InclusionProof {
+    /// A proof for the entry at `index`, without the entry itself.
+    pub fn new(index: u64, hashes: Vec<Digest>, note: SignedCheckpoint) -> Self {
+        Self { index, hashes, entry: Vec::new(), note }
+    }
+
+    /// Adds the entry to the proof, for readers who do not have it.
+    #[must_use]
+    pub fn with_entry(self, entry: Vec<u8>) -> Self {
+        Self { entry, ..self }
+    }
+
+    /// The entry in the proof, or an empty one. Check it with [`holds`](Self::proves_inclusion_of).
+    pub fn entry(&self) -> &[u8] {
+        &self.entry
+    }
+
+    /// The checkpoint, with its text.
+    pub fn signed_checkpoint(&self) -> &SignedCheckpoint {
+        &self.note
+    }
+
+    /// The checkpoint whose tree has the entry.
+    pub fn checkpoint(&self) -> &Checkpoint {
+        self.note.checkpoint()
+    }
+
+    /// The index of the entry in the log.
+    pub fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Whether the entry is in the tree of the checkpoint.
+    pub fn proves_inclusion_of(&self, entry: &[u8]) -> bool {
+        let root = merkle::root_from_inclusion_proof(
+            merkle::hash_leaf(entry),
+            self.index,
+            self.note.tree_size(),
+            &self.hashes,
+        );
+        root.is_some_and(|root| root.as_bytes() == self.checkpoint().root_hash().as_bytes())
+    }
+}
+
+impl FromStr for InclusionProof {
+    type Err = InclusionProofError;
+
+    fn from_str(text: &str) -> Result<Self, InclusionProofError> {
+        if text.len() > MAX_PROOF_BYTES {
+            return Err(InclusionProofError("the text is too long"));
+        }
+        let (head, checkpoint) =
+            text.split_once("\n\n").ok_or(InclusionProofError("the checkpoint is missing"))?;
+        let mut lines = head.split('\n').peekable();
+        if lines.next() != Some(PROOF_HEADER) {
+            return Err(InclusionProofError("the first line must be `c2sp.org/tlog-proof@v1`"));
+        }
+        let extra = lines.next_if(|line| line.starts_with("extra "));
+        let extra = extra.and_then(|line| line.strip_prefix("extra ")).map(|line| STANDARD.decode(line));
+        let extra = extra.transpose().map_err(|_| InclusionProofError("the `extra` line is not base64"))?;
+        let index = lines.next().and_then(|line| line.strip_prefix("index "));
+        let index = index.and_then(|index| index.parse().ok().filter(|read: &u64| read.to_string() == index));
+        let index = index.ok_or(InclusionProofError("the `index` line is missing or malformed"))?;
+        let parse_hash = |line| STANDARD.decode(line).ok()?.try_into().ok().map(Digest::from_bytes);
+        let hashes: Option<Vec<Digest>> = lines.take(MAX_HASHES + 1).map(parse_hash).collect();
+        let hashes = hashes.filter(|hashes| hashes.len() <= MAX_HASHES);
+        let hashes = hashes.ok_or(InclusionProofError("a hash is malformed, or there are too many"))?;
+        let note =
+            SignedCheckpoint::parse(checkpoint).ok_or(InclusionProofError("the checkpoint is malformed"))?;
+        Ok(Self::new(index, hashes, note).with_entry(extra.unwrap_or_default()))
+    }
+}
+
+impl fmt::Display for InclusionProof {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{PROOF_HEADER}")?;
+        if !self.entry.is_empty() {
+            writeln!(f, "extra {}", STANDARD.encode(&self.entry))?;
+        }
+        writeln!(f, "index {}", self.index)?;
+        for hash in &self.hashes {
+            writeln!(f, "{}", STANDARD.encode(hash.as_bytes()))?;
+        }
+        write!(f, "\n{}", self.note.text())
+    }
+}

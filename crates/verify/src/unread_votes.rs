@@ -1,0 +1,59 @@
+//! Whether a verdict stands if a repository in `names` cannot be read. That repository may have a dissent.
+
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+
+use crate::policy::{Verdict, VerdictOutcome};
+
+/// A repository whose votes could not be read.
+#[derive(Debug)]
+pub struct UnreadVotes {
+    pub repository: Repository,
+    pub failure: Error,
+}
+
+impl UnreadVotes {
+    /// The error of a run that needs these votes.
+    pub fn into_error(self) -> Error {
+        let Self { repository, failure } = self;
+        let hint = failure.hint_text().unwrap_or("run the same command again").to_owned();
+        Error::undecided(format!(
+            "the votes in `{repository}`, which the policy lists in `names`, cannot be read"
+        ))
+        .caused_by(failure)
+        .hint(hint)
+    }
+}
+
+/// Whether `verdict` stands without the unread votes. `local_verdict` is the verdict on only the votes of `repository`.
+///
+/// A dissent or another refusal stands. An approval only stands if `repository` has a quorum of its own. If these votes
+/// name the repository, it is the origin, and needs no other one. A mirror needs its origin, except during an outage.
+pub fn is_valid_without_unread_votes(
+    verdict: &Verdict,
+    local_verdict: &Verdict,
+    repository: &Repository,
+    unread: &UnreadVotes,
+) -> bool {
+    match verdict.outcome {
+        VerdictOutcome::Met(_) => {
+            let is_origin = local_verdict.group.as_ref().is_some_and(|group| group.name == *repository);
+            local_verdict.approval().is_some() && (is_origin || unread.failure.is_outage())
+        }
+        _ => is_final_refusal(verdict),
+    }
+}
+
+/// Whether the verdict on the votes of the image's repository can stand if the other repositories do not answer.
+pub fn can_decide_locally(local_verdict: &Verdict) -> bool {
+    is_final_refusal(local_verdict) || local_verdict.approval().is_some()
+}
+
+/// Whether more votes could approve the image: it has too few, or none for the commit that its tag needs.
+pub fn lacks_votes(verdict: &Verdict) -> bool {
+    matches!(verdict.outcome, VerdictOutcome::Short) || verdict.is_refused_for_its_tag()
+}
+
+fn is_final_refusal(verdict: &Verdict) -> bool {
+    verdict.approval().is_none() && !lacks_votes(verdict)
+}

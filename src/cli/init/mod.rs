@@ -1,0 +1,212 @@
+//! `quorate init`.
+
+mod prompt;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use clap::builder::BoolishValueParser;
+use quorate_init::{FlakePackage, Forge, ForgeRepository, POLICY_PATH, ProjectSettings, WorkflowSource};
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository};
+
+use self::prompt::{TerminalPrompt, parse_one_line_command};
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, NETWORK_OPTIONS};
+use super::option_files::read_public_key;
+use super::session::CommandSession;
+use super::value_parsers::{PlatformArg, SeparatedList, flatten_lists, parse_image_name};
+use crate::credentials::Secret;
+use crate::http::service::ServiceClient;
+use crate::ops::init::{
+    DetectedProject, ForgeApi, InitPlan, InitRequest, PrivateSigstore, detect_project_home, find_checkout,
+    require_files_absent,
+};
+use crate::report::init as report;
+use crate::report::init::ForgeChanges;
+
+/// Seconds to wait for the registry.
+const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
+/// Seconds to wait for the API of the forge.
+const FORGE_TIMEOUT_SECONDS: u64 = 60;
+
+/// Create the policy and the CI workflow of a project
+///
+/// Afterwards, each git tag such as `v1.4.2` is released by the CI jobs of the project. `init` derives the settings from
+/// the flake or Dockerfile, the git tags, the workflows that push images today, and the current `latest`. It shows each
+/// setting with its source. On a terminal, it asks for values that it cannot find. Existing files are not overwritten.
+///
+/// For a Dockerfile, `init` also writes the script `build-image`, which the CI jobs and `quorate rebuild` run.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  quorate init
+  quorate init --dry-run
+  quorate init --build 'sh ./build' --platform amd64")]
+pub(super) struct InitArgs {
+    /// CI system [default: by the host of the repository, or by the CI files]
+    #[arg(long, value_name = "github|gitlab|forgejo|gitea", env = "QUORATE_FORGE")]
+    forge: Option<Forge>,
+    /// Source repository, such as `https://github.com/acme/app` [default: remote `origin`]
+    #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]
+    source_uri: Option<ForgeRepository>,
+    /// Repository of the image [default: as the old workflow, or the forge's registry]
+    #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_IMAGE")]
+    image: Option<Repository>,
+    /// Platforms of each release [default: as the old workflow, or amd64,arm64]
+    #[arg(long, value_name = "PLATFORM", env = "QUORATE_INIT_PLATFORM")]
+    platform: Vec<SeparatedList<PlatformArg>>,
+    /// Flake package of the image [default: the only image of the flake]
+    #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
+    package: Option<FlakePackage>,
+    /// Without a flake: command that builds the image as `$RESULT` [default: builds the Dockerfile]
+    #[arg(long, value_name = "COMMAND", value_parser = parse_one_line_command, env = "QUORATE_INIT_BUILD")]
+    build: Option<String>,
+    /// Repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
+    /// unknown, the project gets copies]
+    #[arg(long, value_name = "HOST/OWNER/quorate@COMMIT", env = "QUORATE_PIECES")]
+    pieces: Option<WorkflowSource>,
+    /// Public key of the CI jobs [default: none on github.com and gitlab.com, or else a new key]
+    #[arg(long, value_name = "FILE", env = "QUORATE_INIT_PUBLIC_KEY")]
+    public_key: Option<PathBuf>,
+    /// On Forgejo and Gitea: variable with `user:password` of an owner, to store the secrets and protect the git tags
+    ///
+    /// The login is not stored. The jobs get a new token that can only write packages. Existing secrets do not change.
+    #[arg(long, value_name = "VAR", env = "QUORATE_FORGE_LOGIN_ENV")]
+    forge_login_env: Option<String>,
+    /// On GitLab: container image of the jobs, with bash, git, quorate, and nix or what `--build` runs
+    #[arg(long, value_name = "IMAGE", value_parser = parse_image_name::<Reference>, env = "QUORATE_JOB_IMAGE")]
+    job_image: Option<Reference>,
+    /// Do not look for the tag `latest` in the registry
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_INIT_OFFLINE")]
+    offline: bool,
+    /// Show the files, but write nothing
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
+    dry_run: bool,
+}
+
+impl CliCommand for InitArgs {
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("init", &["image", "platform", "package", "build", "forge_login_env", "dry_run"])
+            .hide_options(&[NETWORK_OPTIONS])];
+
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let detected = self.detect_project(session).await?;
+        let (forge, request) = self.complete_request(&detected, session).await?;
+
+        let registry =
+            if self.offline { None } else { Some(session.registry_client(REGISTRY_TIMEOUT_SECONDS)?) };
+        let plan = InitPlan::new(&request, forge, detected, registry.as_ref()).await?;
+        if plan.project.build_lacks_result() {
+            session.warn(
+                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a Dockerfile, leave \
+                 out `--build`: `init` then writes a build script",
+            );
+        }
+
+        let forge_changes = if self.dry_run {
+            let preview = report::render_file_previews(&plan.own_files);
+            session.printer.print_message(&format!("{preview}\n\nnothing was written\n"));
+            ForgeChanges::default()
+        } else {
+            plan.apply(self.log_in_to_forge(&plan.project, session).await?).await?
+        };
+        for failure in &forge_changes.failures {
+            session.warn(failure);
+        }
+
+        let advice =
+            plan.render_advice(&forge_changes, session.printer.message_columns().unwrap_or(usize::MAX));
+        Ok(CommandOutput::success(plan.to_report(!self.dry_run)).with_notes([advice]))
+    }
+}
+
+impl InitArgs {
+    async fn detect_project(&self, session: &CommandSession) -> Result<DetectedProject, Error> {
+        let checkout = find_checkout().await?;
+        let home = match &self.source_uri {
+            Some(given) => given.clone(),
+            None => detect_project_home().await?,
+        };
+
+        let sigstore = PrivateSigstore::from_variables(read_nonempty_env_var)?.unwrap_or_default();
+        let private_variables =
+            ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
+        if let Some(name) = private_variables
+            .iter()
+            .find(|name| sigstore.files.is_empty() && read_nonempty_env_var(name).is_some())
+        {
+            session.warn(&format!(
+                "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
+                 QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
+            ));
+        }
+
+        Ok(DetectedProject::find(checkout, home, sigstore))
+    }
+
+    /// The forge and the options, with the answers of the user for values that cannot be derived.
+    async fn complete_request(
+        &self,
+        detected: &DetectedProject,
+        session: &CommandSession,
+    ) -> Result<(Forge, InitRequest), Error> {
+        let mut request = InitRequest {
+            image: self.image.clone(),
+            platforms: flatten_lists(&self.platform)
+                .into_iter()
+                .map(|PlatformArg(platform)| platform)
+                .collect(),
+            package: self.package.clone(),
+            build: self.build.clone(),
+            workflow_source: self.pieces.clone(),
+            public_key: self.public_key.as_deref().map(read_public_key).transpose()?,
+            job_image: self.job_image.clone(),
+        };
+
+        let mut prompt = TerminalPrompt::new(session.printer);
+        let forge = match self.forge.or_else(|| detected.forge()) {
+            Some(forge) => forge,
+            None => prompt.ask_for_forge(&request, detected).await?,
+        };
+
+        // Existing files are an error before the other questions.
+        match require_files_absent(&detected.checkout.top, &[POLICY_PATH, forge.release_workflow_path()]) {
+            Err(taken) if self.dry_run => {
+                session.print_note(&format!("{taken}; without `--dry-run` this is an error"));
+            }
+            free => free?,
+        }
+
+        prompt.ask_for_missing(&mut request, forge, detected).await?;
+        Ok((forge, request))
+    }
+
+    /// The API of the forge, if `--forge-login-env` is given.
+    async fn log_in_to_forge(
+        &self,
+        project: &ProjectSettings,
+        session: &CommandSession,
+    ) -> Result<Option<ForgeApi>, Error> {
+        let Some(variable) = &self.forge_login_env else { return Ok(None) };
+        if !matches!(project.forge(), Forge::Forgejo | Forge::Gitea) {
+            return Err(Error::invalid_request("`--forge-login-env` only works with Forgejo and Gitea")
+                .hint("leave out the option, and follow the printed steps"));
+        }
+        // The value may be the login itself, so the error does not show it.
+        let login = read_nonempty_env_var(variable).map(Secret::new).ok_or_else(|| {
+            Error::invalid_request("the variable of `--forge-login-env` is not set")
+                .hint("export a variable with `user:password`, and give the option its name")
+        })?;
+        let service = ServiceClient::with_client(session.registry_client(FORGE_TIMEOUT_SECONDS)?.http());
+        ForgeApi::log_in(service, project.repository(), &login).await.map(Some)
+    }
+}
+
+fn read_nonempty_env_var(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}

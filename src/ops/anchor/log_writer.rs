@@ -1,0 +1,338 @@
+//! Writes a release log that witnesses sign.
+//!
+//! Witnesses sign the log before and after a release is added. The new content is stored before they sign it,
+//! so that the next run can complete an interrupted one.
+//!
+//! If several runs write at once, the first witness that answers decides which run continues.
+//! The others read the log again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, TagOrDigest};
+use quorate_types::reason::Reason;
+use quorate_verify::anchor::ReleaseRecord;
+use quorate_verify::anchor::log::{ReleaseLog, verify_checkpoint_time};
+use quorate_verify::policy::{AgreementLevel, ReleaseLogRule};
+use quorate_verify::tlog::SignedCheckpoint;
+use quorate_verify::tlog::policy::PolicyWitness;
+
+use crate::clock;
+use crate::http::service::ServiceClient;
+use crate::ops::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
+use crate::registry::Registry;
+use crate::sigstore::signer::KeyPair;
+use crate::sigstore::witness::{WitnessResponse, request_cosignature};
+
+const WITNESS_TIMEOUT: Duration = Duration::from_secs(10);
+/// Once enough witnesses have signed, the others have this much time.
+const REMAINING_WITNESSES_TIMEOUT: Duration = Duration::from_secs(1);
+/// A witness that reports another history for this long is ignored, if the log does not grow.
+const IGNORE_CONFLICTING_WITNESS_AFTER: Duration = Duration::from_secs(5);
+
+pub(super) struct ReleaseLogWriter<'a> {
+    registry: &'a Registry,
+    service: ServiceClient,
+    anchor: &'a ReleaseLogRule,
+    key_pair: &'a KeyPair,
+    /// Witnesses that have seen another history, and when they first reported it since the log last grew.
+    pub(super) conflicting_witnesses: BTreeMap<String, Instant>,
+    /// Witnesses that failed, each with the reason. They are not asked again.
+    pub(super) failed_witnesses: BTreeMap<String, String>,
+    /// Remarks for the user.
+    pub(super) notes: Vec<String>,
+}
+
+/// A witness has seen another history than the registry returned, with this many releases if it reports that.
+pub(super) struct WitnessConflict(pub(super) Option<u64>);
+
+/// Why a release log was not written.
+pub(super) enum LogWriteError {
+    /// Another attempt may succeed, with the log that the registry has then.
+    Conflict(WitnessConflict),
+    Failed(Error),
+}
+
+impl From<WitnessConflict> for LogWriteError {
+    fn from(conflict: WitnessConflict) -> Self {
+        Self::Conflict(conflict)
+    }
+}
+
+impl From<Error> for LogWriteError {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl<'a> ReleaseLogWriter<'a> {
+    pub(super) fn new(registry: &'a Registry, anchor: &'a ReleaseLogRule, key_pair: &'a KeyPair) -> Self {
+        Self {
+            registry,
+            service: ServiceClient::with_client(registry.http()),
+            anchor,
+            key_pair,
+            conflicting_witnesses: BTreeMap::new(),
+            failed_witnesses: BTreeMap::new(),
+            notes: Vec::new(),
+        }
+    }
+
+    /// Adds `release` if the log lacks it, and gets enough witnesses to sign the log.
+    /// Returns the index of the release.
+    pub(super) async fn write_with_witnesses(
+        &mut self,
+        mut log: ReleaseLog,
+        release: Option<&ReleaseRecord>,
+        agreement: AgreementLevel,
+    ) -> Result<(ReleaseLog, Option<u64>), LogWriteError> {
+        let anchor = self.anchor;
+        // Witnesses sign the log before it grows. This shows later how new the next release is.
+        if !log.releases().is_empty() {
+            match self.sign_and_cosign(&mut log).await {
+                Err(LogWriteError::Conflict(WitnessConflict(witnessed_size))) => {
+                    log = self.complete_interrupted_write(&log, witnessed_size, release, agreement).await?;
+                }
+                sealed => sealed?,
+            }
+        }
+        let mut index = release.and_then(|release| find_release_index(&log, release));
+        if let (None, Some(release)) = (index, release) {
+            index = Some(add_release(&mut log, release, anchor, agreement)?);
+            // No content that a witness has signed may be lost, or overwritten by another run.
+            let mut next = log.clone();
+            next.add_checkpoint(self.sign_checkpoint(&log)?, anchor, clock::now());
+            self.store_log(anchor.pending_reference(), &next).await?;
+            match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await {
+                Ok(stored) if stored.begins_with(&log) => {}
+                Ok(_) | Err(ReleaseLogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
+                Err(ReleaseLogProblem::Unavailable(error)) => return Err(error.into()),
+            }
+            self.sign_and_cosign(&mut log).await?;
+        }
+        // Another run may have added releases in the meantime.
+        match fetch_release_log(self.registry, anchor).await {
+            Ok(current) if current.releases().len() > log.releases().len() && current.begins_with(&log) => {
+                log = current;
+            }
+            _ => self.store_log(anchor.reference(), &log).await?,
+        }
+        Ok((log, index))
+    }
+
+    /// The longer log that a witness has seen, signed by enough witnesses. An interrupted run stored its content.
+    async fn complete_interrupted_write(
+        &mut self,
+        log: &ReleaseLog,
+        witnessed_size: Option<u64>,
+        release: Option<&ReleaseRecord>,
+        agreement: AgreementLevel,
+    ) -> Result<ReleaseLog, LogWriteError> {
+        let (anchor, size) = (self.anchor, log.releases().len());
+        let conflict = Err(LogWriteError::Conflict(WitnessConflict(witnessed_size)));
+        let missing = witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
+        let Some(missing) = missing else { return conflict };
+        let stored = match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await {
+            Ok(stored) => stored,
+            Err(ReleaseLogProblem::Refused(_)) => ReleaseLog::default(),
+            Err(ReleaseLogProblem::Unavailable(_)) => return conflict,
+        };
+        let mut longer = log.clone();
+        if stored.begins_with(log) && stored.releases().len() >= size + missing {
+            stored.releases().iter().skip(size).take(missing).for_each(|added| longer.append(added.clone()));
+        } else if let Some(release) =
+            release.filter(|release| missing == 1 && find_release_index(log, release).is_none())
+        {
+            // The interrupted run may have added this very release.
+            add_release(&mut longer, release, anchor, agreement)?;
+        } else {
+            return conflict;
+        }
+        match self.sign_and_cosign(&mut longer).await {
+            Err(LogWriteError::Conflict(_)) => return conflict,
+            sealed => sealed?,
+        }
+        let others = longer.releases().iter().skip(size).filter(|added| Some(*added) != release);
+        self.notes.extend(others.map(|other| {
+            format!(
+                "the log `{}` now has {} from another run; if that run has ended, promote or withdraw this release",
+                anchor.key(),
+                other.index_digest()
+            )
+        }));
+        Ok(longer)
+    }
+
+    /// Signs the whole log, and gets enough witnesses to sign it.
+    async fn sign_and_cosign(&mut self, log: &mut ReleaseLog) -> Result<(), LogWriteError> {
+        let note = self.sign_checkpoint(log)?;
+        let note = self.collect_cosignatures(log, note).await?;
+        log.add_checkpoint(note, self.anchor, clock::now());
+        Ok(())
+    }
+
+    fn sign_checkpoint(&self, log: &ReleaseLog) -> Result<SignedCheckpoint, Error> {
+        let key = self.anchor.key();
+        let body = log.checkpoint_body(key);
+        SignedCheckpoint::parse(&key.format_signed_note(&body, &self.key_pair.sign(body.as_bytes())?))
+            .ok_or_else(|| {
+                Error::invalid_request(format!("the name of the log `{key}` is not valid in a checkpoint"))
+            })
+    }
+
+    /// Collects signatures from enough witnesses. The first witness that answers decides whether this is the
+    /// history of the log, unless it has reported another one for too long.
+    async fn collect_cosignatures(
+        &mut self,
+        log: &ReleaseLog,
+        signed: SignedCheckpoint,
+    ) -> Result<SignedCheckpoint, LogWriteError> {
+        let (anchor, service) = (self.anchor, &self.service);
+        let ask_witness = |known: &'_ PolicyWitness| {
+            let (known, signed) = (known.clone(), signed.clone());
+            async move {
+                let timeout_error = || {
+                    Err(Error::undecided(format!("the witness `{}` did not answer in time", known.witness)))
+                };
+                let answered =
+                    tokio::time::timeout(WITNESS_TIMEOUT, request_cosignature(service, &known, log, &signed))
+                        .await;
+                (answered.unwrap_or_else(|_| timeout_error()), known)
+            }
+        };
+        let (mut note, mut failed, mut has_conflict) = (signed.clone(), BTreeMap::new(), false);
+        let is_ignored = |known: &PolicyWitness| {
+            let name = known.witness.to_string();
+            self.failed_witnesses.contains_key(&name)
+                || self
+                    .conflicting_witnesses
+                    .get(&name)
+                    .is_some_and(|at| at.elapsed() > IGNORE_CONFLICTING_WITNESS_AFTER)
+        };
+        let with_url = anchor.log.witnesses().iter().filter(|known| known.url.is_some());
+        let witnesses: Vec<&PolicyWitness> = with_url.filter(|known| !is_ignored(known)).collect();
+        let mut witnesses = witnesses.into_iter();
+        let mut record_answer =
+            |answered: Result<WitnessResponse, Error>, known: &PolicyWitness| match answered {
+                Ok(WitnessResponse::Cosigned(line)) => {
+                    note = note.with_cosignature(&known.witness, &line).unwrap_or_else(|| note.clone());
+                    Ok(Some(verify_checkpoint_time(&note, anchor).is_ok()))
+                }
+                Ok(WitnessResponse::Elsewhere(ahead)) => Err(WitnessConflict(ahead)),
+                Err(error) => {
+                    let why = [vec![error.to_string()], error.causes()].concat().join(": ");
+                    failed.insert(known.witness.to_string(), why);
+                    Ok(None)
+                }
+            };
+        let mut has_enough = false;
+        for known in witnesses.by_ref() {
+            let (answered, known) = ask_witness(known).await;
+            match record_answer(answered, &known) {
+                Ok(None) => {}
+                Ok(Some(is_enough)) => {
+                    self.conflicting_witnesses.remove(&known.witness.to_string());
+                    has_enough = is_enough;
+                    break;
+                }
+                Err(conflict_found) => {
+                    self.conflicting_witnesses.entry(known.witness.to_string()).or_insert_with(Instant::now);
+                    self.failed_witnesses.append(&mut failed);
+                    return Err(conflict_found.into());
+                }
+            }
+        }
+        let witnesses: Vec<&PolicyWitness> = witnesses.collect();
+        let mut unanswered: BTreeSet<String> =
+            witnesses.iter().map(|known| known.witness.to_string()).collect();
+        let mut pending: FuturesUnordered<_> = witnesses.into_iter().map(ask_witness).collect();
+        loop {
+            let limit = if has_enough {
+                REMAINING_WITNESSES_TIMEOUT
+            } else {
+                WITNESS_TIMEOUT + REMAINING_WITNESSES_TIMEOUT
+            };
+            let Ok(Some((answered, known))) = tokio::time::timeout(limit, pending.next()).await else {
+                break;
+            };
+            unanswered.remove(&known.witness.to_string());
+            match record_answer(answered, &known) {
+                Ok(None) => {}
+                Ok(Some(is_enough)) => {
+                    self.conflicting_witnesses.remove(&known.witness.to_string());
+                    has_enough |= is_enough;
+                }
+                Err(_) => {
+                    self.conflicting_witnesses.entry(known.witness.to_string()).or_insert_with(Instant::now);
+                    has_conflict = true;
+                }
+            }
+        }
+        drop(pending);
+        failed.extend(unanswered.into_iter().map(|name| (name, "it did not answer in time".to_owned())));
+        self.failed_witnesses.append(&mut failed);
+        let Err(why) = verify_checkpoint_time(&note, anchor) else { return Ok(note) };
+        if has_conflict {
+            // Another run may be ahead. A witness that keeps reporting another history is ignored later.
+            return Err(WitnessConflict(None).into());
+        }
+        Err(self.too_few_witnesses_error(&why).into())
+    }
+
+    fn too_few_witnesses_error(&self, why: &str) -> Error {
+        let error = Error::undecided(format!("the log `{}`: {why}", self.anchor.key()));
+        let reasons: Vec<String> = self.failed_witnesses.values().cloned().collect();
+        let error = if reasons.is_empty() { error } else { error.caused_by(reasons.join("; ")) };
+        let hint = if self
+            .conflicting_witnesses
+            .values()
+            .any(|at| at.elapsed() > IGNORE_CONFLICTING_WITNESS_AFTER)
+        {
+            "witnesses have seen two histories of this log: create a key for a new log with `quorate anchor key`"
+        } else {
+            "fix the errors of the witnesses, or run the same command again when they are available"
+        };
+        error.hint(hint)
+    }
+
+    async fn store_log(&self, location: &Reference, log: &ReleaseLog) -> Result<(), Error> {
+        let write_error = |error: Error| {
+            Error::undecided(format!("the log `{}` could not be written", self.anchor.key())).caused_by(error)
+        };
+        let (manifest, parts) = log.to_manifest().map_err(|error| {
+            write_error(Error::undecided(error.to_string()))
+                .hint("create a key for a new log with `quorate anchor key`")
+        })?;
+        let TagOrDigest::Tag(tag) = &location.target else { return Ok(()) };
+        let stored = self.registry.push_tagged_artifact(&location.repository, tag, &manifest, parts).await;
+        stored.map_err(|error| write_error(error.into()))
+    }
+}
+
+/// The index of a release that is in a log already.
+pub(super) fn find_release_index(log: &ReleaseLog, release: &ReleaseRecord) -> Option<u64> {
+    log.releases().iter().position(|known| known == release).map(|at| at as u64)
+}
+
+/// Adds a release, unless the log has another result of the same build.
+fn add_release(
+    log: &mut ReleaseLog,
+    release: &ReleaseRecord,
+    anchor: &ReleaseLogRule,
+    agreement: AgreementLevel,
+) -> Result<u64, Error> {
+    let index = log.releases().len();
+    if let Some(other) = log.find_contradiction(release, agreement) {
+        return Err(Error::refusal(format!(
+            "the log `{}` has another result of the same build as entry {other} ({})",
+            anchor.key(),
+            Reason::AnchorContradiction
+        ))
+        .hint("find out why one build has two results, before the second image is deployed"));
+    }
+    log.append(release.clone());
+    Ok(index as u64)
+}

@@ -1,0 +1,547 @@
+//! `anchor`: adds releases to the release logs that the policy names, and gets witnesses to sign the logs.
+
+mod log_writer;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use backon::{BackoffBuilder as _, ExponentialBuilder};
+use jiff::Timestamp;
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::media_type::LOG_PROOF;
+use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository};
+use quorate_types::reason::Reason;
+use quorate_verify::anchor::log::{
+    ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof,
+};
+use quorate_verify::anchor::{ReleaseRecord, RepositoryNameHashes};
+use quorate_verify::attestation::NamedTrusts;
+use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
+use quorate_verify::tlog::InclusionProof;
+
+use self::log_writer::{LogWriteError, ReleaseLogWriter, WitnessConflict, find_release_index};
+use super::context::{JudgedImage, JudgingContext};
+use super::image_parts::fetch_required_manifest;
+#[cfg(feature = "anchor-evm")]
+use super::log_check::check_contracts;
+use super::log_check::{
+    RegistryLogSource, ReleaseLogProblem, RunLogCache, check_release_logs, collect_repository_names,
+    fetch_release_log, parse_log_proof,
+};
+use super::requirements::build_requirements;
+use crate::clock;
+#[doc(hidden)]
+pub use crate::compat::renamed::ops::anchor::*;
+use crate::registry::Registry;
+use crate::report::anchor::{AnchorReport, LoggedReleaseReport, ReleaseLogAction, ReleaseLogStatus};
+use crate::sigstore::signer::KeyPair;
+
+/// After a witness conflict, the run gives up if the log has not grown for this long.
+const GIVE_UP_WITHOUT_PROGRESS: Duration = Duration::from_secs(20);
+
+/// The keys to sign release logs with.
+pub struct ReleaseLogKeys {
+    /// One key for each log.
+    pub keys: Vec<KeyPair>,
+}
+
+/// A release log after a run.
+struct WrittenReleaseLog {
+    log: ReleaseLog,
+    /// The index of the release, if one was given.
+    index: Option<u64>,
+    action: ReleaseLogAction,
+    /// Witnesses that did not sign, each with the reason, and other remarks.
+    notes: Vec<String>,
+}
+
+impl ReleaseLogKeys {
+    fn find_key(&self, anchor: &ReleaseLogRule) -> Option<&KeyPair> {
+        self.keys.iter().find(|pair| Some(pair.public()) == anchor.key().key().as_ed25519())
+    }
+
+    /// Whether a key for one of these logs was given.
+    pub fn has_key_for_any(&self, anchors: &[&ReleaseLogRule]) -> bool {
+        anchors.iter().any(|anchor| self.find_key(anchor).is_some())
+    }
+
+    /// Adds `release` to a log, or only gets witnesses to sign the log again.
+    async fn add_or_renew(
+        &self,
+        registry: &Registry,
+        anchor: &ReleaseLogRule,
+        release: Option<&ReleaseRecord>,
+        agreement: AgreementLevel,
+    ) -> Result<WrittenReleaseLog, Error> {
+        let mut conflict = None;
+        let written = self.add_with_retries(registry, anchor, release, agreement, &mut conflict).await;
+        // If the time ends during a retry, the cause is the conflict and not the registry.
+        written.map_err(|error| conflict.filter(|_| registry.time_left().is_zero()).unwrap_or(error))
+    }
+
+    /// Writes the log until the witnesses accept it. `last_conflict` gets the error of the last attempt that they refused.
+    async fn add_with_retries(
+        &self,
+        registry: &Registry,
+        anchor: &ReleaseLogRule,
+        release: Option<&ReleaseRecord>,
+        agreement: AgreementLevel,
+        last_conflict: &mut Option<Error>,
+    ) -> Result<WrittenReleaseLog, Error> {
+        let key = anchor.key();
+        let mut pauses = ExponentialBuilder::default()
+            .with_min_delay(Duration::from_millis(200))
+            .with_max_delay(Duration::from_secs(3))
+            .without_max_times()
+            .with_jitter()
+            .build();
+        let (mut writer, mut previous_size, mut last_growth) = (None, 0, Instant::now());
+        loop {
+            let log = fetch_log_or_empty(registry, anchor).await?;
+            let size = log.releases().len();
+            let existing_index = release.and_then(|release| find_release_index(&log, release));
+            if let Some(index) = existing_index
+                .filter(|_| is_recently_witnessed(&log, anchor) || self.find_key(anchor).is_none())
+            {
+                // Witnesses signed this log recently.
+                let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
+                return Ok(WrittenReleaseLog {
+                    log,
+                    index: Some(index),
+                    action: ReleaseLogAction::Already,
+                    notes,
+                });
+            }
+            if release.is_none() && size == 0 {
+                return Err(Error::invalid_request(format!(
+                    "there is no log `{key}` at `{}`",
+                    anchor.reference()
+                ))
+                .hint("the first release creates it: `quorate promote --anchor KEY`"));
+            }
+            let writer = match &mut writer {
+                Some(writer) => writer,
+                none => none.insert(self.create_writer(registry, anchor)?),
+            };
+            if size > previous_size {
+                writer.conflicting_witnesses.clear();
+                last_growth = Instant::now();
+            }
+            previous_size = size;
+            let ahead = match writer.write_with_witnesses(log, release, agreement).await {
+                Ok((log, index)) => {
+                    let is_new = index.is_some_and(|index| index >= size as u64);
+                    let action = if is_new { ReleaseLogAction::Added } else { ReleaseLogAction::Renewed };
+                    let mut notes = std::mem::take(&mut writer.notes);
+                    let failed = std::mem::take(&mut writer.failed_witnesses).into_iter();
+                    notes.extend(
+                        failed.map(|(name, why)| format!("the witness `{name}` did not sign: {why}")),
+                    );
+                    return Ok(WrittenReleaseLog { log, index, action, notes });
+                }
+                Err(LogWriteError::Conflict(WitnessConflict(size))) => size,
+                Err(LogWriteError::Failed(error)) => return Err(error),
+            };
+            let pause = pauses.next().unwrap_or_default();
+            let size_text = ahead.map(|size_text| format!(" with {size_text} releases")).unwrap_or_default();
+            let error = Error::undecided(format!(
+                "a witness has seen another history{size_text} of the log `{key}`; the registry returned one with {size}"
+            ))
+            .hint(
+                "another run is writing the log, or the registry returned an old copy: run the same command again; if \
+                 the log is lost, create a key for a new one with `quorate anchor key`",
+            );
+            if pause >= registry.time_left() || last_growth.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
+                return Err(error);
+            }
+            *last_conflict = Some(error);
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    fn missing_key_error(&self, anchor: &ReleaseLogRule) -> Error {
+        let (key, key_count) = (anchor.key(), self.keys.len());
+        let why =
+            format!("the policy requires the log `{key}`, and its key is not among the {key_count} given");
+        Error::invalid_request(why)
+            .hint("give one key for each log, or run `quorate anchor submit` where the key is")
+    }
+
+    fn create_writer<'a>(
+        &'a self,
+        registry: &'a Registry,
+        anchor: &'a ReleaseLogRule,
+    ) -> Result<ReleaseLogWriter<'a>, Error> {
+        Ok(ReleaseLogWriter::new(
+            registry,
+            anchor,
+            self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?,
+        ))
+    }
+
+    /// Adds a release to every log that the policy names for it, and attaches the proofs to the image.
+    ///
+    /// # Errors
+    /// If a log could not be written, or too few witnesses signed it.
+    async fn add_to_all_logs(
+        &self,
+        registry: &Registry,
+        policy: &Policy,
+        verdict: &Verdict,
+        subject: &Descriptor,
+    ) -> Result<Vec<LoggedReleaseReport>, Error> {
+        let repository = &verdict.repository;
+        let release = ReleaseRecord::from_verdict(verdict).ok_or_else(|| {
+            Error::invalid_request(
+                "this release cannot be added to a log: too few votes state the build result",
+            )
+            .hint("let as many builders as the quorum requires attest with `quorate attest`")
+        })?;
+        let anchors = policy.release_logs_for(repository);
+        // If a key is missing, no log is written.
+        for anchor in anchors.iter().filter(|anchor| self.find_key(anchor).is_none()) {
+            if find_release_index(&fetch_log_or_empty(registry, anchor).await?, &release).is_none() {
+                return Err(self.missing_key_error(anchor));
+            }
+        }
+        let mut added = Vec::new();
+        for anchor in anchors {
+            let written =
+                self.add_or_renew(registry, anchor, Some(&release), policy.agreement(repository)).await?;
+            let WrittenReleaseLog { log, index: Some(index), action, notes } = written else { continue };
+            let proof = log.inclusion_proof(index);
+            let entry = proof.as_ref().and_then(|proof| {
+                let (log, seen) = (
+                    anchor.key().name().to_owned(),
+                    verify_checkpoint_time(proof.signed_checkpoint(), anchor).ok()?,
+                );
+                Some(ReleaseLogEntry { log, index, size: proof.signed_checkpoint().tree_size(), seen })
+            });
+            let entry = entry.ok_or_else(|| {
+                Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
+                    .hint("run the same command again")
+            })?;
+            added.push(LoggedReleaseReport {
+                held: entry,
+                action,
+                proof: proof.map(|proof| proof.to_string()),
+                notes,
+            });
+        }
+        attach_log_proofs(registry, (policy, verdict), subject, &added).await?;
+        Ok(added)
+    }
+}
+
+/// Makes sure that a release is in the logs of the policy before tags move. Adds it if keys are given, and
+/// otherwise checks that it is there. `other_commits` are the verdicts on further commits of the image that get an entry.
+///
+/// # Errors
+/// If a log could not be written, or lacks the release. The error is awaitable if a contract has not counted it yet.
+pub(super) async fn ensure_release_logged(
+    context: &JudgingContext<'_>,
+    verdict: &Verdict,
+    other_commits: &[Verdict],
+    subject: &Descriptor,
+    log_keys: Option<&ReleaseLogKeys>,
+    dry_run: bool,
+) -> Result<Vec<LoggedReleaseReport>, Error> {
+    let repository = &verdict.repository;
+    let anchors = context.policy.release_logs_for(repository);
+    // Contracts are checked first: the log gets a release only when its tags can move.
+    #[cfg(feature = "anchor-evm")]
+    if !context.policy.contracts_for(repository).is_empty() && !dry_run {
+        let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+        let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
+            Ok(counted) => counted,
+            Err(error) if error.kind() == ErrorKind::Undecided => return Err(error.into_awaitable()),
+            Err(error) => return Err(error),
+        };
+        if let Some(log) = counted.unreachable_logs.first() {
+            return Err(log_unavailable_error(log));
+        }
+        if let Some(refusal) = counted.verdict.refusals.first() {
+            let why = format!("{} ({})", refusal.detail, refusal.reason);
+            let error = Error::invalid_request(why)
+                .hint("send the transaction that `quorate anchor transaction` prints");
+            return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
+        }
+    }
+    match log_keys.filter(|_| !anchors.is_empty()) {
+        Some(_) if dry_run => {
+            let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+            let existing = check_release_logs(&source, context.policy, None, verdict.clone())
+                .await
+                .map(|found| found.entries);
+            let existing = existing.unwrap_or_default();
+            let plan_entry = |anchor: &&ReleaseLogRule| {
+                let log = anchor.key().name().to_owned();
+                if let Some(held) = existing.iter().find(|held| held.log == log).cloned() {
+                    return LoggedReleaseReport {
+                        held,
+                        action: ReleaseLogAction::Already,
+                        proof: None,
+                        notes: Vec::new(),
+                    };
+                }
+                let held = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
+                LoggedReleaseReport {
+                    held,
+                    action: ReleaseLogAction::Planned,
+                    proof: None,
+                    notes: Vec::new(),
+                }
+            };
+            return Ok(anchors.iter().map(plan_entry).collect());
+        }
+        Some(keys) => {
+            let mut anchored = Vec::new();
+            for verdict in other_commits.iter().chain([verdict]) {
+                anchored
+                    .extend(keys.add_to_all_logs(&context.registry, context.policy, verdict, subject).await?);
+            }
+            return Ok(anchored);
+        }
+        None if anchors.is_empty() => return Ok(Vec::new()),
+        None => {}
+    }
+    let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+    let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await?;
+    if let Some(log) = checked.unreachable_logs.first() {
+        return Err(log_unavailable_error(log));
+    }
+    if let Some(refusal) = checked.verdict.refusals.first() {
+        let hint =
+            "the policy requires this before tags move: add it with `--anchor KEY`, the key of the log";
+        return Err(Error::invalid_request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
+    }
+    let to_existing_entry = |held| LoggedReleaseReport {
+        held,
+        action: ReleaseLogAction::Already,
+        proof: None,
+        notes: Vec::new(),
+    };
+    Ok(checked.entries.into_iter().map(to_existing_entry).collect())
+}
+
+fn log_unavailable_error(log: &str) -> Error {
+    let why = format!("`{log}` cannot be reached, and the policy requires this release there");
+    Error::outage(why).hint("run the same command again when it is available")
+}
+
+/// The current log, or an empty one if the registry has none.
+async fn fetch_log_or_empty(registry: &Registry, anchor: &ReleaseLogRule) -> Result<ReleaseLog, Error> {
+    match fetch_release_log(registry, anchor).await {
+        Ok(log) => Ok(log),
+        Err(ReleaseLogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => {
+            Ok(ReleaseLog::default())
+        }
+        Err(ReleaseLogProblem::Refused(refusal)) => {
+            Err(Error::undecided(format!("{} ({})", refusal.detail, refusal.reason))
+                .hint("the log was tampered with, or is signed with another key than the policy names"))
+        }
+        Err(ReleaseLogProblem::Unavailable(error)) => Err(error),
+    }
+}
+
+/// Whether witnesses signed the log within half of `max_age`.
+fn is_recently_witnessed(log: &ReleaseLog, anchor: &ReleaseLogRule) -> bool {
+    let seen = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, anchor).ok());
+    seen.is_some_and(|seen| clock::now().duration_since(seen) < anchor.max_age / 2)
+}
+
+/// Attaches the proofs to the release. Proofs from other logs stay.
+async fn attach_log_proofs(
+    registry: &Registry,
+    (policy, verdict): (&Policy, &Verdict),
+    subject: &Descriptor,
+    added: &[LoggedReleaseReport],
+) -> Result<(), Error> {
+    let repository = &verdict.repository;
+    let old_manifest = registry.fetch_proofs(repository, subject.digest).await?;
+    let old_layers =
+        old_manifest.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
+    let old_proofs: Vec<(Option<InclusionProof>, Descriptor)> = old_layers
+        .into_iter()
+        .flatten()
+        .map(|layer| {
+            (layer.data.as_deref().filter(|_| layer.media_type == LOG_PROOF).and_then(parse_log_proof), layer)
+        })
+        .collect();
+    let (names, anchors) = (collect_repository_names(policy, verdict), policy.release_logs_for(repository));
+    let is_attached = |new: &LoggedReleaseReport| {
+        let anchor = anchors.iter().find(|anchor| anchor.key().name() == new.held.log);
+        let proofs = old_proofs.iter().filter_map(|(proof, _)| proof.as_ref());
+        let has_valid_proof = |anchor| {
+            proofs.clone().any(|proof| verify_release_proof(proof, subject.digest, &names, anchor).is_ok())
+        };
+        new.action == ReleaseLogAction::Already && anchor.is_some_and(|anchor| has_valid_proof(anchor))
+    };
+    if added.iter().all(is_attached) {
+        return Ok(());
+    }
+    let is_replaced =
+        |proof: &InclusionProof| added.iter().any(|new| new.held.log == proof.checkpoint().origin());
+    let kept_layers = old_proofs
+        .iter()
+        .filter(|(proof, layer)| layer.data.is_some() && !proof.as_ref().is_some_and(is_replaced));
+    let kept_layers = kept_layers.map(|(_, layer)| layer.clone());
+    let new_layers = added.iter().filter_map(|new_layers| new_layers.proof.clone()).map(|proof| {
+        let bytes = proof.into_bytes();
+        Descriptor { data: Some(bytes.clone()), ..Descriptor::from_content(LOG_PROOF, &bytes) }
+    });
+    let layers = kept_layers.chain(new_layers);
+    let write_error =
+        |error| Error::undecided("the proofs of the release cannot be written").caused_by(error);
+    let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
+    registry.attach_proofs(repository, subject.digest, &manifest.map_err(write_error)?).await?;
+    Ok(())
+}
+
+/// Judges an image, and adds it to the logs that the policy names for it.
+///
+/// # Errors
+/// If nothing was decided, or a log could not be written.
+pub async fn submit_to_release_logs(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &NamedTrusts,
+    (image, evidence_from): (&Reference, &[Repository]),
+    log_keys: &ReleaseLogKeys,
+) -> Result<(Verdict, AnchorReport), Error> {
+    // Tag rules may need more votes than the quorum, so the log records the highest quorum that the release meets.
+    let hints = CommitHints::for_image(&image.clone().into());
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from)
+        .with_unlisted_votes()
+        .with_commit_hints(&hints);
+    let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
+    let raw = fetch_required_manifest(registry, image).await?;
+    let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
+    let JudgedImage { verdict, .. } =
+        context.fetch_and_judge((&image.repository).into(), raw, &expected).await?;
+    if verdict.approval().is_none() {
+        return Ok((verdict, AnchorReport::default()));
+    }
+    let anchored = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
+    Ok((verdict, AnchorReport { anchored, ..AnchorReport::default() }))
+}
+
+/// Gets witnesses to sign the logs again. Logs without a given key are left out.
+///
+/// # Errors
+/// If a log could not be read or written, or too few witnesses signed it.
+pub async fn renew_release_logs(
+    registry: &Registry,
+    policy: &Policy,
+    log_keys: &ReleaseLogKeys,
+) -> Result<AnchorReport, Error> {
+    let (mut logs, mut notes) = (Vec::new(), Vec::new());
+    for anchor in policy.release_logs() {
+        if !log_keys.has_key_for_any(&[anchor]) {
+            notes.push(format!("the log `{}` was not renewed: its key was not given", anchor.key()));
+            continue;
+        }
+        let mut written = log_keys.add_or_renew(registry, anchor, None, AgreementLevel::Build).await?;
+        notes.append(&mut written.notes);
+        logs.push(summarize_release_log(policy, anchor, &written.log));
+    }
+    Ok(AnchorReport { logs, anchored: Vec::new(), notes })
+}
+
+/// The state of the logs in a policy.
+///
+/// # Errors
+/// If a log is missing, invalid or cannot be read.
+pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> Result<AnchorReport, Error> {
+    let mut logs = Vec::new();
+    for anchor in policy.release_logs() {
+        match fetch_release_log(registry, anchor).await {
+            Ok(log) => logs.push(summarize_release_log(policy, anchor, &log)),
+            Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
+            Err(ReleaseLogProblem::Refused(refusal)) => {
+                return Err(Error::new(ErrorKind::No, format!("{} ({})", refusal.detail, refusal.reason))
+                    .hint(match refusal.reason {
+                        Reason::AnchorMissing => {
+                            "the first release creates it: `quorate promote --anchor KEY`"
+                        }
+                        _ => "the log was tampered with, or is signed with another key than the policy names",
+                    }));
+            }
+        }
+    }
+    Ok(AnchorReport { logs, ..AnchorReport::default() })
+}
+
+/// Proofs that an image is in the logs that the policy names for it, under their last checkpoints.
+///
+/// # Errors
+/// If a log lacks the image, or could not be read.
+pub async fn fetch_inclusion_proofs(
+    registry: &Registry,
+    policy: &Policy,
+    image: &Reference,
+) -> Result<AnchorReport, Error> {
+    let digest: Digest = fetch_required_manifest(registry, image).await?.digest;
+    let rules = policy.rules_for_repository(&image.repository);
+    let names = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&image.repository]).collect();
+    let mut anchored = Vec::new();
+    for anchor in policy.release_logs_for(&image.repository) {
+        let log = match fetch_release_log(registry, anchor).await {
+            Ok(log) => log,
+            Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
+            Err(ReleaseLogProblem::Refused(refusal)) => {
+                return Err(Error::refusal(format!("{} ({})", refusal.detail, refusal.reason)));
+            }
+        };
+        let index = log.find_index(digest, &names);
+        let proof = index.and_then(|index| log.inclusion_proof(index as u64)).ok_or_else(|| {
+            Error::refusal(format!(
+                "the log `{}` does not have `{}` ({})",
+                anchor.key(),
+                image.repository.at_digest(digest),
+                Reason::AnchorMissing
+            ))
+            .hint("`quorate anchor submit` adds it, if it is approved")
+        })?;
+        let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).map_err(|why| {
+            Error::refusal(format!("the log `{}`: {why} ({})", anchor.key(), Reason::AnchorInvalid))
+        })?;
+        let (index, size) = (proof.index(), proof.signed_checkpoint().tree_size());
+        let held = ReleaseLogEntry { log: anchor.key().name().to_owned(), index, size, seen };
+        anchored.push(LoggedReleaseReport {
+            held,
+            action: ReleaseLogAction::Already,
+            proof: Some(proof.to_string()),
+            notes: Vec::new(),
+        });
+    }
+    Ok(AnchorReport { anchored, ..AnchorReport::default() })
+}
+
+fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> ReleaseLogStatus {
+    let repositories = policy.image_rules().iter().flat_map(|rule| {
+        let own = rule.repository().parse::<Repository>().ok();
+        rule.accepted_names().iter().cloned().chain(own).collect::<Vec<_>>()
+    });
+    let repositories: Vec<(RepositoryNameHashes, Repository)> =
+        repositories.map(|name| ([&name].into_iter().collect(), name)).collect();
+    let find_repository = |release: &ReleaseRecord| {
+        repositories.iter().find(|(names, _)| release.has_name_in(names)).map(|(_, name)| name.clone())
+    };
+    let head = log.latest_checkpoint();
+    let witnesses = anchor.log.witnesses().iter().map(|known| {
+        let signed_at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
+        (known.witness.to_string(), signed_at)
+    });
+    let seen = head.and_then(|head| verify_checkpoint_time(head, anchor).ok());
+    ReleaseLogStatus {
+        log: anchor.key().name().to_owned(),
+        place: anchor.reference().clone(),
+        seen,
+        is_stale: seen.is_none_or(|seen| clock::now().duration_since(seen) > anchor.max_age),
+        witnesses: witnesses.collect(),
+        settled: log.releases_past_grace_period(anchor, clock::now()).len(),
+        releases: log.releases().iter().map(|release| (release.clone(), find_repository(release))).collect(),
+    }
+}

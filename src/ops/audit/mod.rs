@@ -1,0 +1,383 @@
+//! `audit`: checks the images of Kubernetes objects as the webhook would.
+
+pub(crate) mod cluster_pods;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::stream::{self, StreamExt as _};
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, ImageUse, RepositoryAdmission, RunningImageId, Workload,
+};
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
+use quorate_verify::attestation::NamedTrusts;
+use quorate_verify::policy::Policy;
+
+use super::answer::{answer_from_error, describe_verdict};
+use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
+use super::verify::{self, ImageCheck, check_images};
+use crate::clock;
+#[doc(hidden)]
+pub use crate::compat::renamed::ops::audit::*;
+use crate::registry::Registry;
+use crate::report::audit::{AuditResult, AuditedImage};
+use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
+
+/// The time limit for one image.
+const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How many tags are resolved concurrently.
+const MAX_CONCURRENT_TAGS: usize = 8;
+
+/// The settings of the cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct AuditRules<'a> {
+    /// The policy.
+    pub policy: &'a Policy,
+    /// The `cluster.toml`, if there is one.
+    pub cluster: Option<&'a ClusterSettings>,
+    /// The trusted roots of the policy.
+    pub trusts: &'a NamedTrusts,
+}
+
+/// An image to check: its name in an object, and the running image if there is one.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct AuditedImageKey {
+    /// The reference, or an invalid name with its error.
+    image: Result<ImageName, (String, String)>,
+    running: Option<RunningImageId>,
+    /// Whether `kubectl apply` can start the image by its name as well.
+    can_start_by_name: bool,
+}
+
+impl AuditedImageKey {
+    fn from_use(image_use: &ImageUse) -> Self {
+        let image = match &image_use.image {
+            Ok(reference) => Ok(ImageName::new(reference.clone(), &image_use.written)),
+            Err(error) => Err((image_use.written.clone(), error.to_string())),
+        };
+        Self { image, running: image_use.running.clone(), can_start_by_name: image_use.can_start }
+    }
+
+    /// The additional check of the name, if `kubectl apply` can start the image.
+    fn to_check_by_name(&self) -> Option<Self> {
+        self.can_start_by_name.then(|| Self {
+            image: self.image.clone(),
+            running: None,
+            can_start_by_name: false,
+        })
+    }
+}
+
+/// Checks each distinct image of the workloads. Only contacts repositories that the policy names. `build_request`
+/// creates the verification request for an image.
+pub async fn audit_workloads(
+    registry: &Registry,
+    rules: AuditRules<'_>,
+    workloads: Vec<Workload>,
+    build_request: impl Fn(&Reference) -> Result<verify::VerifyRequest, Error>,
+) -> AuditResult {
+    let checks: BTreeSet<AuditedImageKey> =
+        workloads.iter().flat_map(|one| &one.uses).map(AuditedImageKey::from_use).collect();
+    let mut auditor =
+        ImageAuditor { registry, rules, build_request, results: BTreeMap::new(), parents: BTreeMap::new() };
+    let by_name: Vec<AuditedImageKey> = checks.iter().filter_map(AuditedImageKey::to_check_by_name).collect();
+    let first_images =
+        checks.iter().chain(&by_name).filter_map(|check| auditor.select_image_to_judge(check)).collect();
+    auditor.judge_all(first_images).await;
+    let named_images = checks.iter().filter_map(|check| auditor.select_named_index(check)).collect();
+    auditor.judge_all(named_images).await;
+    auditor.judge_parent_indexes(&checks).await;
+    let current_tags = auditor.resolve_running_tags(&checks).await;
+    let images: Vec<AuditedImage> =
+        checks.iter().map(|check| auditor.to_image_report(check, &current_tags)).collect();
+    let positions: BTreeMap<&AuditedImageKey, usize> = checks.iter().zip(0..).collect();
+    let position_of = |image_use: &ImageUse| {
+        positions.get(&AuditedImageKey::from_use(image_use)).copied().unwrap_or_default()
+    };
+    let workloads = workloads.into_iter().map(|workload| {
+        let numbers = workload.uses.iter().map(position_of).collect();
+        (workload, numbers)
+    });
+
+    let mut judged = BTreeMap::new();
+    for (image, result) in &auditor.results {
+        judged.entry(image.reference.clone()).or_insert_with(|| result.clone());
+    }
+    AuditResult {
+        policy: rules.policy.digest(),
+        cluster: rules.cluster.map(ClusterSettings::digest),
+        workloads: workloads.collect(),
+        images,
+        judged,
+        judged_by_name: auditor.results,
+        unchecked: BTreeMap::new(),
+    }
+}
+
+struct ImageAuditor<'a, F> {
+    registry: &'a Registry,
+    rules: AuditRules<'a>,
+    build_request: F,
+    results: BTreeMap<ImageName, Result<VerifiedImage, Error>>,
+    /// For the image of one platform, the indexes that contain it.
+    parents: BTreeMap<Reference, Vec<ImageName>>,
+}
+
+impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'a, F> {
+    /// Judges the images that were not judged before.
+    async fn judge_all(&mut self, mut images: BTreeSet<ImageName>) {
+        images.retain(|image| !self.results.contains_key(image));
+        let requests = images.iter().map(|image| {
+            Ok(ImageCheck {
+                request: (self.build_request)(&image.reference)?,
+                pinned_tag: image.pinned_tag.clone(),
+            })
+        });
+        let AuditRules { policy, trusts, .. } = self.rules;
+        let answers = check_images(self.registry, policy, trusts, requests.collect(), IMAGE_TIMEOUT).await;
+        self.results.extend(images.into_iter().zip(answers));
+    }
+
+    fn admission_for<'i>(&'i self, image: &'i ImageName) -> RepositoryAdmission<'i> {
+        let AuditRules { policy, cluster, .. } = self.rules;
+        RepositoryAdmission { policy, cluster, repository: &image.reference.repository, now: clock::now() }
+    }
+
+    /// The image to judge first. A running digest has priority over the tag, which may have moved.
+    fn select_image_to_judge(
+        &self,
+        AuditedImageKey { image, running, .. }: &AuditedImageKey,
+    ) -> Option<ImageName> {
+        let image = image.as_ref().ok()?;
+        let known_digest = find_known_digest(image, running.as_ref());
+        let has_rule = self.admission_for(image).decide_without_votes(known_digest).is_none();
+        Some(match running {
+            Some(RunningImageId::Other(_)) => return None,
+            Some(RunningImageId::Image(digest)) => ImageName {
+                reference: image.reference.repository.at_digest(*digest),
+                pinned_tag: image.pinned_tag.clone(),
+            },
+            _ => image.clone(),
+        })
+        .filter(|_| has_rule)
+    }
+
+    /// The image that the object names, if the running digest belongs to a single platform.
+    fn select_named_index(&self, check: &AuditedImageKey) -> Option<ImageName> {
+        let first = self.results.get(&self.select_image_to_judge(check)?)?.as_ref().ok()?;
+        check.image.clone().ok().filter(|_| is_refused_as_platform_image(first))
+    }
+
+    /// Finds the indexes of images of one platform that are not in the image that the object names, and judges them.
+    async fn judge_parent_indexes(&mut self, checks: &BTreeSet<AuditedImageKey>) {
+        let mut platform_images: BTreeMap<&Repository, BTreeSet<Digest>> = BTreeMap::new();
+        for check in checks {
+            if let Ok(image) = &check.image
+                && let Some((_, Ok(part))) = self.find_result(check, image)
+                && is_refused_as_platform_image(part)
+            {
+                platform_images.entry(&image.reference.repository).or_default().insert(part.verdict.digest);
+            }
+        }
+        for (repository, parts) in platform_images {
+            let registry = self.registry.with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()));
+            for (part, parents) in find_parent_indexes(&registry, repository, &parts).await {
+                let parents: Vec<ImageName> =
+                    parents.into_iter().map(|parent| repository.at_digest(parent).into()).collect();
+                self.judge_all(parents.iter().cloned().collect()).await;
+                self.parents.insert(repository.at_digest(part), parents);
+            }
+        }
+    }
+
+    /// The index that contains the image of one platform: an approved one, if there is any.
+    fn find_parent_index(
+        &self,
+        platform_image: &VerifiedImage,
+    ) -> Option<(&ImageName, &Result<VerifiedImage, Error>)> {
+        let part = platform_image.verdict.repository.at_digest(platform_image.verdict.digest);
+        let parents = || self.parents.get(&part).into_iter().flatten();
+        let is_approved = |index: &&ImageName| {
+            self.results.get(*index).is_some_and(|found| {
+                found.as_ref().is_ok_and(|verified| verified.verdict.approval().is_some())
+            })
+        };
+        self.results.get_key_value(parents().find(is_approved).or_else(|| parents().next())?)
+    }
+
+    /// Resolves the tags from which running images were started. `None` means that a tag no longer exists.
+    async fn resolve_running_tags(
+        &self,
+        checks: &BTreeSet<AuditedImageKey>,
+    ) -> BTreeMap<ImageName, Option<Digest>> {
+        let started_from_tag = |check: &AuditedImageKey| {
+            let AuditedImageKey { image: Ok(image), running: Some(RunningImageId::Image(_)), .. } = check
+            else {
+                return None;
+            };
+            let is_judged_tag = matches!(image.reference.target, TagOrDigest::Tag(_))
+                && self.select_image_to_judge(check).is_some();
+            Some(image.clone()).filter(|image| is_judged_tag && !self.results.contains_key(image))
+        };
+        let tags: BTreeSet<ImageName> = checks.iter().filter_map(started_from_tag).collect();
+        let resolutions = stream::iter(tags).map(|tag| async {
+            let digest = self
+                .registry
+                .with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()))
+                .fetch_current_digest(&tag.reference)
+                .await;
+            Some((tag, digest.ok()?))
+        });
+        resolutions.buffered(MAX_CONCURRENT_TAGS).filter_map(async |known| known).collect().await
+    }
+
+    fn to_image_report(
+        &self,
+        check: &AuditedImageKey,
+        current_tags: &BTreeMap<ImageName, Option<Digest>>,
+    ) -> AuditedImage {
+        let AuditedImageKey { image, running, .. } = check;
+        let (judged_as, (answer, why)) = match image {
+            Ok(image) => self.answer_with_name_check(check, image),
+            Err((_, why)) => (None, (AdmissionDecision::Undecided(ErrorKind::Request), why.clone())),
+        };
+        let current_digest = image
+            .as_ref()
+            .ok()
+            .and_then(|image| self.find_current_digest(image, running.as_ref(), current_tags));
+        let note = match (running, current_digest) {
+            (Some(RunningImageId::Image(digest)), Some(Some(now))) if now != *digest => {
+                Some(format!("its tag names {now} now: the next Pod runs that image"))
+            }
+            (_, Some(None)) => Some("its tag is gone: the next Pod may not start".to_owned()),
+            _ => None,
+        };
+        AuditedImage {
+            image: image
+                .as_ref()
+                .map_or_else(|(written, _)| written.clone(), |image| image.reference.to_string()),
+            running: running.clone(),
+            answer,
+            why,
+            notes: note.into_iter().collect(),
+            by: judged_as.map(|image| image.reference.clone()),
+            pinned_tag: judged_as.and_then(|image| image.pinned_tag.clone()),
+        }
+    }
+
+    /// The digest to which the name of a running image now resolves. `None` if no change is known, and
+    /// `Some(None)` if the tag no longer exists.
+    #[allow(clippy::option_option, reason = "not known, or known to be gone")]
+    fn find_current_digest(
+        &self,
+        image: &ImageName,
+        running: Option<&RunningImageId>,
+        current_tags: &BTreeMap<ImageName, Option<Digest>>,
+    ) -> Option<Option<Digest>> {
+        match (self.results.get(image), running) {
+            (Some(Ok(named)), Some(RunningImageId::Image(digest))) if !named.holds.contains_key(digest) => {
+                Some(Some(named.verdict.digest))
+            }
+            _ => current_tags.get(image).copied(),
+        }
+    }
+
+    /// The judged image, if there is one, and the answer with its reason.
+    fn answer_with_name_check(
+        &self,
+        check: &AuditedImageKey,
+        image: &ImageName,
+    ) -> (Option<&ImageName>, (AdmissionDecision, String)) {
+        let running = self.answer_single_check(check, image);
+        let Some(by_name) = check.to_check_by_name().filter(|_| running.1.0.is_allowed()) else {
+            return running;
+        };
+        let (judged_as, (answer, why)) = self.answer_single_check(&by_name, image);
+        if answer.is_allowed() {
+            return running;
+        }
+        (
+            judged_as,
+            (
+                answer,
+                format!("`status` names another image, but `kubectl apply` would start this one: {why}"),
+            ),
+        )
+    }
+
+    fn answer_single_check(
+        &self,
+        check: &AuditedImageKey,
+        image: &ImageName,
+    ) -> (Option<&ImageName>, (AdmissionDecision, String)) {
+        let running = check.running.as_ref();
+        if let Some(answer) =
+            self.admission_for(image).decide_without_votes(find_known_digest(image, running))
+        {
+            return (None, answer);
+        }
+        let undecided = |why: String| (None, (AdmissionDecision::Undecided(ErrorKind::Undecided), why));
+        if let Some(RunningImageId::Other(id)) = running {
+            return undecided(format!("the node reports the image ID `{id}`, which is not a digest"));
+        }
+        let Some((judged_as, result)) = self.find_result(check, image) else {
+            let why = "the node reports only the config digest, and the image that the object \
+                       names now has another config";
+            return undecided(why.to_owned());
+        };
+        let answer = match result {
+            Err(error) => answer_from_error(error),
+            Ok(verified) if is_refused_as_platform_image(verified) && judged_as != image => {
+                return undecided(
+                    "the node only names the image of one platform, and no tag names an index that contains it".to_owned(),
+                );
+            }
+            Ok(verified) => {
+                let is_origin_unread = verified.notes.contains(&VerdictNoteCode::OriginUnread);
+                let mut reason = describe_verdict(&verified.verdict, is_origin_unread);
+                if is_refused_as_platform_image(verified)
+                    && let Some((index, _)) = self.find_parent_index(verified)
+                {
+                    reason = format!("{reason}; it is the image of one platform: name the index, `{index}`");
+                }
+                self.admission_for(image).decide_by_verdict(&verified.verdict, reason)
+            }
+        };
+        (Some(judged_as), answer)
+    }
+
+    /// The judged image and its result. `None` if no judged image matches the running image.
+    fn find_result(
+        &self,
+        check: &AuditedImageKey,
+        image: &ImageName,
+    ) -> Option<(&ImageName, &Result<VerifiedImage, Error>)> {
+        let first = self.results.get_key_value(&self.select_image_to_judge(check)?)?;
+        let named = self.results.get_key_value(image);
+        let contains_running = |verified: &VerifiedImage| match &check.running {
+            Some(RunningImageId::Image(digest)) => verified.holds.contains_key(digest),
+            Some(RunningImageId::Config(config)) => verified.holds.values().any(|held| held == config),
+            _ => true,
+        };
+        match (first, &check.running) {
+            ((judged_as, Ok(part)), Some(RunningImageId::Image(_)))
+                if is_refused_as_platform_image(part) && judged_as != image =>
+            {
+                let named = named.filter(|(_, whole)| whole.as_ref().is_ok_and(contains_running));
+                named.or_else(|| self.find_parent_index(part)).or(Some(first))
+            }
+            ((_, Ok(verified)), Some(RunningImageId::Config(_))) if !contains_running(verified) => None,
+            _ => Some(first),
+        }
+    }
+}
+
+/// The digest of an image, if it is known without a registry request.
+fn find_known_digest(image: &ImageName, running: Option<&RunningImageId>) -> Option<Digest> {
+    match (running, &image.reference.target) {
+        (Some(RunningImageId::Image(digest)), _) | (_, TagOrDigest::Digest(digest)) => Some(*digest),
+        _ => None,
+    }
+}

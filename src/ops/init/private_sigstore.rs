@@ -1,0 +1,77 @@
+//! The settings of a private Sigstore, as files for the CI jobs.
+
+use std::path::Path;
+
+use quorate_init::{GeneratedFile, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH};
+use quorate_types::error::Error;
+use serde_json::{Value, json};
+
+use crate::sigstore::signing_config::SigningServices;
+use crate::{clock, files};
+
+/// The private Sigstore that the variables of `quorate` name.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct PrivateSigstore {
+    /// The files that its jobs need: the trusted root, and the services.
+    pub(crate) files: Vec<GeneratedFile>,
+    /// Whether jobs can sign without a key.
+    pub(crate) has_authority: bool,
+}
+
+impl PrivateSigstore {
+    pub(crate) fn has_file(&self, path: &str) -> bool {
+        self.files.iter().any(|file| file.path == path)
+    }
+
+    /// Reads the files and addresses in the variables; `None` without a trusted root.
+    ///
+    /// # Errors
+    /// If a file cannot be read.
+    pub(crate) fn from_variables(
+        read_variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Option<Self>, Error> {
+        let read_file = |name: &str| -> Result<Option<String>, Error> {
+            let Some(path) = read_variable(name) else { return Ok(None) };
+            let bytes = files::read_file(Path::new(&path)).map_err(|why| {
+                Error::invalid_request(format!("cannot read `{path}`, the file in {name}")).caused_by(why)
+            })?;
+            Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
+        };
+        let (root, mut services) = (read_file("QUORATE_TRUSTED_ROOT")?, read_file("QUORATE_SIGNING_CONFIG")?);
+        let addresses = ["QUORATE_FULCIO_URL", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"].map(&read_variable);
+        if services.is_none() && addresses.iter().any(Option::is_some) {
+            services =
+                Some(format_signing_config(&addresses, read_variable("QUORATE_REKOR_VERSION").as_deref()));
+        }
+        let Some(root) = root else { return Ok(None) };
+        let has_authority = match &services {
+            Some(services) => SigningServices::from_json(services, clock::now())?.fulcio.is_some(),
+            // The jobs sign with the public services.
+            None => true,
+        };
+        let services = services.map(|text| GeneratedFile { path: SIGNING_CONFIG_PATH, text });
+        let files =
+            [GeneratedFile { path: TRUSTED_ROOT_PATH, text: root }].into_iter().chain(services).collect();
+        Ok(Some(Self { files, has_authority }))
+    }
+}
+
+/// A Sigstore `SigningConfig` with the addresses of Fulcio, Rekor and a timestamp authority.
+fn format_signing_config([fulcio, rekor, tsa]: &[Option<String>; 3], rekor_version: Option<&str>) -> String {
+    let service = |url: &Option<String>, version: u32| -> Value {
+        let since = json!({"start": "2020-01-01T00:00:00Z"});
+        let services = url
+            .iter()
+            .map(|url| json!({"url": url, "majorApiVersion": version, "validFor": since, "operator": url}));
+        services.collect()
+    };
+    let config = json!({
+        "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
+        "caUrls": service(fulcio, 1),
+        "rekorTlogUrls": service(rekor, if rekor_version == Some("1") { 1 } else { 2 }),
+        "rekorTlogConfig": {"selector": "ANY"},
+        "tsaUrls": service(tsa, 1),
+        "tsaConfig": {"selector": "ANY"},
+    });
+    format!("{config:#}\n")
+}

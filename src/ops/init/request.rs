@@ -1,0 +1,102 @@
+//! The values that the user gives to `init`, and those that are still missing.
+
+use quorate_init::{BuildMethod, DerivedSetting, FlakePackage, Forge, WorkflowSource};
+use quorate_types::error::Error;
+use quorate_types::oci::{Platform, Reference, Repository};
+use quorate_verify::attestation::PublicKey;
+
+use super::builder_key::CiBuilderKey;
+use super::detect::DetectedProject;
+use super::search;
+
+/// The values from options and from the answers of the user. `init` derives the others.
+pub(crate) struct InitRequest {
+    pub(crate) image: Option<Repository>,
+    pub(crate) platforms: Vec<Platform>,
+    pub(crate) package: Option<FlakePackage>,
+    pub(crate) build: Option<String>,
+    pub(crate) workflow_source: Option<WorkflowSource>,
+    pub(crate) public_key: Option<PublicKey>,
+    pub(crate) job_image: Option<Reference>,
+}
+
+/// A value that the user must give.
+#[derive(PartialEq, Eq)]
+pub(crate) enum MissingValue {
+    Forge,
+    Image,
+    PublicKey,
+    JobImage,
+    /// `finding` describes what the checkout has instead of one clear build.
+    Build {
+        finding: Option<String>,
+    },
+}
+
+impl InitRequest {
+    /// The values that cannot be derived. Without a forge, these are the values that every unknown forge needs.
+    pub(crate) fn list_missing(&self, forge: Option<Forge>, detected: &DetectedProject) -> Vec<MissingValue> {
+        let mut missing = Vec::new();
+        if forge.is_none() {
+            missing.push(MissingValue::Forge);
+        }
+        let forge = forge.unwrap_or(Forge::Gitea);
+
+        let image = self.choose_image(forge, detected).map(|image| image.value);
+        if image.is_none() {
+            missing.push(MissingValue::Image);
+        }
+
+        let can_create_key = CiBuilderKey::default_path(&detected.home).is_some();
+        if self.public_key.is_none() && detected.needs_key(forge) && !can_create_key {
+            missing.push(MissingValue::PublicKey);
+        }
+        if self.job_image.is_none() && forge == Forge::GitLab {
+            missing.push(MissingValue::JobImage);
+        }
+        if let Err(finding) = self.choose_build(image.as_ref(), detected) {
+            missing.push(MissingValue::Build { finding });
+        }
+        missing
+    }
+
+    pub(super) fn choose_image(
+        &self,
+        forge: Forge,
+        detected: &DetectedProject,
+    ) -> Option<DerivedSetting<Repository>> {
+        match &self.image {
+            Some(image) => Some(DerivedSetting::from_option(image.clone(), "--image")),
+            None => detected.old_jobs.derive_image(forge, &detected.home),
+        }
+    }
+
+    /// The given build, or else the build of the checkout. The error describes what was found instead.
+    pub(super) fn choose_build(
+        &self,
+        image: Option<&Repository>,
+        detected: &DetectedProject,
+    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+        if let Some(command) = &self.build {
+            return Ok(DerivedSetting::from_option(BuildMethod::Command(command.clone()), "--build"));
+        }
+        if let Some(package) = &self.package {
+            return Ok(DerivedSetting::from_option(BuildMethod::Flake(package.clone()), "--package"));
+        }
+
+        let read_file = |path: &str| search::read_checkout_file(&detected.checkout.top, path).ok();
+        detected.old_jobs.select_release_jobs(image).derive_build(&detected.flake_images, read_file)
+    }
+
+    /// The key that `init` creates, if the jobs need one and the user gave none.
+    pub(super) fn prepare_new_key(
+        &self,
+        forge: Forge,
+        detected: &DetectedProject,
+    ) -> Result<Option<CiBuilderKey>, Error> {
+        if self.public_key.is_some() || !detected.needs_key(forge) {
+            return Ok(None);
+        }
+        CiBuilderKey::default_path(&detected.home).map(CiBuilderKey::load_or_generate).transpose()
+    }
+}

@@ -1,0 +1,129 @@
+//! The settings of a new project, each with its source.
+
+use quorate_init::{BuildMethod, DerivedSetting, Forge, LatestTagState, ProjectError, ProjectSettings};
+use quorate_types::error::Error;
+use quorate_types::oci::{ImageIndex, NixSystem, Platform, Repository};
+use quorate_types::text::to_printable_line;
+
+use super::detect::DetectedProject;
+use super::request::InitRequest;
+use crate::registry::{Access, Registry};
+use crate::report::init::DerivedSettingRow;
+
+/// The settings that `init` derives, unless the user gives them.
+pub(super) struct InitSettings {
+    pub(super) image: DerivedSetting<Repository>,
+    pub(super) systems: DerivedSetting<Vec<NixSystem>>,
+    pub(super) build: DerivedSetting<BuildMethod>,
+    pub(super) image_tag_prefix: DerivedSetting<String>,
+    pub(super) latest: LatestTagState,
+}
+
+impl InitSettings {
+    /// Completes a request. Without `registry`, the state of the tag `latest` stays unknown.
+    pub(super) async fn derive(
+        request: &InitRequest,
+        forge: Forge,
+        detected: &DetectedProject,
+        registry: Option<&Registry>,
+    ) -> Result<Self, Error> {
+        let image = request
+            .choose_image(forge, detected)
+            .ok_or_else(|| Error::invalid_request("`--image` is missing"))?;
+        let build = request.choose_build(Some(&image.value), detected).map_err(|finding| {
+            Error::invalid_request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
+        })?;
+
+        let (latest, published_platforms) = match registry {
+            Some(registry) => fetch_latest_tag(registry, &image.value).await,
+            None => (LatestTagState::Unknown, Vec::new()),
+        };
+
+        let jobs = detected.old_jobs.select_release_jobs(Some(&image.value));
+        let systems = if request.platforms.is_empty() {
+            jobs.derive_systems(&published_platforms)
+        } else {
+            let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
+            DerivedSetting::from_option(systems, "--platform")
+        };
+        let image_tag_prefix = jobs.derive_tag_prefix();
+        Ok(Self { image, systems, build, image_tag_prefix, latest })
+    }
+
+    pub(super) fn to_setting_rows(&self, project: &ProjectSettings) -> [DerivedSettingRow; 5] {
+        let (build, build_option) = match &self.build.value {
+            BuildMethod::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
+            build => (build.command().unwrap_or_default().to_owned(), "`--build`"),
+        };
+        let tags = project.git_tags();
+        let tags_source = tags.highest_tag().map(|tag| format!("from the git tag `{tag}`"));
+        let tags_source = tags_source.unwrap_or_else(|| "the default: no git tag has a version".to_owned());
+        let image_tags =
+            ["1.4.2", "1.4", "1"].map(|version| project.image_tag(version)).join(", ") + ", latest";
+        [
+            ("image", self.image.with_value(self.image.value.to_string()), "`--image`"),
+            ("platforms", self.systems.with_value(self.join_platforms()), "`--platform`"),
+            ("build", self.build.with_value(build), build_option),
+            (
+                "git tags",
+                DerivedSetting::new(tags.format_tag("1.4.2"), tags_source),
+                "create a git tag of the other form",
+            ),
+            ("image tags", self.image_tag_prefix.with_value(image_tags), "`[[image.tag]]` in quorate.toml"),
+        ]
+        .map(|(name, derived, changed_by)| DerivedSettingRow { name, derived, changed_by })
+    }
+
+    fn join_platforms(&self) -> String {
+        let platforms: Vec<Platform> = self.systems.value.iter().map(NixSystem::platform).collect();
+        platforms.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    }
+
+    /// The error for settings that no workflow supports. It names the source and the option of the setting.
+    pub(super) fn explain_refusal(&self, why: ProjectError) -> Error {
+        let choice = match why {
+            ProjectError::Runner(_) => format!(
+                "the platforms are {} ({}). Leave out the others with `--platform amd64,arm64`",
+                self.join_platforms(),
+                self.systems.source
+            ),
+            ProjectError::ShortLogin(_) => {
+                format!(
+                    "the image is {} ({}). Choose another registry with `--image`",
+                    self.image.value, self.image.source
+                )
+            }
+            _ => "choose other options".to_owned(),
+        };
+        Error::invalid_request("`init` has no CI workflow for this project").caused_by(why).hint(format!(
+            "{}, or write your own CI jobs with `quorate push`, `attest`, `assemble` and `promote`",
+            to_printable_line(&choice)
+        ))
+    }
+}
+
+fn find_system(platform: &Platform) -> Result<NixSystem, Error> {
+    NixSystem::for_platform(platform)
+        .ok_or_else(|| Error::invalid_request(format!("`--platform`: quorate does not support {platform}")))
+}
+
+/// The image that the tag `latest` names, and its platforms if it is an index.
+async fn fetch_latest_tag(registry: &Registry, repository: &Repository) -> (LatestTagState, Vec<Platform>) {
+    let found = match ("latest".parse(), registry.announce_access(repository, Access::Pull)) {
+        (Ok(tag), Ok(())) => registry.fetch_manifest(&repository.at_tag(tag)).await.ok(),
+        _ => None,
+    };
+    match found {
+        None => (LatestTagState::Unknown, Vec::new()),
+        Some(None) => (LatestTagState::Absent, Vec::new()),
+        Some(Some(manifest)) => {
+            let children = ImageIndex::parse(manifest.bytes).map(|index| index.manifests).unwrap_or_default();
+            // BuildKit gives its attestations the platform `unknown/unknown`.
+            let platforms = children.into_iter().filter_map(|child| child.platform);
+            (
+                LatestTagState::PointsTo(manifest.digest),
+                platforms.filter(|platform| platform.os() != "unknown").collect(),
+            )
+        }
+    }
+}

@@ -1,0 +1,670 @@
+//! `monitor`: reads transparency logs, and reports signatures of builders that no release or record accounts
+//! for.
+
+mod log_search;
+mod signatures;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::stream::{self, StreamExt as _};
+use jiff::{SignedDuration, Timestamp};
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository};
+use quorate_verify::attestation::observed::is_frozen_checkpoint;
+use quorate_verify::attestation::{AcceptedSigner, MonitoredLog, NamedTrusts, TreeHead};
+use quorate_verify::monitor::state::MAX_OPEN_SIGNATURES;
+use quorate_verify::monitor::watch::BuilderSignature;
+use quorate_verify::monitor::{BuilderWatchList, MonitorState, OpenSignature, SignatureRecord, TreeProgress};
+use quorate_verify::policy::Policy;
+use quorate_verify::policy::model::builder::Revocation;
+use quorate_verify::tlog::merkle;
+use quorate_verify::tlog::merkle::MerkleFrontier;
+use sigstore_merkle::verify_consistency_proof;
+use sigstore_types::Sha256Hash;
+use url::Url;
+
+use self::log_search::search_rekor_index;
+use self::signatures as audit_signatures;
+use super::context::JudgingContext;
+#[doc(hidden)]
+pub use crate::compat::renamed::ops::monitor::*;
+use crate::http::service::{ServiceClient, ServiceFailureKind};
+use crate::registry::Registry;
+use crate::report::monitor::{LogInconsistency, LogScanOutcome, LogScanReport, MonitorReport};
+use crate::sigstore::reader::{RekorReader, UnverifiedTreeHead};
+use crate::{clock, files};
+
+/// How many batches of entries are read concurrently.
+const MAX_CONCURRENT_READS: usize = 8;
+/// How often a log that seems shrunk or split is read before it is reported. A cache may have served old
+/// files.
+const MAX_CONSISTENCY_TRIES: usize = 3;
+const CONSISTENCY_RETRY_AFTER: Duration = Duration::from_secs(2);
+/// An unknown log is read from its start if its key became valid at most this long before the last run.
+/// Trusted roots can be published late.
+const NEW_LOG_PERIOD: SignedDuration = SignedDuration::from_hours(31 * 24);
+/// The time between searches for a signature that was not found. Each search reads all images.
+const SEARCH_AGAIN_AFTER: SignedDuration = SignedDuration::from_hours(1);
+/// A log that does not respond is an error until this time after the end of its key. Later, it counts as switched off.
+const LOG_SWITCHED_OFF_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24);
+/// The number of entries of a Rekor v1 or v2 after which the state is saved.
+const SAVE_AFTER_ENTRIES_V1: u64 = 5_000;
+const SAVE_AFTER_ENTRIES_V2: u64 = 1 << 16;
+/// If a Rekor v1 has more new entries, its index is searched instead. Each response has only ten entries, and the public
+/// instance allowed 500 requests a minute.
+const MAX_NEW_ENTRIES_V1: u64 = 20_000;
+
+/// The inputs of `monitor`.
+pub struct MonitorRequest {
+    /// The state of the last run.
+    pub state: Option<MonitorState>,
+    /// The first entry to read in a log that is not in the state. The default is the end of the log.
+    pub from: Option<u64>,
+    /// URLs by log name, which override the URLs in the trusted root.
+    pub addresses: BTreeMap<String, Url>,
+    /// Checkpoints from other monitors. The current trees must be consistent with them.
+    pub checkpoints: Vec<String>,
+    /// The operators' record of their own signatures.
+    pub record: SignatureRecord,
+    /// Repositories to search in addition to the repositories of the policy.
+    pub places: Vec<Repository>,
+    /// How long other builders have to agree with an attached vote.
+    pub patience: SignedDuration,
+    /// The delay before a second search for a missing signature. Builders attach a vote shortly after logging
+    /// it.
+    pub settle: Duration,
+    /// Whether this is a first run, in which logs without state are expected.
+    pub first: bool,
+    /// The file to save the state to while logs are read.
+    pub progress: Option<PathBuf>,
+}
+
+/// Reads the new entries of every log, and accounts for the signatures of builders.
+pub async fn monitor_logs(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &NamedTrusts,
+    evidence_from: &[Repository],
+    request: &MonitorRequest,
+) -> (MonitorState, MonitorReport) {
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from);
+    let (observed, unsupported_logs) = context.trusts.monitored_logs();
+    let service = ServiceClient::with_client(registry.http());
+    let watch = Arc::new(BuilderWatchList::new(context.policy));
+    let previous_state = request.state.clone().unwrap_or_default();
+    let mut state = previous_state.clone();
+    let start = clock::now();
+    let last_run = request.state.as_ref().map_or(start, |state| state.time);
+    // The remaining time is for reading images.
+    let read_until = Instant::now() + registry.time_left() / 4 * 3;
+    let recently = last_run.max(start - LOG_SWITCHED_OFF_AFTER);
+    let mut logs: Vec<LogScanReport> = unsupported_logs
+        .into_iter()
+        .filter(|name| context.trusts.is_log_valid_between(name, recently, start))
+        .map(|name| {
+            LogScanReport::from_read_error(name, &Error::undecided("the type of its key is not supported"))
+        })
+        .collect();
+    let mut skipped_as_v1 = Vec::new();
+    for log in &observed {
+        let is_key_expired = log.valid_until().is_some_and(|until| until < start);
+        // Entries after the key's expiry do not count, and earlier entries were already read.
+        if log.valid_until().is_some_and(|until| until < last_run) || is_frozen_and_fully_read(log, &state) {
+            continue;
+        }
+        let shares_key = observed.iter().any(|other| other.id() == log.id() && other.name() != log.name());
+        let scan = TransparencyLogScan {
+            log,
+            watch: &watch,
+            context,
+            request,
+            last_run,
+            read_until,
+            is_key_expired,
+            shares_key,
+        };
+        match scan.scan_all_trees(&service, &mut state).await {
+            Ok(Some(read)) => logs.extend(read),
+            Ok(None) => skipped_as_v1.push(log.name()),
+            // The key of a new log is published before the log starts (rekor-tiles, `SHARDING.md`).
+            Err(_) if log.valid_from().is_some_and(|since| since > start) => {}
+            // The log was switched off.
+            Err(_)
+                if log
+                    .valid_until()
+                    .is_some_and(|until| start.duration_since(until) > LOG_SWITCHED_OFF_AFTER) => {}
+            Err(error) => logs.push(LogScanReport::from_read_error(log.name(), &error)),
+        }
+    }
+    if logs.is_empty() {
+        let error = Error::undecided("the policy accepts only a Rekor v2, and no log responds as one")
+            .hint("check the address of the log, or set it with `--log-url NAME=URL`");
+        logs.extend(skipped_as_v1.into_iter().map(|name| LogScanReport::from_read_error(name, &error)));
+    }
+    let (accounted, mut errors) = account_for_signatures(context, request, &mut state.open).await;
+    let now = clock::now();
+    // The time only advances if every log was read completely and is consistent.
+    let is_complete = |log: &LogScanReport| {
+        matches!(log.progress, LogScanOutcome::Read | LogScanOutcome::Searched | LogScanOutcome::Begun)
+    };
+    if request.state.is_none() || logs.iter().all(is_complete) {
+        state.time = start;
+    }
+    let mut new_signatures = Vec::new();
+    if state.open.len() > MAX_OPEN_SIGNATURES {
+        // Restore the earlier position, so that the next run reads the dropped signatures again.
+        let known: BTreeSet<_> =
+            previous_state.open.iter().map(|open| (open.log.clone(), open.index)).collect();
+        let is_known = |open: &OpenSignature| known.contains(&(open.log.clone(), open.index));
+        (state.open, new_signatures) = state.open.into_iter().partition(is_known);
+        new_signatures.truncate(MAX_OPEN_SIGNATURES);
+        state.trees.clone_from(&previous_state.trees);
+        state.searched.clone_from(&previous_state.searched);
+        state.time = last_run;
+        errors.push(
+            Error::undecided(format!("more than {MAX_OPEN_SIGNATURES} signatures are not accounted for")).hint(
+                "the next run reads the new entries again; `--record` accounts for many signatures at once",
+            ),
+        );
+    }
+    let round = MonitorReport {
+        time: now,
+        policy: context.policy.digest(),
+        logs,
+        open: state
+            .open
+            .iter()
+            .chain(&new_signatures)
+            .map(|open| (open.status(now, request.patience), open.clone()))
+            .collect(),
+        operators: context.policy.builders().iter().map(|b| (b.name.clone(), b.operator.clone())).collect(),
+        left_out: state.left_out,
+        first: request.first,
+        accounted,
+        trouble: errors,
+    };
+    (state, round)
+}
+
+/// Whether a log is frozen and read to its end.
+fn is_frozen_and_fully_read(log: &MonitoredLog<'_>, state: &MonitorState) -> bool {
+    let id = log.id();
+    let mut known =
+        state.trees.iter().filter(|tree| tree.log == id && log.is_possible_origin(&tree.origin)).peekable();
+    let is_read = |tree: &TreeProgress| {
+        tree.checkpoint_size_and_root().is_some_and(|(size, _)| size == tree.frontier.size())
+    };
+    known.peek().is_some() && known.all(|tree| is_frozen_checkpoint(&tree.checkpoint) && is_read(tree))
+}
+
+/// Removes the signatures that are accounted for from `signatures`. Returns their number, and the errors of the
+/// search.
+async fn account_for_signatures(
+    context: &JudgingContext<'_>,
+    request: &MonitorRequest,
+    signatures: &mut Vec<OpenSignature>,
+) -> (usize, Vec<Error>) {
+    let open_count = signatures.len();
+    signatures
+        .retain(|open| !request.record.contains(open.signed) && !is_signer_revoked(context.policy, open));
+    let now = clock::now();
+    let is_due = |open: &OpenSignature| {
+        open.looked.is_none_or(|looked| now.duration_since(looked) >= SEARCH_AGAIN_AFTER)
+    };
+    let mut errors =
+        audit_signatures::remove_corroborated_signatures(context, &request.places, signatures, &is_due).await;
+    let is_newly_missing =
+        |open: &OpenSignature| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
+    if errors.is_empty() && signatures.iter().any(is_newly_missing) {
+        tokio::time::sleep(request.settle).await;
+        errors = audit_signatures::remove_corroborated_signatures(
+            context,
+            &request.places,
+            signatures,
+            &is_newly_missing,
+        )
+        .await;
+        if !errors.is_empty() {
+            // A signature only counts as missing after two complete searches.
+            signatures.iter_mut().filter(|open| is_newly_missing(open)).for_each(|open| open.looked = None);
+        }
+    }
+    (open_count - signatures.len(), errors)
+}
+
+/// Whether a revocation prevents the signature from counting. The signing time of a key is unknown here, so a
+/// key must be revoked as `compromised`.
+fn is_signer_revoked(policy: &Policy, open: &OpenSignature) -> bool {
+    let builders = policy.builders().iter().filter(|builder| builder.name == open.builder);
+    let mut credentials = builders.flat_map(|builder| &builder.credentials);
+    credentials.any(|credential| {
+        let is_revoked = match credential.may_sign {
+            AcceptedSigner::Key(_) => credential.revoked == Revocation::Compromised,
+            AcceptedSigner::Certificate(_) => credential.revoked.is_revoked_at(open.since),
+        };
+        is_revoked && credential.may_sign.to_string() == open.signer
+    })
+}
+
+struct TransparencyLogScan<'a> {
+    log: &'a MonitoredLog<'a>,
+    watch: &'a Arc<BuilderWatchList>,
+    context: &'a JudgingContext<'a>,
+    request: &'a MonitorRequest,
+    /// When the last run was.
+    last_run: Timestamp,
+    /// When to stop reading the log.
+    read_until: Instant,
+    /// Whether the validity period of the log's key has ended.
+    is_key_expired: bool,
+    /// Whether another log has the same key.
+    shares_key: bool,
+}
+
+/// The leaf hashes of a batch of entries, and the signatures of builders in it.
+struct ScannedBatch {
+    leaves: Vec<Digest>,
+    signatures: Vec<(u64, BuilderSignature)>,
+}
+
+impl TransparencyLogScan<'_> {
+    /// Reads each tree of the log that is new or not yet read to its end. `None` if the log is taken for a Rekor v1,
+    /// and the policy accepts only a Rekor v2.
+    async fn scan_all_trees(
+        &self,
+        service: &ServiceClient,
+        state: &mut MonitorState,
+    ) -> Result<Option<Vec<LogScanReport>>, Error> {
+        let name = self.log.name();
+        let given = self.request.addresses.get(name);
+        let address = match given {
+            Some(address) => address.clone(),
+            None => self.log.url().parse().map_err(|error: url::ParseError| {
+                Error::invalid_request(format!(
+                    "the trusted root has no address for the log: `{}`",
+                    self.log.url()
+                ))
+                .caused_by(error)
+                .hint(format!("set the URL of the log: `--log-url '{name}=URL'`"))
+            })?,
+        };
+        let reader = RekorReader::discover(service, &address, given.is_some(), !self.log.is_v2()).await;
+        if self.log.requires_v2() && !self.log.is_v2() {
+            // The entries count only in a Rekor v2. The log is one if it was read as one before, or responds as one now.
+            let is_v2 = |tree: &TreeProgress| {
+                tree.log == self.log.id() && !tree.origin.bytes().all(|b| b.is_ascii_digit())
+            };
+            let was_v2 = state.trees.iter().any(is_v2);
+            if !was_v2 && !reader.as_ref().is_ok_and(RekorReader::is_v2) {
+                return Ok(None);
+            }
+        }
+        let reader = reader?;
+        let mut tries = 0;
+        loop {
+            tries += 1;
+            let (mut logs, mut origins, mut last_checkpoint) = (Vec::new(), Vec::new(), String::new());
+            for shard in reader.fetch_tree_heads().await? {
+                // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
+                // if the key of the log has ended.
+                let is_last = |head: &TreeHead| {
+                    let known = state
+                        .find_tree(&self.log.id(), &head.origin)
+                        .and_then(TreeProgress::checkpoint_size_and_root);
+                    is_frozen_checkpoint(&shard.checkpoint)
+                        && (self.is_key_expired || known == Some((head.size, head.root)))
+                };
+                let head = match self.log.verify_checkpoint_with_known_heads(&shard.checkpoint, is_last) {
+                    Ok(head) => head,
+                    // Trees that ended may have had another key.
+                    Err(_) if !shard.grows => continue,
+                    Err(why) => {
+                        let why = format!("the checkpoint of `{name}` cannot be verified: {why}");
+                        return Err(Error::undecided(why)
+                            .hint("ask the operator of the log; then run the same command again"));
+                    }
+                };
+                origins.push(head.origin.clone());
+                last_checkpoint.clone_from(&shard.checkpoint);
+                // Skip shards that were already inactive when the log was first read.
+                if shard.grows || state.find_tree(&self.log.id(), &head.origin).is_some() {
+                    logs.push(self.scan_tree(&reader, &shard, head, state).await?);
+                }
+            }
+            // A log must keep listing its inactive shards.
+            let id = self.log.id();
+            let known = state.trees.iter().filter(|tree| {
+                let is_its_own = tree.log == id && self.log.is_possible_origin(&tree.origin);
+                is_its_own && !origins.contains(&tree.origin) && (reader.is_v2() || !self.shares_key)
+            });
+            logs.extend(known.map(|tree| LogScanReport {
+                log: name.to_owned(),
+                origin: Some(tree.origin.clone()),
+                from: tree.frontier.size(),
+                to: 0,
+                checkpoint: last_checkpoint.clone(),
+                progress: LogScanOutcome::Broken(LogInconsistency::Shrunk, tree.checkpoint.clone()),
+            }));
+            let is_broken = logs.iter().any(|log| matches!(log.progress, LogScanOutcome::Broken(..)));
+            if !is_broken || tries == MAX_CONSISTENCY_TRIES {
+                return Ok(Some(logs));
+            }
+            tokio::time::sleep(CONSISTENCY_RETRY_AFTER).await;
+        }
+    }
+
+    async fn scan_tree(
+        &self,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
+        head: TreeHead,
+        state: &mut MonitorState,
+    ) -> Result<LogScanReport, Error> {
+        let original_state = state.clone();
+        let known_tree = original_state.find_tree(&self.log.id(), &head.origin);
+        let is_new = self.is_new_tree(state);
+        let start = match known_tree {
+            Some(tree) => tree.frontier.clone(),
+            None if is_new => MerkleFrontier::default(),
+            None => {
+                reader.fetch_frontier(shard, self.request.from.unwrap_or(head.size).min(head.size)).await?
+            }
+        };
+        let (from, known_head) = (start.size(), known_tree.and_then(TreeProgress::checkpoint_size_and_root));
+        let to_report = |to, progress| LogScanReport {
+            log: self.log.name().to_owned(),
+            origin: Some(head.origin.clone()),
+            from: shard.before + from,
+            to: shard.before + to,
+            checkpoint: shard.checkpoint.clone(),
+            progress,
+        };
+        let broken =
+            |broken, before: &str| to_report(head.size, LogScanOutcome::Broken(broken, before.to_owned()));
+        if let (Some(before), Some((size, _))) = (known_tree, known_head)
+            && head.size < size
+        {
+            let report = broken(LogInconsistency::Shrunk, &before.checkpoint);
+            return Ok(LogScanReport { from: shard.before + size, ..report });
+        }
+        for given in &self.request.checkpoints {
+            let Ok(other) = self.log.verify_checkpoint(given) else { continue };
+            if other.origin == head.origin && !self.is_consistent(reader, shard, &other, &head).await? {
+                let inconsistency =
+                    if other.size > head.size { LogInconsistency::Shrunk } else { LogInconsistency::Split };
+                return Ok(LogScanReport { from: shard.before + other.size, ..broken(inconsistency, given) });
+            }
+        }
+        let report_split_view = |state: &mut MonitorState| {
+            state.clone_from(&original_state);
+            match known_tree {
+                Some(before) => Ok(broken(LogInconsistency::Split, &before.checkpoint)),
+                // Without an earlier checkpoint, a mismatch does not prove a split view.
+                None => {
+                    Err(ServiceFailureKind::Malformed.to_error("its entries do not lead to its checkpoint"))
+                }
+            }
+        };
+        if !reader.is_v2() && head.size - from > MAX_NEW_ENTRIES_V1 {
+            let last = known_head.map(|(size, root)| TreeHead { origin: head.origin.clone(), size, root });
+            if let Some(earlier_head) = last
+                && !self.has_consistency_proof(reader, &earlier_head, &head).await?
+            {
+                return report_split_view(state);
+            }
+            self.search_index(reader, shard, &head, shard.before + from, state).await?;
+            let outcome = if known_tree.is_some() { LogScanOutcome::Searched } else { LogScanOutcome::Begun };
+            return Ok(to_report(head.size, outcome));
+        }
+        let mut tree = start;
+        loop {
+            let save_interval = if reader.is_v2() { SAVE_AFTER_ENTRIES_V2 } else { SAVE_AFTER_ENTRIES_V1 };
+            let next =
+                known_head.map(|(size, _)| size).filter(|size| tree.size() < *size).unwrap_or(head.size);
+            let to = next.min(head.size).min(tree.size() + save_interval);
+            let read = async {
+                let (grown, found) = self.read_entries(reader, shard, tree.clone(), to, head.size).await?;
+                let is_right = match known_head {
+                    _ if to == head.size => grown.root() == head.root,
+                    Some((size, root)) if size == to => grown.root() == root,
+                    _ => self.is_prefix_of_tree(reader, shard, &head, &grown).await?,
+                };
+                Ok::<_, Error>((grown, found, is_right))
+            };
+            let (grown, found, is_consistent) = match read.await {
+                Ok(read) => read,
+                Err(error) if tree.size() > from => {
+                    return Ok(report_partial_read(to_report, &tree, &head, Some(error)));
+                }
+                Err(error) => return Err(error),
+            };
+            if !is_consistent {
+                return report_split_view(state);
+            }
+            self.add_open_signatures(state, shard.before, found);
+            // Keep the earlier checkpoint until this size is reached: the current tree must contain it.
+            let checkpoint = match known_tree.zip(known_head) {
+                Some((before, (size, _))) if to < size => &before.checkpoint,
+                _ => &shard.checkpoint,
+            };
+            self.save_position(state, &head, grown.clone(), checkpoint);
+            tree = grown;
+            if to == head.size {
+                let is_read = known_tree.is_some() || is_new;
+                return Ok(to_report(to, if is_read { LogScanOutcome::Read } else { LogScanOutcome::Begun }));
+            }
+            if let Some(file) = &self.request.progress {
+                // If the file cannot be written, the end of the run reports it.
+                let _ = files::write_file(file, &state.to_bytes());
+            }
+            if Instant::now() >= self.read_until {
+                return Ok(report_partial_read(to_report, &tree, &head, None));
+            }
+        }
+    }
+
+    /// Searches a Rekor v1 from the entry `from` on instead of reading it.
+    async fn search_index(
+        &self,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
+        head: &TreeHead,
+        from: u64,
+        state: &mut MonitorState,
+    ) -> Result<(), Error> {
+        let tree = reader.fetch_frontier(shard, head.size).await?;
+        if tree.root() != head.root {
+            return Err(
+                ServiceFailureKind::Malformed.to_error("its last entry does not lead to its checkpoint")
+            );
+        }
+        let mut found =
+            search_rekor_index(reader, shard, self.context.policy, self.watch, from, state).await?;
+        found.retain(|(index, _)| {
+            !state.open.iter().any(|open| open.index == *index && open.log == self.log.name())
+        });
+        self.add_open_signatures(state, 0, found);
+        self.save_position(state, head, tree, &shard.checkpoint);
+        Ok(())
+    }
+
+    /// Updates the position in a tree.
+    fn save_position(
+        &self,
+        state: &mut MonitorState,
+        head: &TreeHead,
+        frontier: MerkleFrontier,
+        checkpoint: &str,
+    ) {
+        let (log, origin) = (self.log.id(), head.origin.clone());
+        state.trees.retain(|old| (&old.log, &old.origin) != (&log, &origin));
+        state.trees.push(TreeProgress { log, origin, frontier, checkpoint: checkpoint.to_owned() });
+    }
+
+    /// Whether the signed tree begins with the entries of `prefix`.
+    async fn is_prefix_of_tree(
+        &self,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
+        head: &TreeHead,
+        prefix: &MerkleFrontier,
+    ) -> Result<bool, Error> {
+        let Some(last) = prefix.size().checked_sub(1) else { return Ok(true) };
+        let inclusion = reader.fetch_entry_with_proof(shard, last, head.size).await?;
+        let root = match &inclusion.checkpoint {
+            None => head.root,
+            Some(checkpoint) => {
+                let signed = self.log.verify_checkpoint(checkpoint).ok();
+                let signed = signed
+                    .filter(|signed| (&signed.origin, signed.size) == (&head.origin, inclusion.tree_size));
+                signed
+                    .ok_or_else(|| {
+                        ServiceFailureKind::Malformed
+                            .to_error("the proof of an entry has no checkpoint of the log")
+                    })?
+                    .root
+            }
+        };
+        let leaf = merkle::hash_leaf(&inclusion.entry);
+        let edge = merkle::frontier_before(last, inclusion.tree_size, &inclusion.hashes).map(|mut edge| {
+            edge.push(leaf);
+            edge
+        });
+        let is_included =
+            merkle::root_from_inclusion_proof(leaf, last, inclusion.tree_size, &inclusion.hashes)
+                == Some(root);
+        Ok(is_included && edge.as_ref() == Some(prefix))
+    }
+
+    /// Whether the log proves that its tree `to` contains all entries of `from`. Only for a Rekor v1.
+    async fn has_consistency_proof(
+        &self,
+        reader: &RekorReader,
+        from: &TreeHead,
+        to: &TreeHead,
+    ) -> Result<bool, Error> {
+        if from.size == 0 || from.size == to.size {
+            return Ok(from.size == 0 || from.root == to.root);
+        }
+        let hashes = reader.fetch_consistency_proof(&to.origin, from.size, to.size).await?;
+        let hash = |digest: &Digest| Sha256Hash::new(*digest.as_bytes());
+        let hashes: Vec<Sha256Hash> = hashes.iter().map(hash).collect();
+        let (old, new) = (hash(&from.root), hash(&to.root));
+        Ok(verify_consistency_proof(from.size, to.size, &hashes, &old, &new).is_ok())
+    }
+
+    /// Whether an unknown tree was created after the last run, and must be read from its start.
+    fn is_new_tree(&self, state: &MonitorState) -> bool {
+        let is_known_log = state.trees.iter().any(|tree| tree.log == self.log.id());
+        let is_recent = |since: Timestamp| self.last_run.duration_since(since) < NEW_LOG_PERIOD;
+        is_known_log || self.request.state.is_some() && self.log.valid_from().is_some_and(is_recent)
+    }
+
+    /// Whether the tree `head` is consistent with the tree `other`, which another monitor received.
+    async fn is_consistent(
+        &self,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
+        other: &TreeHead,
+        head: &TreeHead,
+    ) -> Result<bool, Error> {
+        if other.size > head.size {
+            return Ok(false);
+        }
+        if !reader.is_v2() {
+            return self.has_consistency_proof(reader, other, head).await;
+        }
+        let edge = reader.fetch_frontier(shard, other.size).await?;
+        Ok(edge.root() == other.root
+            && self.read_entries(reader, shard, edge, head.size, head.size).await?.0.root() == head.root)
+    }
+
+    /// Reads the entries up to `to` of a tree of `size`. The caller must check that the signed tree contains them.
+    async fn read_entries(
+        &self,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
+        mut tree: MerkleFrontier,
+        to: u64,
+        size: u64,
+    ) -> Result<(MerkleFrontier, Vec<(u64, BuilderSignature)>), Error> {
+        let from = tree.size();
+        let parts = reader.batches_in_tree(from, to, size).map(|part| {
+            let (reader, shown, watch) = (reader.clone(), shard.clone(), self.watch.clone());
+            async move {
+                let entries = reader.fetch_entries(&shown, part).await?;
+                let read =
+                    tokio::task::spawn_blocking(move || scan_entries(part.first, &entries, from, &watch));
+                read.await.map_err(|_| Error::undecided("interrupted"))
+            }
+        });
+        let mut parts = stream::iter(parts).buffered(MAX_CONCURRENT_READS);
+        let mut signatures = Vec::new();
+        while let Some(part) = parts.next().await {
+            let ScannedBatch { leaves, signatures: batch_signatures } = part?;
+            for leaf in leaves {
+                tree.push(leaf);
+            }
+            signatures.extend(batch_signatures);
+        }
+        Ok((tree, signatures))
+    }
+
+    /// Adds signatures to the open ones. Skips certificates that no trusted authority issued.
+    fn add_open_signatures(
+        &self,
+        state: &mut MonitorState,
+        index_offset: u64,
+        found: Vec<(u64, BuilderSignature)>,
+    ) {
+        for (index, found) in found {
+            let index = index_offset + index;
+            let since = match &found.certificate {
+                None => clock::now(),
+                Some(certificate) => match self.context.trusts.verify_certificate_start(certificate) {
+                    Some(since) => since,
+                    None => continue,
+                },
+            };
+            state.open.push(OpenSignature {
+                log: self.log.name().to_owned(),
+                index,
+                builder: found.who.builder,
+                signer: found.who.signer,
+                signed: found.signed,
+                since,
+                looked: None,
+                image: None,
+            });
+        }
+    }
+}
+
+/// The result for a log that was read only in part.
+fn report_partial_read(
+    to_report: impl Fn(u64, LogScanOutcome) -> LogScanReport,
+    tree: &MerkleFrontier,
+    head: &TreeHead,
+    cause: Option<Error>,
+) -> LogScanReport {
+    let error = Error::undecided(format!("only {} of {} entries were read", tree.size(), head.size));
+    let error = match cause {
+        Some(cause) => error.caused_by(cause),
+        None => error.caused_by("the time limit for reading logs is over"),
+    };
+    let error =
+        error.hint("run the command again to read the remaining entries, or use a longer `--timeout`");
+    to_report(tree.size(), LogScanOutcome::Unread(Box::new(error)))
+}
+
+fn scan_entries(first_index: u64, entries: &[Vec<u8>], from: u64, watch: &BuilderWatchList) -> ScannedBatch {
+    let (mut leaves, mut signatures) = (Vec::new(), Vec::new());
+    for (index, entry) in (first_index..).zip(entries).filter(|(index, _)| *index >= from) {
+        leaves.push(merkle::hash_leaf(entry));
+        signatures.extend(watch.find_builder_signature(entry).map(|found| (index, found)));
+    }
+    ScannedBatch { leaves, signatures }
+}

@@ -1,0 +1,261 @@
+//! Matches signatures from transparency logs with the images that they are attached to.
+
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
+use futures_util::future::{join_all, try_join_all};
+use quorate_types::error::Error;
+use quorate_types::limits::MAX_INDEX_MANIFESTS;
+use quorate_types::oci::{Digest, ImageIndex, Repository, Tag, TagOrDigest, media_type};
+use quorate_verify::attestation::envelope::pre_auth_encoding;
+use quorate_verify::attestation::{Bundle, Provenance, RawBundle};
+use quorate_verify::monitor::{OpenSignature, SignedDigest};
+use quorate_verify::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
+use quorate_verify::policy::{ImageEvidence, Policy};
+
+use crate::clock;
+use crate::ops::context::JudgingContext;
+use crate::ops::image_parts::{AnyAttestation, verify_any_bundle};
+use crate::registry::{self, Access, Registry, tag_writer};
+
+const MAX_CONCURRENT_TAGS: usize = 16;
+/// After this many errors, the search stops: the registry is at fault.
+const MAX_SEARCH_ERRORS: usize = 20;
+
+/// Removes the signatures that votes of other operators corroborate, and notes the image of each of the rest.
+/// A signature without a known image is searched for in all listed repositories if it is `is_due`. Returns the
+/// errors.
+pub(super) async fn remove_corroborated_signatures(
+    context: &JudgingContext<'_>,
+    repositories: &[Repository],
+    signatures: &mut Vec<OpenSignature>,
+    is_due: &dyn Fn(&OpenSignature) -> bool,
+) -> Vec<Error> {
+    let mut errors = Vec::new();
+    let known_images: BTreeSet<_> = signatures.iter().filter_map(|open| open.image.clone()).collect();
+    for image in known_images {
+        let TagOrDigest::Digest(digest) = image.target else { continue };
+        for include_unlisted in [false, true] {
+            if !signatures.iter().any(|open| open.image.as_ref() == Some(&image)) {
+                break;
+            }
+            match fetch_attached_bundles(context, &image.repository, digest, include_unlisted).await {
+                Ok(bundles) => {
+                    match_signatures_to_bundles(signatures, context, &image.repository, digest, &bundles);
+                }
+                Err(error) => errors.push(error),
+            }
+        }
+    }
+    let has_missing = |open: &[OpenSignature]| open.iter().any(|open| open.image.is_none() && is_due(open));
+    if !has_missing(signatures) {
+        return errors;
+    }
+    let policy_repositories =
+        context.policy.image_rules().iter().filter_map(|rule| rule.repository().parse().ok());
+    let repositories: BTreeSet<Repository> =
+        policy_repositories.chain(repositories.iter().cloned()).collect();
+    let mut read_errors = Vec::new();
+    // Few votes are stored but not listed, and finding them costs a request for each builder.
+    for include_unlisted in [false, true] {
+        if include_unlisted && !read_errors.is_empty() {
+            break;
+        }
+        for repository in &repositories {
+            let searched = search_repository(
+                context,
+                repository,
+                include_unlisted,
+                signatures,
+                &has_missing,
+                &mut read_errors,
+            )
+            .await;
+            read_errors.extend(searched.err());
+        }
+    }
+    for rule in context.policy.image_rules() {
+        if !repositories.iter().any(|repository| rule.pattern().covers(repository)) {
+            read_errors.push(
+                Error::undecided(format!("the repositories below `{}` cannot be listed", rule.repository()))
+                    .hint("name them with `--repository`"),
+            );
+        }
+    }
+    // Errors do not matter if every signature was found.
+    if has_missing(signatures) {
+        errors.append(&mut read_errors);
+    }
+    if errors.is_empty() {
+        let now = clock::now();
+        let missing = signatures.iter_mut().filter(|open| open.image.is_none() && is_due(open));
+        missing.for_each(|open| open.looked = Some(now));
+    }
+    errors
+}
+
+/// Searches the images of a repository until no signature is missing. Adds errors to `read_errors` and goes on.
+async fn search_repository(
+    context: &JudgingContext<'_>,
+    repository: &Repository,
+    include_unlisted: bool,
+    signatures: &mut Vec<OpenSignature>,
+    has_missing: &dyn Fn(&[OpenSignature]) -> bool,
+    read_errors: &mut Vec<Error>,
+) -> Result<(), Error> {
+    context.registry.announce_access(repository, Access::Pull)?;
+    let tags = context.registry.list_tags(repository).await?.unwrap_or_default();
+    // The newest tags are mostly at the end of the list.
+    let tags: Vec<Tag> = tags.into_iter().rev().filter(|tag| !tag_writer::is_attachment_tag(tag)).collect();
+    let mut seen = BTreeSet::new();
+    for tags in tags.chunks(MAX_CONCURRENT_TAGS) {
+        if !has_missing(signatures) || read_errors.len() > MAX_SEARCH_ERRORS {
+            break;
+        }
+        let mut new_images = Vec::new();
+        for named in
+            join_all(tags.iter().map(|tag| fetch_image_digests(&context.registry, repository, tag))).await
+        {
+            match named {
+                Ok(images) => new_images.extend(images.into_iter().filter(|digest| seen.insert(*digest))),
+                Err(error) => read_errors.push(error),
+            }
+        }
+        let found = join_all(
+            new_images
+                .iter()
+                .map(|digest| fetch_attached_bundles(context, repository, *digest, include_unlisted)),
+        )
+        .await;
+        for (digest, found) in new_images.into_iter().zip(found) {
+            match found {
+                Ok(bundles) => match_signatures_to_bundles(signatures, context, repository, digest, &bundles),
+                Err(error) => read_errors.push(error),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The digest of the image that a tag names, or of each image in its index.
+async fn fetch_image_digests(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &Tag,
+) -> Result<Vec<Digest>, Error> {
+    // Anyone with push access can push this, so it gets a memory limit of its own. Invalid content has no
+    // votes.
+    let raw = match registry.with_memory_share(1).fetch_manifest(&repository.at_tag(tag.clone())).await {
+        Ok(Some(raw)) => raw,
+        Ok(None) => return Ok(Vec::new()),
+        Err(error) if error.is_bad_content() => return Ok(Vec::new()),
+        Err(error) => return Err(error.into()),
+    };
+    if !media_type::is_index(&raw.media_type) {
+        return Ok(vec![raw.digest]);
+    }
+    let index = ImageIndex::parse(raw.bytes).ok();
+    let children = index.into_iter().flat_map(|index| index.manifests).take(MAX_INDEX_MANIFESTS);
+    Ok(children.map(|child| child.digest).collect())
+}
+
+/// All bundles that are attached to an image, of any type. `include_unlisted` adds those that the registry does not
+/// list.
+async fn fetch_attached_bundles(
+    context: &JudgingContext<'_>,
+    image_repository: &Repository,
+    image: Digest,
+    include_unlisted: bool,
+) -> Result<Vec<Vec<u8>>, Error> {
+    let slots = context.policy.slots();
+    let repositories = context.vote_repositories(image_repository);
+    let context = &context.with_own_memory();
+    let found = repositories.into_iter().map(async |repository| {
+        let mut found = context.registry.collect_bundles(repository, image, &slots, &[]).await?;
+        if include_unlisted {
+            found.bundles.extend(
+                context.registry.collect_unlisted_bundles(repository, image, &slots, &[]).await?.bundles,
+            );
+        }
+        Ok::<_, registry::RegistryError>(found)
+    });
+    match try_join_all(found).await {
+        Ok(found) => Ok(found.into_iter().flat_map(|found| found.bundles).collect()),
+        // Other clients cannot read invalid content either, so none of it counts.
+        Err(error) if error.is_bad_content() => Ok(Vec::new()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Removes the corroborated signatures in these bundles, and notes the image of the others.
+fn match_signatures_to_bundles(
+    signatures: &mut Vec<OpenSignature>,
+    context: &JudgingContext<'_>,
+    repository: &Repository,
+    image: Digest,
+    bundles: &[Vec<u8>],
+) {
+    let evidence = LazyCell::new(|| verify_bundles(context, bundles));
+    for bytes in bundles {
+        let Ok(sealed) = RawBundle::parse(bytes) else { continue };
+        let payload = sealed.payload();
+        let signed_digests = [
+            SignedDigest::Message(Digest::of(&pre_auth_encoding(payload))),
+            SignedDigest::Statement(Digest::of(payload)),
+        ];
+        let Some(builder) =
+            signatures.iter().find(|open| signed_digests.contains(&open.signed)).map(|open| &open.builder)
+        else {
+            continue;
+        };
+        let statement = parse_vote_statement(bytes, payload, context.policy);
+        let subject = match &statement {
+            Some(AnyStatement::Build(statement)) => statement.manifest_digest(),
+            Some(AnyStatement::Other(provenance)) => provenance.manifest,
+            None => image,
+        };
+        // An attacker can attach a vote to an image that others approved. Only the image that the vote is
+        // about matters.
+        if subject != image {
+            continue;
+        }
+        let is_corroborated = |said: &AnyStatement| {
+            is_confirmed_by_other_operator(
+                context.policy,
+                repository,
+                (builder, said),
+                &evidence,
+                clock::now(),
+            )
+        };
+        // A statement that cannot be a vote needs no corroboration.
+        if statement.as_ref().is_none_or(is_corroborated) {
+            signatures.retain(|open| !signed_digests.contains(&open.signed));
+        } else {
+            let same = signatures.iter_mut().filter(|open| signed_digests.contains(&open.signed));
+            same.for_each(|open| open.image = Some(repository.at_digest(image)));
+        }
+    }
+}
+
+fn verify_bundles(context: &JudgingContext<'_>, bundles: &[Vec<u8>]) -> ImageEvidence {
+    let mut evidence = ImageEvidence::default();
+    for bytes in bundles {
+        match verify_any_bundle(bytes, context.policy, context.trusts) {
+            Ok(AnyAttestation::Statement(verified)) => evidence.attestations.push(verified),
+            Ok(AnyAttestation::Provenance(verified)) => evidence.provenances.push(verified),
+            Err(_) => {}
+        }
+    }
+    evidence
+}
+
+/// The statement in a bundle, if it can be a vote for any image of the policy.
+fn parse_vote_statement(bundle: &[u8], payload: &[u8], policy: &Policy) -> Option<AnyStatement> {
+    if let Ok(bundle) = Bundle::parse(bundle) {
+        return Some(AnyStatement::Build(bundle.statement().clone()));
+    }
+    let provenance = Provenance::parse(payload).ok()?;
+    let is_accepted = policy.image_rules().iter().any(|rule| rule.types.contains(provenance.predicate_type));
+    is_accepted.then_some(AnyStatement::Other(provenance))
+}

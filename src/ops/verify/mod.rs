@@ -1,0 +1,300 @@
+//! `verify`: judges an image as a cluster does, without trust in the registry or the tag.
+
+mod disagreements;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures_util::future::join;
+use futures_util::stream::{self, StreamExt as _};
+use quorate_image::place::{ImageSelector, LayoutReference};
+use quorate_image::{ImageLocation, ImageStore};
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::pack::{ImageParts, PackError};
+use quorate_types::oci::{Digest, Platform, Reference, Repository, Tag, TagOrDigest};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{CommitHash, NamedTrusts};
+use quorate_verify::offline;
+use quorate_verify::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
+
+use self::disagreements::explain_disagreements;
+use super::context::JudgingContext;
+use super::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
+use super::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
+use super::requirements::{build_requirements, refuse_quorum_below_policy};
+use crate::clock;
+pub use crate::compat::ops::verify::*;
+#[doc(hidden)]
+pub use crate::compat::renamed::ops::verify::*;
+use crate::files::BundleFiles;
+use crate::image::images::{self, missing_image_error};
+use crate::registry::{RawManifest, Registry};
+use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
+
+/// An image to verify.
+#[derive(Debug)]
+pub struct VerifyRequest {
+    /// The image. A tag is resolved once.
+    pub image: Reference,
+    /// Where the image and its votes are read.
+    pub source: VerifySource,
+    /// Further repositories with votes, used only if the source is the registry.
+    pub evidence_from: Vec<Repository>,
+    /// Bundles from files, judged in addition to those of the source.
+    pub bundles: BundleFiles,
+    /// The only platforms that need the quorum. If empty, all platforms need it.
+    pub platforms: BTreeSet<Platform>,
+    /// Stricter requirements than those of the policy.
+    pub raised: Option<RequiredQuorum>,
+    /// The commit that the image must be built from.
+    pub commit: Option<CommitHash>,
+    /// Whether to compare the images of disagreeing builders.
+    pub explain: bool,
+}
+
+/// A request, with the tag of an image that is named `IMAGE:TAG@DIGEST`.
+pub(crate) struct ImageCheck {
+    pub(crate) request: VerifyRequest,
+    pub(crate) pinned_tag: Option<Tag>,
+}
+
+/// Where an image and its votes are read.
+#[derive(Debug, Clone)]
+pub enum VerifySource {
+    /// The registry, with everything that is attached to the image.
+    Registry,
+    /// Only the offline bundle that is attached to the image.
+    AttachedPack,
+    /// Only an offline bundle that the caller has read. No network is used.
+    Pack(ImageParts),
+    /// An OCI image layout on disk, which has no votes. No network is used.
+    Layout(PathBuf),
+}
+
+const MAX_CONCURRENT_IMAGES: usize = 8;
+
+/// The first attempt to judge one of several images.
+enum SharedMemoryAttempt {
+    Done(Result<VerifiedImage, Error>),
+    /// The image needs more than its share of the memory, so it is judged again on its own.
+    OverMemoryShare(ImageCheck),
+}
+
+/// Judges several images, each for no longer than `image_timeout`. The results are in the order of the requests,
+/// and a failed request returns its own error.
+pub(crate) async fn check_images(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &NamedTrusts,
+    checks: Vec<Result<ImageCheck, Error>>,
+    image_timeout: Duration,
+) -> Vec<Result<VerifiedImage, Error>> {
+    let concurrent = MAX_CONCURRENT_IMAGES.min(checks.len());
+    let logs = RunLogCache::default();
+    let client_with_share = |share_count| {
+        registry.with_deadline(image_timeout.min(registry.time_left())).with_memory_share(share_count)
+    };
+    let attempts = checks.into_iter().map(|check| async {
+        let check = match check {
+            Ok(check) => check,
+            Err(error) => return SharedMemoryAttempt::Done(Err(error)),
+        };
+        let client = client_with_share(concurrent);
+        let result =
+            verify_image(&client, policy, trusts, &check.request, check.pinned_tag.as_ref(), &logs).await;
+        if client.is_over_memory_limit() && concurrent > 1 {
+            SharedMemoryAttempt::OverMemoryShare(check)
+        } else {
+            SharedMemoryAttempt::Done(result)
+        }
+    });
+    let attempts: Vec<_> = stream::iter(attempts).buffered(MAX_CONCURRENT_IMAGES).collect().await;
+    let mut results = Vec::with_capacity(attempts.len());
+    for result in attempts {
+        results.push(match result {
+            SharedMemoryAttempt::Done(result) => result,
+            SharedMemoryAttempt::OverMemoryShare(check) => {
+                verify_image(
+                    &client_with_share(1),
+                    policy,
+                    trusts,
+                    &check.request,
+                    check.pinned_tag.as_ref(),
+                    &logs,
+                )
+                .await
+            }
+        });
+    }
+    results
+}
+
+/// Judges an image with release logs that may have been read already. If the tag has moved in the
+/// meantime, the image is judged again.
+pub(crate) async fn verify_image(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &NamedTrusts,
+    request: &VerifyRequest,
+    pinned_tag: Option<&Tag>,
+    logs: &RunLogCache,
+) -> Result<VerifiedImage, Error> {
+    let verified = verify_once(registry, policy, trusts, request, pinned_tag, logs).await?;
+    let is_outdated = verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
+    if is_outdated && registry.fetch_current_digest(&request.image).await? != Some(verified.verdict.digest) {
+        return verify_once(registry, policy, trusts, request, pinned_tag, logs).await;
+    }
+    Ok(verified)
+}
+
+async fn verify_once(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &NamedTrusts,
+    request: &VerifyRequest,
+    pinned_tag: Option<&Tag>,
+    logs: &RunLogCache,
+) -> Result<VerifiedImage, Error> {
+    let VerifyRequest { image, platforms, .. } = request;
+    let repository = &image.repository;
+    let expected = build_requirements(
+        policy,
+        repository,
+        request.raised.as_ref(),
+        request.commit.clone(),
+        VerdictPurpose::Verify,
+    )?;
+    let name = ImageName { reference: image.clone(), pinned_tag: pinned_tag.cloned() };
+    let expected = ReleaseExpectations { platforms: platforms.clone(), ..expected }.with_tag_of(&name);
+    let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from);
+    let log_source = RegistryLogSource { context, logs };
+    let (mut parts, mut skipped, mut notes) = match &request.source {
+        VerifySource::Registry => {
+            let fetched = async {
+                let raw = fetch_required_manifest(registry, image).await?;
+                context.fetch_image_parts(repository.into(), raw).await
+            };
+            let (fetched, ()) = join(fetched, log_source.prefetch_logs(policy, repository)).await;
+            let (parts, skipped) = fetched?;
+            (parts, skipped, Vec::new())
+        }
+        VerifySource::AttachedPack => (
+            fetch_attached_offline_bundle(registry, image).await?,
+            Vec::new(),
+            vec![VerdictNoteCode::PackAlone],
+        ),
+        VerifySource::Pack(parts) => {
+            (check_offline_bundle_image(parts.clone(), image)?, Vec::new(), vec![VerdictNoteCode::PackAlone])
+        }
+        VerifySource::Layout(path) => {
+            let raw = find_manifest_in_layout(registry, path, image).await?;
+            let store = ImageStore::Layout(path.clone());
+            let parts = read_parts_without_votes(registry, &store, repository, raw, policy).await?;
+            (parts, Vec::new(), vec![VerdictNoteCode::FilesAlone])
+        }
+    };
+    if !platforms.is_empty() {
+        notes.push(VerdictNoteCode::SomePlatforms);
+    }
+    for bundle in &request.bundles.bundles {
+        parts.add_bundle(bundle.clone());
+    }
+    skipped.extend(request.bundles.skipped.iter().cloned());
+    let tag = expected.tag.clone();
+    let (gathered, log_check) = if matches!(request.source, VerifySource::Pack(_) | VerifySource::Layout(_)) {
+        let (gathered, logs) = offline::judge_offline(offline::OfflineRequest {
+            repository,
+            parts: &parts,
+            skipped,
+            policy,
+            trusts,
+            expected: &expected,
+            now: clock::now(),
+        })?;
+        refuse_quorum_below_policy(policy, repository, &expected, &logs.verdict)?;
+        (gathered, logs)
+    } else {
+        let (gathered, verdict) = if matches!(request.source, VerifySource::Registry) {
+            let judged = context
+                .judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected)
+                .await?;
+            notes.extend(judged.is_approved_without_origin().then_some(VerdictNoteCode::OriginUnread));
+            (judged.gathered, judged.verdict)
+        } else {
+            let gathered = verify_image_parts(repository, &parts, skipped, policy, trusts);
+            let verdict = decide(policy, &gathered.candidate, &gathered.evidence, clock::now(), &expected);
+            (gathered, verdict)
+        };
+        refuse_quorum_below_policy(policy, repository, &expected, &verdict)?;
+        (gathered, Box::pin(check_release_logs(&log_source, policy, tag.as_ref(), verdict)).await?)
+    };
+    let split = if request.explain {
+        let (evidence, verdict) = (&gathered.evidence, &log_check.verdict);
+        Some(Box::pin(explain_disagreements(registry, repository, policy, &parts, evidence, verdict)).await)
+    } else {
+        None
+    };
+    Ok(VerifiedImage { tag, split, ..VerifiedImage::new(&gathered.candidate, log_check, notes) })
+}
+
+async fn find_manifest_in_layout(
+    registry: &Registry,
+    path: &Path,
+    image: &Reference,
+) -> Result<RawManifest, Error> {
+    let require = |entry| async move {
+        let location = ImageLocation::Layout(LayoutReference { path: path.to_owned(), entry });
+        images::require_manifest_at(registry, &location).await
+    };
+    match &image.target {
+        TagOrDigest::Digest(digest) => require(ImageSelector::Digest(*digest)).await,
+        // Some tools write the whole reference, others only the tag.
+        TagOrDigest::Tag(tag) => match require(ImageSelector::Called(image.to_string())).await {
+            Ok(raw) => Ok(raw),
+            Err(_) => require(ImageSelector::Named(tag.clone())).await,
+        },
+    }
+}
+
+/// The offline bundle that is attached to an image.
+async fn fetch_attached_offline_bundle(registry: &Registry, image: &Reference) -> Result<ImageParts, Error> {
+    let digest = match &image.target {
+        TagOrDigest::Digest(digest) => *digest,
+        TagOrDigest::Tag(_) => {
+            registry.fetch_manifest(image).await?.ok_or_else(|| missing_image_error(image))?.digest
+        }
+    };
+    let image = image.repository.at_digest(digest);
+    let bytes = registry.fetch_pack(&image.repository, digest).await?.ok_or_else(|| {
+        Error::invalid_request(format!("no offline bundle is attached to `{image}`"))
+            .hint("attach one with `quorate pack --attach`, or verify without `--evidence pack`")
+    })?;
+    let unusable = |error: PackError| {
+        let reason = error.reason();
+        Error::undecided(format!("the offline bundle attached to `{image}` cannot be used ({reason})"))
+            .caused_by(error)
+            .hint("attach a new one with `quorate pack --attach`, or verify without `--evidence pack`")
+    };
+    let parts = ImageParts::from_offline_bundle(bytes).map_err(unusable)?;
+    let bundle_digest = parts.digest();
+    if bundle_digest == digest { Ok(parts) } else { Err(unusable(PackError::OtherImage(bundle_digest))) }
+}
+
+/// Checks that an offline bundle is of the requested image.
+fn check_offline_bundle_image(parts: ImageParts, image: &Reference) -> Result<ImageParts, Error> {
+    let bundle_digest: Digest = parts.digest();
+    let bundle_image = image.repository.at_digest(bundle_digest);
+    match &image.target {
+        TagOrDigest::Digest(digest) if *digest == bundle_digest => Ok(parts),
+        TagOrDigest::Digest(_) => Err(Error::invalid_request(format!(
+            "the offline bundle is of `{bundle_image}`, not of `{image}`"
+        ))
+        .hint("name the image of the offline bundle, or use the offline bundle of the image")),
+        TagOrDigest::Tag(tag) => {
+            Err(Error::invalid_request(format!("the tag `{tag}` cannot be resolved without a network"))
+                .hint(format!("use the digest: the offline bundle is of `{bundle_image}`")))
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! `init`, CI jobs and the second builder.
+
+pub(crate) mod ci;
+pub(crate) mod init;
+pub(crate) mod init_derivation;
+pub(crate) mod rebuild;
+pub(crate) mod rebuild_access;
+pub(crate) mod rebuild_submodules;

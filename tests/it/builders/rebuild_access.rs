@@ -1,0 +1,122 @@
+//! The logins of `rebuild` and of its builds, the place of its votes, and votes that it cannot count.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_bed::{Auth, Fault, Registry, RegistryOptions};
+use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
+use quorate_support::{ProgramOutput, TestEnv, build_image};
+use serde_json::json;
+
+use super::rebuild::{new_project, publish_and_vote};
+
+fn docker_config(host: &str, password: &str) -> String {
+    json!({ "auths": { host: { "auth": STANDARD.encode(format!("home:{password}")) } } }).to_string()
+}
+
+fn private_registry(password: &str) -> Registry {
+    let auth = Auth::Basic { user: "home".to_owned(), password: password.to_owned() };
+    Registry::start(RegistryOptions { auth, ..RegistryOptions::default() })
+}
+
+#[test]
+fn a_builder_without_write_access_stores_its_votes_in_its_own_registry() {
+    let (project, own) = (new_project(), private_registry("push-token"));
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.env.write("config.json", docker_config(&own.host(), "push-token"));
+    for method in ["POST", "PUT"] {
+        project.env.bed.registry.add_fault(Fault::status(403).method(method));
+    }
+    project.rebuild(&[]).exits(3).mentions("`--attach-to REPOSITORY`");
+
+    project.env.bed.registry.clear_requests();
+    let votes = format!("{}/home/votes", own.host());
+    for expected in ["v1.0.0 voted", "v1.0.0 already"] {
+        assert_eq!(list_build_statuses(&project.rebuild(&["--attach-to", &votes]).exits(0)), [expected]);
+    }
+    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(!project.is_approved(&commit));
+    project.env.bed.registry.clear_faults();
+    project
+        .env
+        .quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0", "--evidence-from", &votes])
+        .exits(0);
+    project.env.quorate(&["verify", &project.env.reference("1.0.0"), "--evidence-from", &votes]).exits(0);
+}
+
+#[test]
+fn a_rejected_vote_is_reported_with_its_reason() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    let dry_run = |more: &[&str]| {
+        ProgramOutput::from_command(
+            &mut project.rebuild_command_without_key(&[&["--dry-run"], more].concat()),
+        )
+    };
+    // The trusted root of another Sigstore.
+    project.env.write("other.json", TestEnv::start().bed.trusted_root().to_string());
+    let run = dry_run(&["--trusted-root", "other.json"]).exits(3).fails_with("--trusted-root");
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 rejected"]);
+    assert!(first_build_detail(&run).starts_with("the vote of github is rejected ("), "{}", run.stdout);
+    assert_eq!(list_build_statuses(&dry_run(&[]).exits(0)), ["v1.0.0 unbuilt"]);
+
+    // The vote is verified, but the policy does not count it.
+    project.edit_policy("\"GitHub\"", "\"GitHub\"\nsystems = [\"aarch64-linux\"]");
+    assert!(first_build_detail(&dry_run(&[]).exits(3)).contains("(system-not-allowed)"));
+
+    // Anyone with push access can attach a vote of an unknown key, so it is no failure.
+    project.env.quorate(&["key", "generate", "new.key"]).exits(0);
+    project.edit_policy("github.key.pub", "new.key.pub");
+    let run = dry_run(&[]).exits(0);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 waiting"]);
+    assert!(first_build_detail(&run).contains("(signer-unknown)"), "{}", run.stdout);
+}
+
+#[test]
+fn a_build_never_gets_the_login_that_pushes_votes() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    let own = docker_config(&project.env.host(), "push-token");
+    project.env.write("config.json", &own);
+    project.env.write("renamed.json", docker_config("base.example", "push-token"));
+    for file in ["config.json", ".", "renamed.json"] {
+        project.rebuild(&["--pull-login", file]).exits(2).fails_with("the login that pushes");
+    }
+    let pass = |value: &str| {
+        ProgramOutput::from_command(
+            project.rebuild_command(&["--dry-run", "--pass-env", "PULL_SECRET"]).env("PULL_SECRET", value),
+        )
+    };
+    for value in ["push-token", "machine base.example password push-token", &own] {
+        pass(value)
+            .exits(2)
+            .fails_with("`--pass-env PULL_SECRET` would give the build the login that pushes");
+    }
+    pass("read-token").exits(0);
+    project.env.write("helper.json", r#"{"auths":{"base.example":{}},"credsStore":"desktop"}"#);
+    project.rebuild(&["--pull-login", "helper.json"]).exits(2).fails_with("contains no login");
+}
+
+#[test]
+fn a_build_gets_a_pull_login_only_if_it_cannot_push() {
+    let (project, private) = (UpstreamProject::new(), private_registry("other-token"));
+    project.release_image(&build_image("amd64", "one").docker_archive());
+    let login = docker_config(&private.host(), "other-token");
+    project.env.write("pull.json", login.replacen('{', r#"{"credsStore":"desktop","#, 1));
+    let script = "cmp \"$REGISTRY_AUTH_FILE\" \"$DOCKER_CONFIG/config.json\"; cp \"$REGISTRY_AUTH_FILE\" ~/seen; \
+        cp image.tar \"$RESULT\"";
+    let votes = format!("{}/home/votes", private.host());
+    project
+        .build_only(&["--pull-login", "pull.json", "--build", script, "--attach-to", &votes])
+        .exits(2)
+        .fails_with("can push to");
+    assert_eq!(project.read("seen"), "");
+
+    private.add_fault(Fault::status(403).method("POST"));
+    project.env.write("config.json", docker_config(&private.host(), "push-token"));
+    private.add_fault(Fault::status(404).method("GET").path("/home/votes/"));
+    project.build_only(&["--pull-login", "pull.json", "--build", script, "--attach-to", &votes]).exits(0);
+    assert_eq!(project.read("seen"), login);
+    // The folder of the building half is handed on.
+    ProgramOutput::from_command(&mut project.rebuilder_command("grep".as_ref(), &["-r", "auths", "builds"]))
+        .exits(1);
+}

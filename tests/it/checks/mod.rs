@@ -1,0 +1,12 @@
+//! `verify` and the other commands that judge an image, and the policy.
+
+pub(crate) mod example_policies;
+pub(crate) mod explain_split;
+pub(crate) mod html_report;
+pub(crate) mod inspect;
+pub(crate) mod packs;
+pub(crate) mod page;
+pub(crate) mod policy_rules;
+pub(crate) mod signed_vectors;
+pub(crate) mod unread_votes;
+pub(crate) mod verify;

@@ -1,0 +1,11 @@
+//! Input, help, schemas and the manual, for all commands.
+
+pub(crate) mod bad_input;
+pub(crate) mod cmd;
+pub(crate) mod docs;
+pub(crate) mod examples;
+pub(crate) mod fuzz;
+pub(crate) mod input_spellings;
+pub(crate) mod man_pages;
+pub(crate) mod schemas;
+pub(crate) mod upgrading;

@@ -1,0 +1,72 @@
+//! A tag names a release that the policy no longer approves.
+
+use quorate_support::TestEnv;
+
+use super::latest_tag::{move_tag_by_hand, promote, start_env, tag_result, vote, voted_build};
+
+fn edit_policy(env: &TestEnv, from: &str, to: &str) {
+    let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
+    assert!(policy.contains(from), "{policy}");
+    env.write("quorate.toml", policy.replacen(from, to, 1));
+}
+
+#[test]
+fn a_tag_leaves_an_older_release_but_not_a_newer_one() {
+    let env = start_env("");
+    let former = voted_build(&env, "refs/tags/v1.5.0", "10");
+    promote(&env, &former, &[]).exits(0);
+    edit_policy(&env, "quorum = 1", "quorum = 2");
+
+    let [fix, next] = [("refs/tags/v1.4.3", "20"), ("refs/tags/v1.5.1", "30")].map(|(git_ref, sequence)| {
+        let release = voted_build(&env, git_ref, sequence);
+        vote(&env, &release, "garnix", git_ref, sequence);
+        release
+    });
+
+    let refused = promote(&env, &fix, &[]).exits(1).notes("to get 1.5.0 approved again").notes("--tag 1.4.3");
+    assert_eq!(tag_result(&refused.json(), "latest")["reason"], "tag-unverified");
+    assert!(!refused.stderr.contains("--adopt"), "{}", refused.stderr);
+    promote(&env, &fix, &["--tag", "1.4.3"]).exits(0);
+    assert_eq!(env.tag_digest("latest"), Some(former.digest));
+
+    promote(&env, &next, &[]).exits(0).notes("1.5.0 is no longer approved");
+    assert_eq!(env.tag_digest("latest"), Some(next.digest));
+}
+
+#[test]
+fn a_version_tag_shows_a_newer_release_whose_votes_are_lost() {
+    for has_vote_for_branch in [false, true] {
+        let env = start_env("refs = [\"v*\"]\noptional = [\"linux/arm64\"]");
+        let lost = if has_vote_for_branch {
+            voted_build(&env, "refs/heads/main", "10")
+        } else {
+            env.assemble_candidate("git-10", "lost")
+        };
+        for tag in ["2.0.0", "latest"] {
+            move_tag_by_hand(&env, &lost.digest, tag, "");
+        }
+
+        let fix = voted_build(&env, "refs/tags/v1.4.3", "20");
+        let image = format!("{}@{}", env.repository(), lost.digest);
+        let refused = promote(&env, &fix, &[]).exits(1).notes("to get 2.0.0 approved again").notes(&image);
+        assert!(!refused.stderr.contains("--adopt"), "{}", refused.stderr);
+        assert_eq!(env.tag_digest("latest"), Some(lost.digest));
+
+        let withdrawal = env.quorate(&["policy", "withdraw", &image]).exits(0).stdout;
+        edit_policy(&env, "[[builder]]", &format!("{withdrawal}\n[[builder]]"));
+        promote(&env, &fix, &[]).exits(0);
+        assert_eq!(env.tag_digest("latest"), Some(fix.digest));
+    }
+}
+
+#[test]
+fn the_note_names_the_field_that_keeps_an_earlier_release() {
+    let env = start_env("optional = [\"linux/arm64\"]");
+    let with_arm = env.approved_release("git-1", "1");
+    promote(&env, &with_arm, &["--tag", "latest"]).exits(0);
+    edit_policy(&env, "optional = [\"linux/arm64\"]", "");
+
+    let next = voted_build(&env, "refs/tags/v1.0.0", "20");
+    promote(&env, &next, &[]).exits(0).notes("platform-extra").notes("`optional`");
+    assert_eq!(env.tag_digest("latest"), Some(next.digest));
+}

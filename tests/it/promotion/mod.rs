@@ -1,0 +1,14 @@
+//! `promote`, and the tags that it moves.
+
+pub(crate) mod complete_release;
+pub(crate) mod former_release;
+pub(crate) mod interrupt;
+pub(crate) mod journal;
+pub(crate) mod latest_tag;
+pub(crate) mod promote;
+pub(crate) mod promote_faults;
+pub(crate) mod promote_record;
+pub(crate) mod promote_to;
+pub(crate) mod promote_wait;
+pub(crate) mod same_image;
+pub(crate) mod tags;

@@ -1,0 +1,153 @@
+//! One image for several commits, and version tags that must name the version of their image.
+
+use quorate_support::webhook_client::pod_with_image;
+use quorate_support::{AMD64, NAR_HASH, OTHER_COMMIT};
+
+use super::latest_tag::{move_tag_by_hand, promote, start_env, tag_result, vote, voted_build};
+
+const LINES: &str = r#"tag = [
+    { name = "{version}", rule = "immutable" },
+    { name = "{major}.{minor}", rule = "newest" },
+    { name = "latest", rule = "newest" },
+]"#;
+
+#[test]
+fn a_later_commit_does_not_hide_the_version_that_latest_names() {
+    for rules in ["", LINES] {
+        let env = start_env(rules);
+        let release = voted_build(&env, "refs/tags/v1.5.0", "10");
+        promote(&env, &release, &[]).exits(0);
+        vote(&env, &release, "github", "refs/heads/main", "20");
+        let fix = voted_build(&env, "refs/tags/v1.4.3", "30");
+        let report = promote(&env, &fix, &[]).exits(0).json();
+        assert_eq!(tag_result(&report, "latest")["reason"], "tag-not-newest", "{rules}");
+        assert_eq!(
+            (env.tag_digest("latest"), env.tag_digest("1.4.3")),
+            (Some(release.digest), Some(fix.digest))
+        );
+    }
+}
+
+#[test]
+fn each_version_has_its_own_promotion_and_each_line_its_fixes() {
+    let env = start_env(LINES);
+    let same = voted_build(&env, "refs/tags/v1.4.2", "10");
+    vote(&env, &same, "github", "refs/tags/v1.5.0", "20");
+    vote(&env, &same, "github", "refs/heads/main", "30");
+    let run = promote(&env, &same, &[]).exits(0);
+    assert_eq!(run.json()["version"], "1.5.0");
+    assert_eq!(env.tag_digest("1.4.2"), None);
+
+    let (_, command) = run.stderr.split_once("quorate promote").unwrap();
+    let arguments: Vec<&str> = ["promote"].into_iter().chain(command.split_whitespace()).collect();
+    env.quorate(&arguments).exits(0);
+    for tag in ["1.4.2", "1.4", "1.5.0", "1.5", "latest"] {
+        assert_eq!(env.tag_digest(tag).as_ref(), Some(&same.digest), "{tag}");
+        env.quorate(&["verify", &env.reference(tag)]).exits(0);
+    }
+    let fix = voted_build(&env, "refs/tags/v1.4.3", "40");
+    promote(&env, &fix, &[]).exits(0);
+    assert_eq!(
+        (env.tag_digest("1.4"), env.tag_digest("latest")),
+        (Some(fix.digest.clone()), Some(same.digest))
+    );
+
+    // A tag that names a release of another line is corrected.
+    let next = voted_build(&env, "refs/tags/v1.6.0", "50");
+    move_tag_by_hand(&env, &next.digest, "1.4", "");
+    env.quorate(&["verify", &env.reference("1.4")]).exits(1).fails_with("tag-version");
+    promote(&env, &fix, &[]).exits(0);
+    assert_eq!(env.tag_digest("1.4"), Some(fix.digest));
+}
+
+#[test]
+fn every_command_refuses_a_version_tag_on_another_release() {
+    let env = start_env("");
+    let release = voted_build(&env, "refs/tags/v1.0.0", "10");
+    // This commit states no version, and does not allow other version tags.
+    vote(&env, &release, "github", "refs/heads/main", "20");
+    promote(&env, &release, &["--tag", "1.0.0,1.0,v1.0.0-alpine,1532"]).exits(0);
+    promote(&env, &release, &["--tag", "1.1.0"]).exits(1).fails_with("tag-version");
+    assert_eq!(env.tag_digest("1.1.0"), None);
+    move_tag_by_hand(&env, &release.digest, "1.1.0", "");
+    env.install_node_settings();
+    env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
+    for (tag, code) in [("1.0.0", 0), ("1.0", 0), ("v1.0.0-alpine", 0), ("1532", 0), ("1.1.0", 1)] {
+        let image = env.reference(tag);
+        let pod = serde_json::json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" },
+            "spec": { "containers": [{ "name": "app", "image": image }] },
+        });
+        env.write("pod.json", pod.to_string());
+        let pulled = format!("{image}@{}", release.digest);
+        env.write("pinned.json", pod_with_image(&pulled).to_string());
+        for command in [
+            &["verify", &image][..],
+            &["pack", &image, "--out", "app.pack.json"],
+            &["audit", "pod.json"],
+            &["verify", &pulled],
+            &["pack", &pulled, "--out", "app.pack.json"],
+            &["audit", "pinned.json"],
+            &["promote", &pulled, "--dry-run"],
+            &["node", "verify", &pulled, "--settings", "etc", "--keep", "var", "--log", "no-log"],
+        ] {
+            let run = env.quorate(command).exits(code);
+            assert_eq!(run.stdout.contains("tag-version"), code == 1, "{command:?}: {}", run.stdout);
+        }
+    }
+
+    let unversioned = voted_build(&env, "refs/heads/main", "30");
+    promote(&env, &unversioned, &["--tag", "0.9.0"]).exits(0);
+    env.quorate(&["verify", &env.reference("0.9.0")]).exits(0);
+}
+
+#[test]
+fn a_disputed_version_gets_no_tag_and_each_report_lists_the_dissent() {
+    let env = start_env("");
+    let release = voted_build(&env, "refs/heads/main", "10");
+    let disputed = ["--commit", OTHER_COMMIT, "--sequence", "20", "--ref", "refs/tags/v1.0.1"];
+    let other_result = NAR_HASH.replace("pQpa", "aaaa");
+    env.attest(&release, "github", AMD64.1, &disputed).exits(0);
+    env.attest(&release, "garnix", AMD64.1, &[&disputed[..], &["--nar-hash", &other_result]].concat())
+        .exits(0);
+
+    let report = promote(&env, &release, &["--tag", "1.0.1,latest"]).exits(1).json();
+    assert_eq!([&report["verdict"], &report["version"]], ["dissent", "1.0.1"]);
+    assert_eq!(env.tag_digest("1.0.1"), None);
+
+    let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
+    let dissent = &report["otherDissents"][0];
+    assert_eq!(
+        [&dissent["builder"], &dissent["version"], &dissent["reason"]],
+        ["garnix", "1.0.1", "content-differs"]
+    );
+}
+
+#[test]
+fn short_and_calendar_versions_restrict_tags_but_derive_none() {
+    for (git_tag, fitting, other) in
+        [("v1.4", "1.4,1.4.0,1", "1.4.1"), ("v2026.03.16", "2026.03.16", "2026.04.01")]
+    {
+        let env = start_env("refs = [\"refs/tags/v*\"]");
+        // `attest` expands the short ref.
+        let release = voted_build(&env, git_tag, "10");
+
+        let report = promote(&env, &release, &[]).exits(0).json();
+        assert_eq!(report["tags"].as_array().unwrap().len(), 1, "{report}");
+        promote(&env, &release, &["--tag", fitting]).exits(0);
+        promote(&env, &release, &["--tag", other]).exits(1).fails_with("tag-version");
+    }
+}
+
+#[test]
+fn latest_refuses_a_prerelease_unless_it_is_pinned_or_also_the_build_of_a_branch() {
+    let env = start_env("");
+    let release = voted_build(&env, "refs/tags/v2.0.0-rc.1", "10");
+    move_tag_by_hand(&env, &release.digest, "latest", "");
+    let latest = env.reference("latest");
+
+    env.quorate(&["verify", &latest]).exits(1).fails_with("tag-prerelease");
+    env.quorate(&["verify", &format!("{latest}@{}", release.digest)]).exits(0);
+    vote(&env, &release, "github", "refs/heads/main", "10");
+    env.quorate(&["verify", &latest]).exits(0);
+}

@@ -1,0 +1,12 @@
+//! The client for registries: logins, faults, quirks and costs.
+
+pub(crate) mod client;
+pub(crate) mod credentials;
+pub(crate) mod faults;
+pub(crate) mod memory;
+pub(crate) mod other_client;
+pub(crate) mod quirks;
+pub(crate) mod round_trips;
+pub(crate) mod support;
+pub(crate) mod tags;
+pub(crate) mod tls;

@@ -1,0 +1,436 @@
+//! Writing, listing and removing tags, and mounting blobs from other repositories.
+
+use std::time::Duration;
+
+use quorate::edge::registry::{Error as RegistryError, Untagged as UntagResult};
+use quorate::edge::tags::{CandidateTag, remove_candidate as remove_candidate_tag, write_candidates};
+use quorate::oci::{Digest, ImageIndex, Repository, Tag};
+use quorate_bed::{CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions, client};
+use quorate_types::oci::media_type;
+
+use super::support::*;
+
+fn start_registry_with(change: impl FnOnce(&mut RegistryOptions)) -> Bed {
+    let mut options = RegistryOptions::default();
+    change(&mut options);
+    Bed::start(options)
+}
+
+fn candidate_tag(name: &str) -> CandidateTag {
+    CandidateTag::new(name.parse().unwrap(), None).unwrap()
+}
+
+/// An index that a registry accepts without images.
+fn empty_index() -> ImageIndex {
+    let text = format!(r#"{{"schemaVersion":2,"mediaType":"{}","manifests":[]}}"#, media_type::INDEX);
+    ImageIndex::parse(text.into_bytes()).unwrap()
+}
+
+/// The digest that a tag names, read without the tested client.
+fn tag_digest(bed: &Bed, tag: &str) -> Option<String> {
+    let answer = client::get_manifest(&bed.host(), "acme/app", tag).unwrap();
+    (answer.status == 200).then(|| Digest::of(&answer.body).to_string())
+}
+
+fn list_writes(bed: &Bed) -> Vec<String> {
+    let shown = |r: &quorate_bed::RecordedRequest| match &r.query {
+        Some(query) => format!("{} {}?{query}", r.method, r.path),
+        None => format!("{} {}", r.method, r.path),
+    };
+    bed.writes().iter().map(shown).collect()
+}
+
+/// Writes all tags, and returns the first error.
+async fn write_tags(
+    bed: &Bed,
+    tags: &[CandidateTag],
+    index: &ImageIndex,
+) -> Result<(), quorate::error::Error> {
+    let written =
+        write_candidates(&anonymous_client(), &repository(bed), tags, media_type::INDEX, index.bytes()).await;
+    assert_eq!(written.len(), tags.len());
+    written.into_iter().collect()
+}
+
+// ---- several tags at once
+
+#[tokio::test]
+async fn several_tags_are_written_in_one_request_if_possible() {
+    let bed = start_registry_with(|options| options.tag_parameters = true);
+    let (index, names) = (empty_index(), ["one", "two", "three"]);
+    let tags = names.map(candidate_tag);
+    write_tags(&bed, &tags, &index).await.unwrap();
+    let digest = index.digest();
+    let put = format!("PUT /v2/acme/app/manifests/{digest}?tag=one&tag=two&tag=three");
+    assert_eq!(list_writes(&bed), [put]);
+    for name in names {
+        assert_eq!(tag_digest(&bed, name), Some(digest.to_string()), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn an_unconfirmed_tag_is_written_separately() {
+    let index = empty_index();
+    let digest = index.digest();
+    let with_header = |value: &str| CannedResponse::status(201).header("OCI-Tag", value);
+    // The answer of the registry to a push of both tags, and the tags that are then written one by one.
+    for (answer, left) in [
+        (CannedResponse::status(201), vec!["one", "two"]),
+        (with_header("one"), vec!["two"]),
+        (with_header("one, two"), vec![]),
+        (with_header("two").header("OCI-Tag", "one"), vec![]),
+        (with_header("three"), vec!["one", "two"]),
+        (with_header("../x"), vec!["one", "two"]),
+        (CannedResponse::status(400), vec!["one", "two"]),
+        (CannedResponse::status(414), vec!["one", "two"]),
+        (CannedResponse::status(500), vec!["one", "two"]),
+    ] {
+        let bed = start_registry(true);
+        bed.add_fault(Fault::new(FaultAction::Status(answer.clone())).path("?tag="));
+        let tags = ["one", "two"].map(candidate_tag);
+        write_tags(&bed, &tags, &index).await.unwrap();
+        let mut alone: Vec<_> = list_writes(&bed).into_iter().filter(|w| !w.contains('?')).collect();
+        alone.sort();
+        let expected: Vec<_> = left.iter().map(|t| format!("PUT /v2/acme/app/manifests/{t}")).collect();
+        assert_eq!(alone, expected, "{answer:?}");
+        for tag in left {
+            assert_eq!(tag_digest(&bed, tag), Some(digest.to_string()));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_single_tag_needs_no_parameter_and_a_denied_write_is_an_error() {
+    let bed = start_registry_with(|options| options.tag_parameters = true);
+    write_tags(&bed, &[candidate_tag("one")], &empty_index()).await.unwrap();
+    assert_eq!(list_writes(&bed), ["PUT /v2/acme/app/manifests/one"]);
+    bed.add_fault(Fault::new(respond_with(403)).method("PUT"));
+    let tags = ["two", "three"].map(candidate_tag);
+    let error = write_tags(&bed, &tags, &empty_index()).await.unwrap_err();
+    assert!(error.to_string().contains("registry-denied"), "{error}");
+    assert_eq!((tag_digest(&bed, "two"), tag_digest(&bed, "three")), (None, None));
+}
+
+#[test]
+fn release_tags_are_no_candidates() {
+    assert!(CandidateTag::new("latest".parse().unwrap(), None).is_err());
+    assert!(CandidateTag::new("git-0123abc".parse().unwrap(), None).is_ok());
+}
+
+#[tokio::test]
+async fn an_immutable_tag_that_names_the_image_is_accepted() {
+    let bed = start_registry_with(|options| options.immutable_tags = true);
+    let (index, tags) = (empty_index(), ["one", "two"].map(candidate_tag));
+    for _ in 0..2 {
+        write_tags(&bed, &tags, &index).await.unwrap();
+    }
+    let other = ImageIndex::parse([index.bytes(), b"\n"].concat()).unwrap();
+    let error = write_tags(&bed, &tags, &other).await.unwrap_err();
+    assert!(error.causes()[0].contains("TAG_INVALID"), "{:?}", error.causes());
+    assert!(
+        error.hint_text().unwrap().contains("does not allow tags to be overwritten"),
+        "{:?}",
+        error.hint_text()
+    );
+    assert_eq!(tag_digest(&bed, "one"), Some(index.digest().to_string()));
+}
+
+// ---- lists of tags
+
+async fn list_tag_names(host: &str) -> Result<Option<Vec<String>>, RegistryError> {
+    let repository: Repository = format!("{host}/acme/app").parse().unwrap();
+    let tags = anonymous_client().list_tags(&repository).await?;
+    Ok(tags.map(|tags| tags.iter().map(Tag::to_string).collect()))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_pages_of_tags_are_read() {
+    let bed = start_registry(true);
+    assert!(list_tag_names(&bed.host()).await.unwrap().unwrap_or_default().is_empty());
+    let names: Vec<String> = (0..1005).map(|n| format!("t{n:04}")).collect();
+    let index = empty_index();
+    for name in &names {
+        let status =
+            client::put_manifest(&bed.host(), "acme/app", name, media_type::INDEX, index.bytes()).unwrap();
+        assert_eq!(status, 201);
+    }
+    bed.clear_requests();
+    assert_eq!(list_tag_names(&bed.host()).await.unwrap().unwrap(), names);
+    assert_eq!(bed.requests().len(), 2);
+    // A page that cannot be read is neither the end of the list nor a missing list.
+    for (action, expected) in [
+        (respond_with(404), "registry-refused"),
+        (respond_with(500), "registry-server-error"),
+        (respond_with(401), "registry-denied"),
+        (FaultAction::Html, "registry-malformed"),
+        (FaultAction::Reset, "registry-unreachable"),
+    ] {
+        bed.add_fault(Fault::new(action).path("last="));
+        assert_eq!(error_reason(list_tag_names(&bed.host()).await), expected);
+        bed.clear_faults();
+    }
+    assert!(bed.writes().is_empty());
+}
+
+/// Cloudflare's registry sends a link without brackets on every page.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_may_have_a_link_after_its_end() {
+    let (host, _) = start_raw_server_by_path(|target, out| {
+        let (tags, last) = if target.contains("last=b") { ("", "") } else { (r#""a","b""#, "b") };
+        let body = format!(r#"{{"name":"acme/app","tags":[{tags}]}}"#);
+        write!(
+            out,
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: application/json\r\n\
+             Link: /v2/acme/app/tags/list?n=1000&last={last}; rel=next\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        )
+    });
+    assert_eq!(list_tag_names(&host).await.unwrap().unwrap(), ["a", "b"]);
+}
+
+#[tokio::test]
+async fn malformed_lists_of_tags_are_refused() {
+    let bed = start_registry(true);
+    let list = |text: &str| CannedResponse::status(200).body("application/json", text);
+    let next = |link: &str| list(r#"{"name":"acme/app","tags":["a"]}"#).header("Link", link);
+    let path = "/v2/acme/app/tags/list";
+    let stranger = start_registry(true);
+    let elsewhere = format!("<http://{}{path}?last=a>; rel=\"next\"", stranger.host());
+    for (answer, expected) in [
+        (list(r#"{"name":"acme/app","tags":["a","b"]}"#), Ok(Some(vec!["a", "b"]))),
+        (list(r#"{"name":"acme/app","tags":null}"#), Ok(Some(vec![]))),
+        (CannedResponse::status(404), Ok(None)),
+        (list(r#"{"tags":["a","a","../a",""],"next":null}"#), Ok(Some(vec!["a"]))),
+        (list("{}"), Ok(Some(vec![]))),
+        (list(r#"{"tags":"a"}"#), Err("registry-malformed")),
+        (list("[]"), Err("registry-malformed")),
+        (list(""), Err("registry-malformed")),
+        (next("</v2/acme/app/tags/list?n=1000>; rel=next"), Err("registry-malformed")),
+        (next("<?n=1&last=a>; rel=next"), Err("registry-malformed")),
+        (next("</v2/acme/other/tags/list>; rel=next"), Err("registry-redirect")),
+        (next(&elsewhere), Err("registry-redirect")),
+        (CannedResponse::status(302).header("Location", &elsewhere[1..30]), Err("registry-redirect")),
+        (CannedResponse::status(403), Err("registry-denied")),
+        (CannedResponse::status(418), Err("registry-refused")),
+    ] {
+        bed.add_fault(Fault::new(FaultAction::Status(answer.clone())));
+        let found = list_tag_names(&bed.host()).await.map_err(|error| error.reason());
+        let expected = expected.map(|tags| tags.map(|tags| tags.into_iter().map(str::to_owned).collect()));
+        assert_eq!(found, expected, "{answer:?}");
+        bed.clear_faults();
+    }
+    assert!(stranger.requests().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn endless_pages_of_tags_are_refused() {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    // Every page has new tags and another link. A case is the tags on a page, the
+    // requested pages and the reason.
+    for (size, pages, expected) in [(1, 1000, "registry-too-many"), (30_000, 4, "registry-too-many")] {
+        let asked = std::sync::Arc::new(AtomicUsize::new(0));
+        let count = asked.clone();
+        let (host, _) = start_raw_server(move |out| {
+            let page = count.fetch_add(1, Ordering::Relaxed);
+            let tags: Vec<_> = (0..size).map(|n| format!("\"t{page}-{n}\"")).collect();
+            let body = format!(r#"{{"tags":[{}]}}"#, tags.join(","));
+            write!(
+                out,
+                "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: application/json\r\n\
+                 Link: <?last=t{page}>; rel=\"next\"\r\nContent-Length: {}\r\n\r\n{body}",
+                body.len()
+            )
+        });
+        assert_eq!(error_reason(list_tag_names(&host).await), expected);
+        assert_eq!(asked.load(Ordering::Relaxed), pages);
+    }
+}
+
+// ---- removing a tag
+
+#[tokio::test]
+async fn removing_a_tag_keeps_its_manifest() {
+    let bed = start_registry_with(|options| {
+        options.tag_deletion = true;
+        options.auth = bearer_auth(Duration::from_secs(300));
+    });
+    let subject = push_subject(&bed);
+    let (registry, repository) = (logged_in_client(&bed), repository(&bed));
+    let tag = candidate_tag("v1");
+    let other = Digest::of(b"other");
+    let found = remove_candidate_tag(&registry, &repository, &tag, other).await.unwrap();
+    assert_eq!(found, UntagResult::Elsewhere(subject.digest));
+    assert!(bed.writes().is_empty());
+    let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
+    assert_eq!(found, UntagResult::Done);
+    // The manifest is pushed under its digest before the tag is removed.
+    let held = format!("PUT /v2/acme/app/manifests/{}", subject.digest);
+    assert_eq!(list_writes(&bed), [&held, "DELETE /v2/acme/app/manifests/v1"]);
+    assert_eq!(registry.fetch_manifest(&repository.at_tag("v1".parse().unwrap())).await.unwrap(), None);
+    assert!(registry.fetch_manifest(&repository.at_digest(subject.digest)).await.unwrap().is_some());
+    assert!(!registry.list_tags(&repository).await.unwrap().unwrap().contains(tag.tag()));
+    // One token covers all requests.
+    assert_eq!(response_statuses(&bed, "GET", "/token"), [200]);
+    bed.clear_requests();
+    let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
+    assert_eq!(found, UntagResult::Absent);
+    assert!(bed.writes().is_empty());
+}
+
+#[tokio::test]
+async fn a_registry_may_not_support_the_removal_of_tags() {
+    let bed = start_registry(true);
+    let subject = push_subject(&bed);
+    let remove = async || {
+        remove_candidate_tag(&anonymous_client(), &repository(&bed), &candidate_tag("v1"), subject.digest)
+            .await
+    };
+    let UntagResult::Cannot(reply) = remove().await.unwrap() else {
+        panic!("the registry cannot");
+    };
+    assert_eq!(reply.status, 405);
+    for (code, expected) in [
+        (400, None),
+        (404, None),
+        (501, None),
+        (403, Some("registry-denied")),
+        (500, Some("registry-server-error")),
+    ] {
+        bed.clear_requests();
+        bed.add_fault(Fault::new(respond_with(code)).method("DELETE"));
+        match (remove().await, expected) {
+            (Ok(UntagResult::Cannot(reply)), None) => assert_eq!(reply.status, code),
+            (Err(error), Some(reason)) => assert!(error.to_string().contains(reason), "{error}"),
+            other => panic!("{code}: {other:?}"),
+        }
+        // One request, with the name of the tag and never with its digest.
+        assert_eq!(list_writes(&bed)[1..], ["DELETE /v2/acme/app/manifests/v1"]);
+        bed.clear_faults();
+    }
+    assert_eq!(tag_digest(&bed, "v1"), Some(subject.digest.to_string()));
+}
+
+#[tokio::test]
+async fn the_result_of_a_removal_is_checked() {
+    // The registry confirms and does nothing. Or it removes the manifest, too, and refuses it afterwards.
+    let gone = [
+        Fault::new(respond_with(404)).method("HEAD").path("/manifests/sha256:"),
+        Fault::new(respond_with(403)).method("PUT").path("/manifests/sha256:").skip(1),
+    ];
+    for (faults, says) in [
+        (vec![Fault::new(respond_with(202)).method("DELETE")], "it still exists"),
+        (gone.to_vec(), "does not accept it again"),
+    ] {
+        let bed = start_registry_with(|options| options.tag_deletion = true);
+        let subject = push_subject(&bed);
+        for fault in faults {
+            bed.add_fault(fault);
+        }
+        let error = remove_candidate_tag(
+            &anonymous_client(),
+            &repository(&bed),
+            &candidate_tag("v1"),
+            subject.digest,
+        )
+        .await
+        .unwrap_err();
+        assert!(error.to_string().contains("registry-malformed"), "{error}");
+        assert!(error.causes()[0].contains(says), "{:?}", error.causes());
+    }
+}
+
+#[tokio::test]
+async fn a_manifest_that_is_removed_with_its_tag_is_pushed_again() {
+    let bed = start_registry_with(|options| {
+        (options.tag_deletion, options.tag_deletion_removes_manifest) = (true, true);
+    });
+    let (subject, registry, repository) = (push_subject(&bed), anonymous_client(), repository(&bed));
+    attach_named_bundle(&registry, &bed, &subject, "a").await;
+    let found =
+        remove_candidate_tag(&registry, &repository, &candidate_tag("v1"), subject.digest).await.unwrap();
+    assert_eq!(found, UntagResult::Done);
+    assert_eq!(tag_digest(&bed, "v1"), None);
+    assert_eq!(tag_digest(&bed, &subject.digest.to_string()), Some(subject.digest.to_string()));
+    assert_eq!(collect_bundle_names(&anonymous_client(), &bed, &subject, &[]).await.unwrap(), ["a"]);
+}
+
+#[tokio::test]
+async fn a_token_service_may_have_no_tokens_for_removal() {
+    let bed = start_registry_with(|options| {
+        options.tag_deletion = true;
+        options.auth = bearer_auth(Duration::from_secs(300));
+    });
+    let subject = push_subject(&bed);
+    // Quay only has tokens to pull and to push, and push access includes the removal of tags.
+    let unknown =
+        CannedResponse::status(400).body("application/json", r#"{"error":"Unable to decode actions"}"#);
+    bed.add_fault(Fault::new(FaultAction::Status(unknown)).path("delete"));
+    bed.add_fault(Fault::new(respond_with(202)).method("DELETE"));
+    bed.add_fault(Fault::new(respond_with(404)).method("HEAD").path("/manifests/v1"));
+    let found = remove_candidate_tag(
+        &logged_in_client(&bed),
+        &repository(&bed),
+        &candidate_tag("v1"),
+        subject.digest,
+    )
+    .await;
+    assert_eq!(found.unwrap(), UntagResult::Done);
+}
+
+// ---- blobs from other repositories
+
+#[tokio::test]
+async fn a_blob_is_mounted_if_the_registry_supports_that() {
+    for mount in [true, false] {
+        let bed = start_registry_with(|options| {
+            options.mount = mount;
+            options.auth = bearer_auth(Duration::from_secs(300));
+        });
+        let registry = logged_in_client(&bed);
+        let from: Repository = format!("{}/acme/base", bed.host()).parse().unwrap();
+        let into = repository(&bed);
+        let digest = registry.push_blob(&from, b"content".to_vec()).await.unwrap();
+        bed.clear_requests();
+        assert_eq!(registry.mount_blob(&into, &from, digest).await.unwrap(), mount);
+        // One token for the mount covers both repositories.
+        assert_eq!(response_statuses(&bed, "GET", "/token"), [200]);
+        let asked = format!("POST /v2/acme/app/blobs/uploads/?mount={digest}&from=acme/base");
+        assert_eq!(*list_writes(&bed).last().unwrap(), asked);
+        if mount {
+            assert_eq!(registry.fetch_blob(&into, digest, Some(7), 7).await.unwrap().unwrap(), b"content");
+        } else {
+            assert_eq!(registry.push_blob(&into, b"content".to_vec()).await.unwrap(), digest);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_blob_that_is_not_mounted_must_be_uploaded() {
+    let bed = start_registry(true);
+    let digest = Digest::of(b"content");
+    let lie = CannedResponse::status(201).header("Docker-Content-Digest", &Digest::of(b"other").to_string());
+    let other: Repository = "other.example/acme/base".parse().unwrap();
+    let near: Repository = format!("{}/acme/base", bed.host()).parse().unwrap();
+    for (answer, from, expected) in [
+        (CannedResponse::status(201), &near, Ok(true)),
+        (CannedResponse::status(202), &near, Ok(false)),
+        (CannedResponse::status(400), &near, Ok(false)),
+        (CannedResponse::status(401).header("WWW-Authenticate", "Basic realm=\"x\""), &near, Ok(false)),
+        (CannedResponse::status(403), &near, Ok(false)),
+        (CannedResponse::status(405), &near, Ok(false)),
+        (CannedResponse::status(201), &other, Ok(false)),
+        (lie, &near, Err("registry-digest-mismatch")),
+        // The blob is uploaded instead, and the upload reports the error.
+        (CannedResponse::status(500), &near, Ok(false)),
+        (CannedResponse::status(302).header("Location", "/"), &near, Ok(false)),
+    ] {
+        bed.clear_requests();
+        bed.add_fault(Fault::new(FaultAction::Status(answer.clone())));
+        let found = anonymous_client().mount_blob(&repository(&bed), from, digest).await;
+        assert_eq!(found.map_err(|error| error.reason()), expected, "{answer:?}");
+        if from == &other {
+            assert!(bed.requests().is_empty(), "another host has nothing to mount from");
+        }
+        bed.clear_faults();
+    }
+}

@@ -1,0 +1,475 @@
+//! Connections to registries: TLS, trusted certificates, HTTP/2, proxies and plain http.
+//!
+//! Other hosts are reached over TLS, so a proxy stands in for the internet: it connects every
+//! name to the registry of the test.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::process::Stdio;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
+use std::{fs, thread};
+
+use quorate_bed::image::Image;
+use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, TlsAuthority};
+use quorate_support::{AMD64, COMMIT, NAR_HASH, ProgramOutput, TestEnv};
+
+/// A proxy that records the first line of each connection.
+struct Proxy {
+    url: String,
+    asked: Arc<Mutex<Vec<String>>>,
+}
+
+impl Proxy {
+    /// An HTTP proxy. `CONNECT` leads to `tunnel`, and every other request leads to `plain`.
+    fn start(tunnel: SocketAddr, plain: SocketAddr) -> Self {
+        Self::listen("http", move |client, lines| forward(client, tunnel, plain, lines))
+    }
+
+    /// A SOCKS proxy that connects every name to `tunnel` (RFC 1928).
+    fn start_socks(tunnel: SocketAddr) -> Self {
+        Self::listen("socks5h", move |mut client, lines| {
+            // The version, and the login methods.
+            let ways = read_bytes(&mut client, 2)[1];
+            read_bytes(&mut client, ways);
+            client.write_all(&[5, 0]).unwrap();
+            // The command is to connect to a name, not to an address.
+            assert_eq!(read_bytes(&mut client, 4), [5, 1, 0, 3]);
+            let length = read_bytes(&mut client, 1)[0];
+            let name = String::from_utf8(read_bytes(&mut client, length)).unwrap();
+            let port = u16::from_be_bytes(read_bytes(&mut client, 2).try_into().unwrap());
+            lines.lock().unwrap().push(format!("{name}:{port}"));
+            client.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).unwrap();
+            relay(client, TcpStream::connect(tunnel).unwrap());
+        })
+    }
+
+    fn listen(scheme: &str, serve: impl Fn(TcpStream, &Mutex<Vec<String>>) + Clone + Send + 'static) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("{scheme}://{}", listener.local_addr().unwrap());
+        let asked = Arc::new(Mutex::new(Vec::new()));
+        let lines = asked.clone();
+        thread::spawn(move || {
+            for client in listener.incoming() {
+                let (serve, lines) = (serve.clone(), lines.clone());
+                thread::spawn(move || serve(client.unwrap(), &lines));
+            }
+        });
+        Self { url, asked }
+    }
+
+    /// The requests since the last call. A client may open a connection that it does not use.
+    fn take_requests(&self) -> Vec<String> {
+        let asked = std::mem::take(&mut *self.asked.lock().unwrap());
+        asked.into_iter().filter(|line| !line.is_empty()).collect()
+    }
+}
+
+fn forward(mut client: TcpStream, tunnel: SocketAddr, plain: SocketAddr, lines: &Mutex<Vec<String>>) {
+    let mut head = Vec::new();
+    let mut byte = [0];
+    while !head.ends_with(b"\r\n\r\n") && client.read(&mut byte).is_ok_and(|n| n == 1) {
+        head.push(byte[0]);
+    }
+    let line = String::from_utf8_lossy(&head).lines().next().unwrap_or_default().to_owned();
+    let connect = line.starts_with("CONNECT ");
+    lines.lock().unwrap().push(line);
+    let mut server = TcpStream::connect(if connect { tunnel } else { plain }).unwrap();
+    if connect {
+        client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
+    } else {
+        server.write_all(&head).unwrap();
+    }
+    relay(client, server);
+}
+
+fn read_bytes(client: &mut TcpStream, length: u8) -> Vec<u8> {
+    let mut bytes = vec![0; length.into()];
+    client.read_exact(&mut bytes).unwrap();
+    bytes
+}
+
+/// Copies data in both directions.
+fn relay(mut client: TcpStream, mut server: TcpStream) {
+    let (mut from_client, mut to_server) = (client.try_clone().unwrap(), server.try_clone().unwrap());
+    thread::spawn(move || {
+        std::io::copy(&mut from_client, &mut to_server).ok();
+        to_server.shutdown(Shutdown::Write).ok();
+    });
+    std::io::copy(&mut server, &mut client).ok();
+    client.shutdown(Shutdown::Write).ok();
+}
+
+fn start_env() -> TestEnv {
+    let env = TestEnv::start();
+    for architecture in ["amd64", "arm64"] {
+        env.push(architecture, architecture, "hello");
+    }
+    env.bed.registry.clear_requests();
+    env
+}
+
+fn plain_address(env: &TestEnv) -> SocketAddr {
+    env.host().parse().unwrap()
+}
+
+/// Reads two images from `host`.
+fn read_images(env: &TestEnv, host: &str, more: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
+    let [target, amd64, arm64] = ["all", "amd64", "arm64"].map(|tag| format!("{host}/acme/app:{tag}"));
+    run(env, &[&["assemble", "--dry-run", &target, &amd64, &arm64], more].concat(), environment)
+}
+
+/// Runs a command with `environment`, and without the proxies and TLS roots in the environment of the test.
+fn run(env: &TestEnv, arguments: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
+    let mut command = env.command(arguments);
+    for name in ["http_proxy", "https_proxy", "all_proxy", "no_proxy", "ssl_cert_file", "ssl_cert_dir"] {
+        command.env_remove(name).env_remove(name.to_uppercase());
+    }
+    let output = command.envs(environment.iter().copied()).stdin(Stdio::null()).output().unwrap();
+    ProgramOutput {
+        code: output.status.code().unwrap_or(-1),
+        stdout: String::from_utf8(output.stdout).unwrap(),
+        stderr: String::from_utf8(output.stderr).unwrap(),
+    }
+}
+
+#[test]
+fn one_http2_connection_serves_a_run() {
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain_address(&env));
+    let environment = [("HTTPS_PROXY", proxy.url.as_str())];
+    read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    assert_eq!(proxy.take_requests(), ["CONNECT registry.example:443 HTTP/1.1"]);
+    // Two manifests and their configurations.
+    let log = env.bed.registry.requests();
+    assert_eq!(log.len(), 4);
+    assert!(log.iter().all(|r| r.http2));
+}
+
+#[test]
+fn streamed_uploads_work_over_http2() {
+    let (env, other) = (TestEnv::start(), Registry::start(RegistryOptions::default()));
+    let image = Image::build("linux", "amd64", None, &[("message", b"hello", 0o644)]);
+    image.push(&other.host(), "builds/app", "git-1-amd64").unwrap();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain_address(&env));
+    let source = format!("{}/builds/app:git-1-amd64", other.host());
+    let options = ["--platforms", "linux/amd64", "--ca-file", "ca.pem", "--timeout", "300"];
+    let arguments = [&["assemble", "registry.example/acme/app:git-1", &source], &options[..]].concat();
+    run(&env, &arguments, &[("HTTPS_PROXY", &proxy.url)]).exits(0);
+    // A layer and a configuration, each read and sent once.
+    let sent = env.bed.registry.requests();
+    let sent: Vec<_> = sent.iter().filter(|r| r.method == "PUT" && r.path.contains("/blobs/")).collect();
+    assert_eq!(sent.len(), 2);
+    assert!(sent.iter().all(|r| r.http2));
+    assert_eq!(other.requests().iter().filter(|r| r.path.ends_with(&image.layer_digest)).count(), 1);
+}
+
+#[test]
+fn a_token_is_requested_on_the_same_connection() {
+    let auth = Auth::Bearer {
+        user: "ci".to_owned(),
+        password: "secret".to_owned(),
+        lifetime: Duration::from_secs(300),
+        anonymous_pull: false,
+    };
+    let env = TestEnv::new(RegistryOptions { auth, ..RegistryOptions::default() });
+    for architecture in ["amd64", "arm64"] {
+        env.push(architecture, architecture, "hello");
+    }
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain_address(&env));
+    let environment = [("HTTPS_PROXY", proxy.url.as_str())];
+    env.bed.registry.clear_requests();
+    let run = read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment);
+    run.exits(3).fails_with("registry-denied");
+    assert!(env.bed.registry.writes().is_empty());
+    // "ci:secret" in base64.
+    env.write("config.json", r#"{"auths":{"registry.example":{"auth":"Y2k6c2VjcmV0"}}}"#);
+    proxy.take_requests();
+    env.bed.registry.clear_requests();
+    read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    assert_eq!(proxy.take_requests(), ["CONNECT registry.example:443 HTTP/1.1"]);
+    // The challenge, the token, two manifests and their configurations.
+    let log = env.bed.registry.requests();
+    assert_eq!(log.len(), 6);
+    assert!(log.iter().all(|r| r.http2));
+    assert_eq!(log.iter().filter(|r| r.path == "/token").count(), 1);
+}
+
+#[test]
+fn a_registry_without_http2_works() {
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", false);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain_address(&env));
+    let environment = [("HTTPS_PROXY", proxy.url.as_str())];
+    read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    assert!(proxy.take_requests().iter().all(|line| line.starts_with("CONNECT registry.example:443 ")));
+    let log = env.bed.registry.requests();
+    assert_eq!(log.len(), 4);
+    assert!(log.iter().all(|r| !r.http2));
+}
+
+#[test]
+fn only_trusted_certificates_are_accepted() {
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    let (_, other) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    env.write("other.pem", other);
+    env.write("none.pem", "nothing\n");
+    let proxy = Proxy::start(tls, plain_address(&env));
+    let absolute = |name: &str| env.path(name).display().to_string();
+    let (ca, other) = (absolute("ca.pem"), absolute("other.pem"));
+    // The host, the option, `SSL_CERT_FILE`, and the reason if the command fails.
+    for (host, option, variable, expected) in [
+        ("registry.example", Some("ca.pem"), None, None),
+        ("registry.example", None, Some(&ca), None),
+        ("registry.example", Some("ca.pem"), Some(&other), None),
+        ("registry.example", None, None, Some("registry-unreachable")),
+        ("registry.example", None, Some(&other), Some("registry-unreachable")),
+        ("registry.example", Some("other.pem"), None, Some("registry-unreachable")),
+        ("another.example", Some("ca.pem"), None, Some("registry-unreachable")),
+        ("registry.example", Some("none.pem"), None, Some("registry-setup")),
+        ("registry.example", Some("absent.pem"), None, Some("registry-setup")),
+        ("registry.example", None, Some(&absolute("absent.pem")), Some("registry-setup")),
+    ] {
+        env.bed.registry.clear_requests();
+        let more: Vec<&str> = option.map_or(vec![], |file| vec!["--ca-file", file]);
+        let mut environment = vec![("HTTPS_PROXY", proxy.url.as_str())];
+        environment.extend(variable.map(|file| ("SSL_CERT_FILE", file.as_str())));
+        let run = read_images(&env, host, &more, &environment);
+        match expected {
+            None => assert_eq!(run.code, 0, "{host} {option:?} {variable:?}: {}", run.stderr),
+            Some(reason) => {
+                assert!(run.stderr.contains(reason), "{host} {option:?} {variable:?}: {}", run.stderr);
+                // Another certificate authority does not help against a wrong host name.
+                let hint = if host == "another.example" { "check the name" } else { "--ca-file" };
+                assert!(run.stderr.contains(hint), "{host} {option:?} {variable:?}: {}", run.stderr);
+                run.exits(3);
+                assert!(env.bed.registry.requests().is_empty(), "no request was sent");
+            }
+        }
+    }
+}
+
+/// Guides for private registries create such self-signed certificates.
+#[test]
+fn a_self_signed_certificate_is_trusted_only_for_itself() {
+    let (name, day) = ("registry.example", Duration::from_secs(24 * 60 * 60));
+    let (env, now) = (start_env(), SystemTime::now());
+    let (own, other) = (TlsAuthority::self_signed(name), TlsAuthority::self_signed(name));
+    // The certificate of the server, the trusted certificate, the requested
+    // host, and the reason for a refusal.
+    for (shown, given, host, refused) in [
+        (&own, Some(&own), name, None),
+        (&own, None, name, Some("--ca-file FILE")),
+        (&other, Some(&own), name, Some("--ca-file FILE")),
+        (&own, Some(&own), "another.example", Some("not valid for name")),
+        (&own.sign_another(name), Some(&own), name, Some("may not sign others")),
+        (&own.clone().with_key_of(&other), Some(&own), name, Some("BadSignature")),
+        (&TlsAuthority::self_signed_until(name, now - day / 24), None, name, Some("certificate expired")),
+        (
+            &TlsAuthority::self_signed_until(name, now + 3 * day),
+            None,
+            name,
+            Some("certificate not valid yet"),
+        ),
+    ] {
+        let tls = env.bed.registry.listen_tls_with(shown, true);
+        let proxy = Proxy::start(tls, plain_address(&env));
+        env.bed.registry.clear_requests();
+        // An expired certificate is refused although it is the trusted one.
+        let is_dated = refused.is_some_and(|why| why.starts_with("certificate"));
+        let file = given.or(is_dated.then_some(shown));
+        env.write("ca.pem", file.map_or(String::new(), TlsAuthority::certificate_pem));
+        let more: &[&str] = if file.is_some() { &["--ca-file", "ca.pem"] } else { &[] };
+        let run = read_images(&env, host, more, &[("HTTPS_PROXY", &proxy.url)]);
+        match refused {
+            None => {
+                assert!(
+                    run.code == 0 && env.bed.registry.requests().iter().all(|r| r.http2),
+                    "{}",
+                    run.stderr
+                );
+            }
+            Some(why) => {
+                run.exits(3).fails_with("registry-unreachable").fails_with(why);
+                assert!(env.bed.registry.requests().is_empty(), "no request was sent");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_ca_file_may_have_any_usual_format() {
+    let env = start_env();
+    let own = TlsAuthority::self_signed("registry.example");
+    let proxy = Proxy::start(env.bed.registry.listen_tls_with(&own, true), plain_address(&env));
+    let pem = own.certificate_pem();
+    let base64: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
+    for file in [
+        data_encoding::BASE64.decode(base64.as_bytes()).unwrap(),
+        format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes(),
+        format!("subject=CN = registry.example\n{}{pem}", TlsAuthority::generate("other.example").root_pem())
+            .into(),
+    ] {
+        env.write("ca.crt", file);
+        read_images(&env, "registry.example", &["--ca-file", "ca.crt"], &[("HTTPS_PROXY", &proxy.url)])
+            .exits(0);
+    }
+}
+
+/// A registry that is set up for docker or podman needs no further setup.
+#[test]
+fn certificates_for_docker_and_podman_are_used_for_their_host() {
+    let env = start_env();
+    let [server, clients] = ["registry.example", "ci"].map(TlsAuthority::generate);
+    let proxy =
+        Proxy::start(env.bed.registry.listen_with_client_auth(&clients, &server), plain_address(&env));
+    let home = env.path("home").display().to_string();
+    let environment = [("HTTPS_PROXY", proxy.url.as_str()), ("HOME", &home), ("XDG_CONFIG_HOME", "")];
+    for (place, host) in [
+        (".config/containers", "registry.example"),
+        (".config/docker", "registry.example:443"),
+        (".docker", "registry.example:5000"),
+    ] {
+        let folder = format!("home/{place}/certs.d/{host}");
+        fs::create_dir_all(env.path(&folder)).unwrap();
+        let write = |name: &str, text: String| env.write(&format!("{folder}/{name}"), text);
+        let asked = host.trim_end_matches(":443");
+        read_images(&env, asked, &[], &environment).exits(3).fails_with("(registry-unreachable)");
+        write("ca.crt", server.root_pem());
+        // The registry requires a client certificate, so `--ca-file` does not help.
+        let run = read_images(&env, asked, &[], &environment).exits(3).fails_with("(registry-unreachable)");
+        assert!(!run.stderr.contains("--ca-file"), "{}", run.stderr);
+        write("client.cert", clients.certificate_pem());
+        read_images(&env, asked, &[], &environment)
+            .exits(3)
+            .fails_with("(registry-setup)")
+            .fails_with("client.key");
+        write("client.key", clients.key_pem());
+        read_images(&env, asked, &[], &environment).exits(0);
+        // The files are only for this host and port.
+        read_images(&env, "registry.example:5001", &[], &environment)
+            .exits(3)
+            .fails_with("(registry-unreachable)");
+        fs::remove_dir_all(env.path("home")).unwrap();
+    }
+}
+
+#[test]
+fn a_socks_proxy_gets_host_names() {
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start_socks(tls);
+    for variable in ["HTTPS_PROXY", "ALL_PROXY"] {
+        read_images(&env, "registry.example", &["--ca-file", "ca.pem"], &[(variable, &proxy.url)]).exits(0);
+        assert_eq!(proxy.take_requests(), ["registry.example:443"]);
+    }
+}
+
+#[test]
+fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    // The log has a self-signed certificate. The rules for registries also apply to signing services.
+    let log = TlsAuthority::self_signed("rekor.example");
+    let tls = env.bed.registry.listen_tls_with(&log, true);
+    env.write("ca.pem", log.certificate_pem());
+    let proxy = Proxy::start(tls, plain_address(&env));
+    let attest = |more: &[&str]| {
+        let config = release.images[0].config_digest.as_str();
+        let built = ["--system", AMD64.1, "--config-digest", config, "--nar-hash", NAR_HASH];
+        let of = ["--builder", "github", "--key", "github.key", "--commit", COMMIT, "--sequence", "1"];
+        let arguments = [&["attest", &release.reference], &built[..], &of[..], more].concat();
+        run(&env, &arguments, &[("HTTPS_PROXY", &proxy.url)])
+    };
+    let there = ["--rekor-url", "https://rekor.example"];
+    attest(&there).exits(3).fails_with("(service-unreachable)").fails_with("--ca-file");
+    // With a trusted certificate, the answer still is not from a log.
+    let answered = attest(&[&there[..], &["--ca-file", "ca.pem"]].concat()).exits(3).fails_with("(service-");
+    assert!(!answered.stderr.contains("--ca-file"), "{}", answered.stderr);
+    let down = attest(&["--rekor-url", "http://127.0.0.1:1"]).exits(3).fails_with("(service-unreachable)");
+    assert!(!down.stderr.contains("--ca-file"), "{}", down.stderr);
+    attest(&[]).exits(0);
+}
+
+#[test]
+fn plain_http_is_only_for_named_hosts() {
+    let env = start_env();
+    let proxy = Proxy::start(plain_address(&env), plain_address(&env));
+    let environment = [("HTTP_PROXY", proxy.url.as_str()), ("HTTPS_PROXY", &proxy.url)];
+    let host = "plain.example:5000";
+    let refused = read_images(&env, host, &[], &environment).exits(3).fails_with("registry-unreachable");
+    assert!(refused.stderr.contains("--plain-http plain.example:5000"), "{}", refused.stderr);
+    assert!(proxy.take_requests().iter().all(|line| line.starts_with("CONNECT plain.example:5000 ")));
+    assert!(env.bed.registry.requests().iter().all(|r| !r.path.starts_with("/v2/")));
+    for other in ["plain.example", "example:5000"] {
+        read_images(&env, host, &["--plain-http", other], &environment)
+            .exits(3)
+            .fails_with("registry-unreachable");
+    }
+    proxy.take_requests();
+    read_images(&env, host, &["--plain-http", host], &environment).exits(0);
+    let asked = proxy.take_requests();
+    assert!(asked.iter().all(|line| line.starts_with("GET http://plain.example:5000/v2/")), "{asked:?}");
+}
+
+#[test]
+fn loopback_hosts_are_never_reached_through_a_proxy() {
+    let env = start_env();
+    let proxy = Proxy::start(plain_address(&env), plain_address(&env));
+    let everywhere =
+        ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "ALL_PROXY"].map(|name| (name, proxy.url.as_str()));
+    let port = plain_address(&env).port();
+    for host in [env.host(), format!("localhost:{port}")] {
+        read_images(&env, &host, &[], &everywhere).exits(0);
+    }
+    assert!(proxy.take_requests().is_empty());
+    read_images(&env, "plain.example", &["--plain-http", "plain.example"], &everywhere).exits(0);
+    assert!(!proxy.take_requests().is_empty(), "other hosts are");
+}
+
+/// The answer of Go's `net/http`, which most registries use, to plain http on a TLS port.
+const WANTS_TLS: &str = "Client sent an HTTP request to an HTTPS server.\n";
+
+#[test]
+fn loopback_hosts_use_tls_if_they_are_named() {
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("localhost", true);
+    env.write("ca.pem", ca);
+    let host = format!("localhost:{}", tls.port());
+    let wished = ["--ca-file", "ca.pem", "--tls", &host];
+    read_images(&env, &host, &wished, &[]).exits(0);
+    // No proxy is used, and `--tls` overrides `--plain-http`.
+    let proxy = Proxy::start(tls, tls);
+    read_images(&env, &host, &wished, &[("HTTPS_PROXY", &proxy.url), ("QUORATE_PLAIN_HTTP", &host)]).exits(0);
+    assert!(proxy.take_requests().is_empty());
+    assert!(env.bed.registry.requests().iter().all(|r| r.http2));
+    env.bed.registry.clear_requests();
+    for more in [&wished[2..], &["--ca-file", "ca.pem", "--tls", "localhost"], &wished[..2]] {
+        read_images(&env, &host, more, &[]).exits(3).fails_with("registry-unreachable");
+    }
+    assert!(env.bed.registry.requests().is_empty(), "no request came through");
+}
+
+#[test]
+fn a_server_that_requires_tls_is_recognised() {
+    let env = start_env();
+    let answer = CannedResponse::status(400).body("text/plain; charset=utf-8", WANTS_TLS);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(answer)));
+    let host = env.host();
+    let run = read_images(&env, &host, &[], &[]).exits(3).fails_with("registry-refused");
+    assert!(run.stderr.contains(&format!("hint: the server requires TLS: --tls {host}")), "{}", run.stderr);
+    env.bed.registry.clear_faults();
+    let run = read_images(&env, &host, &["--tls", &host], &[]).exits(3).fails_with("registry-unreachable");
+    assert!(run.stderr.contains(&format!("leave out --tls {host}")), "{}", run.stderr);
+    read_images(&env, &host, &[], &[]).exits(0);
+}

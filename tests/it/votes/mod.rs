@@ -1,0 +1,10 @@
+//! Signing votes, and verifying their bundles.
+
+pub(crate) mod attest;
+pub(crate) mod certificate_bundles;
+pub(crate) mod hostile_bundles;
+pub(crate) mod keyless;
+pub(crate) mod tuf_trusted_root;
+pub(crate) mod vote_repositories;
+pub(crate) mod vote_tags;
+pub(crate) mod wycheproof;

@@ -1,0 +1,10 @@
+//! Kubernetes and containerd.
+
+pub(crate) mod cluster;
+pub(crate) mod complete_cluster;
+pub(crate) mod containerd;
+pub(crate) mod helm;
+pub(crate) mod kept_votes;
+pub(crate) mod kubectl_manifests;
+pub(crate) mod kubernetes;
+pub(crate) mod vote_store;

@@ -1,0 +1,13 @@
+//! Builds with Nix, BuildKit and buildah, and the second builder.
+
+pub(crate) mod accounts;
+pub(crate) mod causes;
+pub(crate) mod dockerfiles;
+pub(crate) mod nar;
+pub(crate) mod nix;
+pub(crate) mod nix_caches;
+pub(crate) mod rebuild;
+pub(crate) mod rebuild_check;
+pub(crate) mod rebuild_lfs;
+pub(crate) mod rebuild_sandbox;
+pub(crate) mod reproducible;

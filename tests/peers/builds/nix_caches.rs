@@ -1,0 +1,177 @@
+//! What the script that builds images in CI takes from caches, and gives them, by a real Nix. The clients of Attic and
+//! Cachix are stand-ins in `actions/stubs/bin/`, for caches that are folders.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_support::peers::project::{combined_output, run_successfully};
+use quorate_support::peers::{Peer, Peers};
+
+use super::nix::nix_variables;
+
+/// The repository of this project.
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const SCRIPT: &str = ".github/actions/build/build.sh";
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    vec![
+        peers.trial("nix_caches::what_was_built_is_taken_from_a_cache", [Peer::Nix], |[nix]| {
+            reuse_cached_build(nix)
+        }),
+        peers.trial("nix_caches::one_that_fails_stops_no_build", [Peer::Nix], |[nix]| {
+            survive_failing_cache(nix)
+        }),
+    ]
+}
+
+/// An image, and what it is built with, which is another one each time.
+const FLAKE: &str = r#"{
+  outputs = _: {
+    app-image = derivation {
+      name = "app";
+      system = "@SYSTEM@";
+      builder = "/bin/sh";
+      args = [ "-c" "read tool <${derivation {
+        name = "tool";
+        system = "@SYSTEM@";
+        builder = "/bin/sh";
+        args = [ "-c" "read id </proc/sys/kernel/random/uuid; echo $id >$out" ];
+      }}; echo @APP@ $tool >$out" ];
+    };
+  };
+}"#;
+
+struct Machine {
+    folder: tempfile::TempDir,
+    nix: PathBuf,
+}
+
+impl Machine {
+    fn new(nix: &Path) -> Self {
+        let machine = Self { folder: tempfile::tempdir().unwrap(), nix: nix.to_owned() };
+        fs::create_dir(machine.path("source")).unwrap();
+        machine
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// Builds on a machine that has built nothing yet: the image, and what was said.
+    fn build(&self, app: &str, caches: &[(&str, &str)]) -> (String, String) {
+        for folder in ["nix", "source/result"] {
+            let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.path(folder)).output().unwrap();
+            run_successfully(Command::new("rm").arg("-rf").arg(self.path(folder)));
+        }
+        let flake = FLAKE.replace("@SYSTEM@", &format!("{}-linux", std::env::consts::ARCH));
+        fs::write(self.path("source/flake.nix"), flake.replace("@APP@", app)).unwrap();
+        let mut script = Command::new("bash");
+        let [places @ .., (name, config)] = nix_variables(&self.path("nix"));
+        let config =
+            config.replace("substitute = false", "substitute = true\nsubstituters =\nsandbox = false");
+        let stubs = Path::new(ROOT).join("tests/peers/actions/stubs");
+        // The stand-in for Nix is there, too.
+        let programs = [self.nix.parent().unwrap().to_owned(), stubs.join("bin")];
+        let path = std::env::var_os("PATH").unwrap();
+        let programs =
+            std::env::join_paths(programs.into_iter().chain(std::env::split_paths(&path))).unwrap();
+        script.arg(Path::new(ROOT).join(SCRIPT)).current_dir(self.path("source"));
+        script.env("PATH", programs).env("HOME", self.folder.path()).envs(places).env(name, config);
+        script.envs([
+            ("OUTPUT", "path:.#app-image"),
+            ("RESULT", "result"),
+            ("BUILD", ""),
+            ("KEEP", ""),
+            ("TAKE", "yes"),
+        ]);
+        script.envs([("CACHIX_NAME", ""), ("CACHE_NAME", "ci"), ("ATTIC_ENDPOINT", ""), ("FOLDER", "")]);
+        script.env("CACHIX", self.path("cachix")).env("TMPDIR", self.folder.path());
+        let output = script.envs(caches.iter().copied()).output().unwrap();
+        assert!(output.status.success(), "{}", combined_output(&output));
+        (fs::read_to_string(self.path("source/result")).unwrap(), combined_output(&output))
+    }
+
+    /// Whether a cache of Attic has the image, by the line of `CHANGELOG.md` for jobs that must not end without it.
+    fn is_kept(&self, attic: &str) -> bool {
+        let page = fs::read_to_string(Path::new(ROOT).join("CHANGELOG.md")).unwrap();
+        let line =
+            page.split('`').find(|code| code.starts_with("nix ") && code.contains("path-info")).unwrap();
+        let programs = [self.nix.parent().unwrap().to_owned()];
+        let path = std::env::var_os("PATH").unwrap();
+        let programs =
+            std::env::join_paths(programs.into_iter().chain(std::env::split_paths(&path))).unwrap();
+        let mut bash = Command::new("bash");
+        bash.args(["-c", line]).envs(nix_variables(&self.path("nix"))).env("PATH", programs);
+        bash.env("CACHE_URL", format!("file://{attic}/ci")).env("RUNNER_TEMP", self.path("source"));
+        bash.output().unwrap().status.success()
+    }
+}
+
+fn reuse_cached_build(nix: &Path) {
+    let machine = Machine::new(nix);
+    let folder = |name: &str| machine.path(name).display().to_string();
+    let (kept, attic) = (folder("kept"), folder("attic"));
+    let caches: [&[(&str, &str)]; 4] = [
+        &[("FOLDER", &kept)],
+        &[("CACHIX_NAME", "acme"), ("CACHIX_AUTH_TOKEN", "to.ken"), ("CACHIX_SIGNING_KEY", "")],
+        &[("ATTIC_ENDPOINT", &attic), ("ATTIC_TOKEN", "to.ken")],
+        &[
+            ("FOLDER", &kept),
+            ("CACHIX_NAME", "acme"),
+            ("CACHIX_AUTH_TOKEN", "to.ken"),
+            ("ATTIC_ENDPOINT", &attic),
+            ("ATTIC_TOKEN", "to.ken"),
+        ],
+    ];
+    for caches in caches {
+        let (first, said) = machine.build("one", caches);
+        assert!(!said.contains("continues without it"), "{said}");
+        let tool = first.strip_prefix("one ").unwrap();
+        if caches.iter().any(|(name, _)| *name == "ATTIC_TOKEN") {
+            assert!(machine.is_kept(&attic));
+        }
+        let (again, said) = machine.build("one", caches);
+        assert_eq!(again, first, "{said}");
+        let (other, said) = machine.build("two", caches);
+        assert_eq!(other, format!("two {tool}"), "{said}");
+        // No login stays behind.
+        let left = fs::read_dir(machine.folder.path()).unwrap().map(|entry| entry.unwrap().file_name());
+        let left: Vec<_> = left.filter(|name| name.to_string_lossy().starts_with("tmp.")).collect();
+        assert!(left.is_empty(), "{left:?}");
+    }
+    // Who may only read gives nothing.
+    let public = [("CACHIX_NAME", "acme")];
+    for _ in 0..2 {
+        let (_, said) = machine.build("three", &public);
+        assert!(said.contains("-tool' from 'file:") && said.contains("-app.drv'..."), "{said}");
+    }
+
+    // Who only gives takes nothing.
+    let gives = [("TAKE", ""), ("ATTIC_ENDPOINT", &attic), ("ATTIC_TOKEN", "to.ken")];
+    let (first, said) = machine.build("four", &gives);
+    assert!(said.contains("-app' to 'file:"), "{said}");
+    assert_ne!(machine.build("four", &gives).0, first);
+
+    let (one, _) = machine.build("one", &[]);
+    assert_ne!(machine.build("one", &[]).0, one, "without a cache, it is built each time");
+}
+
+fn survive_failing_cache(nix: &Path) {
+    let machine = Machine::new(nix);
+    fs::write(machine.path("file"), "").unwrap();
+    let no_folder = machine.path("file/below").display().to_string();
+    let caches = [
+        ("ATTIC_ENDPOINT", "/"),
+        ("ATTIC_TOKEN", "of somebody else"),
+        ("CACHIX_NAME", "down"),
+        ("FOLDER", &no_folder),
+    ];
+    let (image, said) = machine.build("one", &caches);
+    assert!(image.starts_with("one "), "{said}");
+    assert!(!machine.is_kept(&machine.path("attic").display().to_string()));
+    for failed in ["attic use failed", "attic push failed", "cachix use failed", "nix copy failed"] {
+        assert!(said.contains(&format!("{failed}, and the build continues without it")), "{failed}: {said}");
+    }
+}

@@ -1,0 +1,235 @@
+//! The two scripts of a build: `build.sh` of the CI jobs, and the `build-image` that `init` writes.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_support::peers::process::path_with_programs;
+use quorate_support::peers::project::run_successfully;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{ProgramOutput, run_git};
+use tempfile::TempDir;
+
+const JOB_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.github/actions/build/build.sh");
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    let name = |name: &str| format!("build_scripts::{name}");
+    vec![
+        peers.trial(&name("jobs_reset_the_modes_of_tracked_files"), [Peer::Bash], |_| reset_modes()),
+        peers.trial(&name("the_result_is_outside_of_the_checkout"), [Peer::Bash], |_| place_result()),
+        peers.trial(&name("a_build_gets_only_the_read_only_login"), [Peer::Bash], |_| pass_logins()),
+        peers.trial(&name("only_build_image_needs_all_submodules"), [Peer::Bash], |_| leave_out_submodule()),
+        peers.trial(&name("a_missing_lfs_file_stops_the_job"), [Peer::GitLfs], |_| require_lfs_files()),
+        peers.trial(&name("each_system_gets_its_platform"), [Peer::Buildkit], select_platform),
+        peers.trial(&name("another_version_of_buildkit_is_refused"), [Peer::Buildkit], check_version),
+        peers.trial(
+            &name("snapshotters_agree_on_removed_moved_and_linked_files"),
+            [Peer::Buildkit],
+            compare_snapshotters,
+        ),
+    ]
+}
+
+/// A git repository in a temporary home folder.
+struct Checkout(TempDir);
+
+impl Checkout {
+    fn with_files(files: &[(&str, &str)]) -> Self {
+        let checkout = Self(tempfile::tempdir().unwrap());
+        run_git(checkout.0.path(), &["init", "--quiet", "app"]);
+        for (file, text) in files {
+            fs::create_dir_all(checkout.path(file).parent().unwrap()).unwrap();
+            fs::write(checkout.path(file), text).unwrap();
+        }
+        checkout.commit();
+        checkout
+    }
+
+    /// A project with a Dockerfile, and with the files of `init`.
+    fn with_dockerfile(dockerfile: &str) -> Self {
+        let checkout = Self::with_files(&[("Dockerfile", dockerfile)]);
+        checkout.run_quorate(&["init", "--offline", "--source-uri=https://github.com/acme/app"]).exits(0);
+        checkout
+    }
+
+    fn path(&self, file: &str) -> PathBuf {
+        self.0.path().join("app").join(file)
+    }
+
+    fn commit(&self) {
+        run_git(&self.path(""), &["add", "--all"]);
+        run_git(&self.path(""), &["commit", "--quiet", "--allow-empty", "--message", "a"]);
+    }
+
+    fn command(&self, program: &str) -> Command {
+        let mut command = Command::new(program);
+        command.current_dir(self.path("")).env_clear().env("HOME", self.0.path());
+        command.env("PATH", std::env::var_os("PATH").unwrap());
+        command
+    }
+
+    fn run_quorate(&self, arguments: &[&str]) -> ProgramOutput {
+        ProgramOutput::from_command(self.command(env!("CARGO_BIN_EXE_quorate")).args(arguments))
+    }
+
+    /// Runs the build step of a CI job.
+    fn run_job(&self, build: &str, variables: &[(&str, &str)]) -> ProgramOutput {
+        let mut job = self.command("bash");
+        job.arg(JOB_SCRIPT).envs([
+            ("BUILD", build),
+            ("RESULT", "result"),
+            ("KEEP", "../kept"),
+            ("OUTPUT", "app"),
+        ]);
+        ProgramOutput::from_command(job.envs(variables.iter().copied()))
+    }
+
+    /// Runs `build-image`, which writes the image to `../NAME`.
+    fn run_script(&self, buildkit: &Path, name: &str, variables: &[(&str, &str)]) -> ProgramOutput {
+        let programs = tempfile::tempdir().unwrap();
+        let path =
+            path_with_programs(programs.path(), &[&buildkit.join("buildkitd"), &buildkit.join("buildctl")]);
+        let mut script = self.command("sh");
+        script.arg("build-image").env("PATH", path).env("RESULT", self.0.path().join(name));
+        ProgramOutput::from_command(script.envs(variables.iter().copied()))
+    }
+}
+
+fn reset_modes() {
+    let checkout = Checkout::with_files(&[("www/-page", ""), ("run", "")]);
+    let set_mode =
+        |file: &str, mode| fs::set_permissions(checkout.path(file), fs::Permissions::from_mode(mode));
+    symlink("untracked", checkout.path("link")).unwrap();
+    checkout.commit();
+    fs::write(checkout.path("untracked"), "").unwrap();
+    for (file, mode) in [("www", 0o2777), ("www/-page", 0o666), ("run", 0o700), ("untracked", 0o600)] {
+        set_mode(file, mode).unwrap();
+    }
+    let run =
+        checkout.run_job("touch \"$RESULT\"; stat --format=%a www www/-page run untracked \"$RESULT\"", &[]);
+    assert_eq!(run.exits(0).stdout, "755\n644\n755\n600\n644\n");
+}
+
+fn place_result() {
+    let checkout = Checkout::with_files(&[("services/api/image", "api")]);
+    let outside = "cd services/api; cp image \"$RESULT\"; test -z \"$(git status --porcelain)\"";
+    for (build, image) in [
+        (outside, "api"),
+        ("printf old >result", "old"),
+        ("printf pwd >\"$PWD/$RESULT\"", "pwd"),
+        ("printf dot >\"./$RESULT\"", "dot"),
+    ] {
+        checkout.run_job(build, &[]).exits(0);
+        assert_eq!(
+            run_successfully(checkout.command("tar").args(["-xOf", "../kept/app.tar", "result"])),
+            image.as_bytes()
+        );
+        fs::remove_file(checkout.path("result")).unwrap();
+    }
+    checkout.run_job("true", &[]).exits(2).notes("the build wrote no image");
+}
+
+fn leave_out_submodule() {
+    let origin = Checkout::with_files(&[("build-image", "touch \"$RESULT\"")]);
+    let [private, public] = ["private", "public"].map(|name| {
+        let library = Checkout::with_files(&[("file", name)]);
+        let url = format!("file://{}", library.path("").display());
+        run_git(
+            &origin.path(""),
+            &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", &url, name],
+        );
+        library
+    });
+    origin.commit();
+    drop(private);
+
+    let build_clone = |build: &str| {
+        let clone = Checkout(tempfile::tempdir().unwrap());
+        run_git(clone.0.path(), &["clone", "--quiet", origin.path("").to_str().unwrap(), "app"]);
+        clone.run_job(build, &[("GIT_ALLOW_PROTOCOL", "file")])
+    };
+    build_clone("cp public/file \"$RESULT\"; test -z \"$(git status --porcelain)\"")
+        .exits(0)
+        .notes("the submodule private cannot be fetched");
+    build_clone("sh ./build-image").exits(2).notes("cannot fetch the submodules");
+    drop(public);
+}
+
+fn pass_logins() {
+    let checkout = Checkout::with_files(&[]);
+    run_git(&checkout.path(""), &["remote", "add", "origin", "https://ci:job-token@git.example/acme/app"]);
+    let build = "env; cat /proc/$PPID/environ .git/config \"$DOCKER_CONFIG/config.json\"; touch \"$RESULT\"";
+    let variables = [
+        ("SOURCE_SERVER", "https://git.example"),
+        ("SOURCE_LOGIN", "ci:job-token"),
+        ("CI_REPOSITORY_URL", "https://ci:job-token@git.example/acme/app"),
+        ("PULL_LOGIN", "docker.io=a:b\nr.example:5000=c:d=:e"),
+    ];
+    let seen = checkout.run_job(build, &variables).exits(0).stdout;
+    let logins =
+        r#"{"auths":{"https://index.docker.io/v1/":{"auth":"YTpi"},"r.example:5000":{"auth":"YzpkPTpl"}}}"#;
+    assert!(seen.contains(logins) && seen.contains("url = https://git.example/acme/app"), "{seen}");
+    assert!(!seen.contains("job-token"), "{seen}");
+    let refused =
+        checkout.run_job(build, &[("PULL_LOGIN", "user:password-1")]).exits(2).notes("HOST=USER:PASSWORD");
+    assert!(!refused.stderr.contains("password-1"), "{}", refused.stderr);
+}
+
+fn require_lfs_files() {
+    let origin = Checkout::with_files(&[(".gitattributes", "*.bin filter=lfs\n")]);
+    run_git(&origin.path(""), &["lfs", "install", "--local"]);
+    fs::write(origin.path("model.bin"), "weights").unwrap();
+    origin.commit();
+    let build_clone = || {
+        let clone = Checkout(tempfile::tempdir().unwrap());
+        run_git(
+            clone.0.path(),
+            &["clone", "--quiet", &format!("file://{}", origin.path("").display()), "app"],
+        );
+        clone.run_job("tail --bytes=7 model.bin >&2; touch \"$RESULT\"", &[])
+    };
+    build_clone().exits(0).notes("weights");
+    fs::remove_dir_all(origin.path(".git/lfs/objects")).unwrap();
+    build_clone().exits(2).notes("cannot fetch the LFS files");
+}
+
+fn select_platform([buildkit]: [&Path; 1]) {
+    let checkout = Checkout::with_dockerfile("FROM scratch\nCOPY Dockerfile /\n");
+    for system in ["aarch64-linux", "armv7l-linux", "i686-linux", "riscv64-linux"] {
+        checkout.run_script(buildkit, system, &[("SYSTEM", system)]).exits(0);
+        let image = format!("../{system}");
+        checkout.run_quorate(&["push", &image, "r.example/app", "--dry-run", "--system", system]).exits(0);
+    }
+}
+
+fn check_version([buildkit]: [&Path; 1]) {
+    let checkout = Checkout::with_dockerfile("FROM scratch\n");
+    let script = fs::read_to_string(checkout.path("build-image")).unwrap();
+    let installed = quorate_init::BUILDKIT_VERSION;
+    fs::write(checkout.path("build-image"), script.replace(installed, "v0.1.0")).unwrap();
+    let no_docker = format!("unix://{}", checkout.path("absent").display());
+    let run = checkout.run_script(buildkit, "image", &[("DOCKER_HOST", &no_docker)]).exits(1);
+    run.notes(&format!("the build needs BuildKit v0.1.0, and PATH has {installed}"));
+}
+
+/// BuildKit selects its snapshotter by the file system, so two builders can have different ones.
+fn compare_snapshotters([buildkit]: [&Path; 1]) {
+    let checkout = Checkout::with_dockerfile(
+        "FROM scratch\nCOPY root /\n\
+         RUN mkdir -p a/b c d && echo 1 >a/b/f && echo 2 >c/f && echo 3 >d/f && echo 4 >same\n\
+         RUN rm -r a && mkdir a && mv c moved && ln d/f link && chmod 644 same\n",
+    );
+    let copy = "for file in $0 $(ldd $0 | grep -o '\\s/[^ ]*'); do install -D $file root$file; done";
+    run_successfully(checkout.command("sh").args([
+        "-c",
+        copy,
+        "/bin/sh /bin/mkdir /bin/rm /bin/mv /bin/ln /bin/chmod",
+    ]));
+    for snapshotter in ["overlayfs", "native"] {
+        let flags = format!("--oci-worker-snapshotter={snapshotter}");
+        checkout.run_script(buildkit, snapshotter, &[("BUILDKITD_FLAGS", &flags)]).exits(0);
+    }
+    checkout.run_quorate(&["compare", "../overlayfs", "../native"]).exits(0);
+}

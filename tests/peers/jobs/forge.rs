@@ -1,0 +1,208 @@
+//! The life of a project on a real Gitea with its real runner and BuildKit, from `quorate init` to a withdrawal.
+//!
+//! The test does what the printed steps of `init` name. In addition, it provides the variables for its own Sigstore, and
+//! stand-ins for the third-party actions.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_bed::image;
+use quorate_support::peers::project::run_successfully;
+use quorate_support::peers::registries::{PASSWORD, USER};
+use quorate_support::peers::services::cosign_command;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{ProgramOutput, describe_cell};
+use serde_json::{Value, json};
+
+use super::forge_project::VotesIn::{OwnRepository, ProjectRepository};
+use super::forge_project::{
+    ForgeProject, ORGANISATION, REPOSITORY, RUNNER_LABELS, SECOND_ACCOUNT, SECOND_BUILDER, WORKFLOW,
+    assert_contains,
+};
+use super::gitea::Gitea;
+
+const DOCKERFILE: &str = "FROM scratch\nCOPY message model.bin theme/*.css /\n";
+/// A line of the build script with which each build gives another image.
+const ADD_TIME: &str = "date +%s%N >>message\n";
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    use Peer::{Buildkit, Bwrap, Cosign, ForgeModules, GitLfs, GiteaRunner, Node, Skopeo};
+    let needs = [Peer::Gitea, ForgeModules, GiteaRunner, Node, Bwrap, Buildkit, Cosign, Skopeo, GitLfs];
+    vec![peers.trial("forge::each_release_of_a_project_stays_pullable", needs, release_on_gitea)]
+}
+
+fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skopeo, _]: [&Path; 9]) {
+    let gitea = Gitea::start(gitea, modules);
+    let _runner = gitea.start_runner([runner, node, bwrap, buildkit], &RUNNER_LABELS);
+    let mut project = ForgeProject::create(&gitea, buildkit);
+    project.write("Dockerfile", DOCKERFILE);
+    project.add_submodule_and_lfs_file();
+    project.follow_steps_of_init();
+
+    // The first build is not reproducible. When its jobs run again, the candidate tags move to other images.
+    project.edit("build-image", "set -eu\n", &format!("set -eu\n{ADD_TIME}"));
+    let first = project.push_version("0.9.0");
+    project.finish_release(&first, "0.9.0", ProjectRepository);
+    first.rerun_all_jobs();
+    assert_contains(&first.wait_for_job("release", "failure"), "tag-immutable");
+    project.pull_releases(skopeo);
+
+    project.edit("build-image", ADD_TIME, "");
+    let reproducible = project.push_version("1.0.0");
+    project.finish_release(&reproducible, "1.0.0", ProjectRepository);
+    run_successfully(&mut project.find_printed_command("rebuild --check"));
+    for (file, text) in [("site.css", "style"), ("model.bin", "weights")] {
+        assert_eq!(project.read_released_file(skopeo, "1.0.0", file), text);
+    }
+    project.add_second_builder();
+    project.run_second_builder("1.0.0", OwnRepository);
+
+    project.require_two_votes_and_a_record();
+    let agreed = project.push_version("1.1.0");
+    project.cast_second_vote(&agreed, "1.1.0", OwnRepository);
+    project.finish_release(&agreed, "1.1.0", OwnRepository);
+    run_successfully(&mut project.find_printed_command("--evidence-from"));
+    project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.0", "1.0.0")]);
+    project.verify_record(cosign);
+
+    project.let_second_builder_push();
+    project.git(&["checkout", "--quiet", "-b", "hotfix", "v1.0.0"]);
+    // The jobs of the hotfix must count the votes of 1.1.0, too.
+    project.git(&["checkout", "--quiet", "main", "--", WORKFLOW]);
+    let hotfix = project.push_version("1.0.1");
+    project.git(&["checkout", "--quiet", "main"]);
+    project.cast_second_vote(&hotfix, "1.0.1", ProjectRepository);
+    project.finish_release(&hotfix, "1.0.1", ProjectRepository);
+    project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.0", "1.0.1")]);
+
+    project.withdraw("1.1.0");
+    gitea
+        .start_workflow(REPOSITORY, "release-images.yml", &json!({ "release": "1.0.1" }))
+        .wait_for_job("release", "success");
+    project.assert_tags([("latest", "1.0.1"), ("1", "1.0.1"), ("1.0", "1.0.1")]);
+    assert_contains(&project.verify("1.1.0", OwnRepository).exits(1).stdout, "withdrawn");
+
+    project.protect_release_of_older_program("1.0.1");
+    project.remove_candidates();
+    project.pull_releases(skopeo);
+    let verdict = project.verify("latest", ProjectRepository).exits(0).json();
+    for platform in ["linux/amd64", "linux/arm64"] {
+        assert_eq!(
+            ["gitea", SECOND_BUILDER].map(|builder| describe_cell(&verdict, platform, builder)),
+            ["counted"; 2]
+        );
+    }
+}
+
+impl ForgeProject<'_> {
+    /// `init` creates the key and the token, stores both, and protects the git tags.
+    fn follow_steps_of_init(&mut self) {
+        self.run_init(&format!("{USER}:wrong"), &[]).exits(2).fails_with("refused the login");
+        assert!(!self.checkout().join("quorate.toml").exists());
+        let advice = self.run_init(&format!("{USER}:{PASSWORD}"), &[]).exits(0).stderr;
+        let steps = [
+            "1. provide a runner",
+            "2. the jobs fetch",
+            "3. commit the files",
+            "4. check that",
+            "5. release:",
+        ];
+        for text in steps.into_iter().chain(RUNNER_LABELS) {
+            assert_contains(&advice, text);
+        }
+        let rules = self.gitea.call("GET", &format!("repos/{REPOSITORY}/tag_protections"), &Value::Null);
+        assert_eq!(
+            (&rules[0]["name_pattern"], &rules[0]["whitelist_usernames"]),
+            (&json!("v*"), &json!([USER]))
+        );
+
+        // A second run changes no secret.
+        for file in ["quorate.toml", WORKFLOW] {
+            fs::remove_file(self.checkout().join(file)).unwrap();
+        }
+        self.adopt_quorate(&[]);
+        assert_contains(&self.advice, "BUILDER_KEY was not stored: the secret exists already");
+    }
+
+    /// Gives the account of the second builder write access to the packages of the organisation.
+    fn let_second_builder_push(&self) {
+        let team = json!({ "name": "builders", "units_map": { "repo.packages": "write" } });
+        let team = self.gitea.call("POST", &format!("orgs/{ORGANISATION}/teams"), &team);
+        self.gitea.call("PUT", &format!("teams/{}/members/{SECOND_ACCOUNT}", team["id"]), &Value::Null);
+    }
+
+    fn require_two_votes_and_a_record(&self) {
+        self.edit("quorate.toml", "quorum = 1", "quorum = 2");
+        self.run(&["key", "generate", "../record.key"]).exits(0);
+        self.write("record.key.pub", &self.read("../record.key.pub"));
+        self.add_secret("RECORD_KEY", &self.read("../record.key"));
+        self.edit(WORKFLOW, "--wait 2h", "--wait 2h --record --key env:RECORD_KEY");
+        self.edit(WORKFLOW, "      LOGIN:", "      RECORD_KEY: ${{ secrets.RECORD_KEY }}\n      LOGIN:");
+        self.push_changes("Require two builders");
+    }
+
+    fn verify_record(&self, cosign: &Path) {
+        let mut command = cosign_command(cosign, self.home.path());
+        command.args(["verify-attestation", "--type=https://slsa.dev/verification_summary/v1"]);
+        command.args(["--key=record.key.pub", "--trusted-root=trusted_root.json", &self.image("latest")]);
+        run_successfully(command.current_dir(self.checkout()));
+    }
+
+    fn withdraw(&self, version: &str) {
+        let lines =
+            self.run(&["policy", "withdraw", &self.image(version), "--reason=a fault"]).exits(0).stdout;
+        self.write("quorate.toml", &(self.read("quorate.toml") + &lines));
+        self.push_changes("Withdraw a release");
+    }
+
+    /// Older versions of `quorate` stored no image by its digest. One more promotion does that, although no tag moves.
+    fn protect_release_of_older_program(&self, version: &str) {
+        for platform in
+            self.verify(version, ProjectRepository).exits(0).json()["platforms"].as_array().unwrap()
+        {
+            let copy =
+                format!("packages/{ORGANISATION}/container/app/{}", platform["digest"].as_str().unwrap());
+            self.gitea.call("DELETE", &copy, &Value::Null);
+        }
+        let mut promote = self.quorate(&["promote", &self.image(version), "--output=json"]);
+        promote.args(["--policy=quorate.toml", "--trusted-root=trusted_root.json"]);
+        let report = ProgramOutput::from_command(promote.env("HOME", self.home.path().join(SECOND_ACCOUNT)))
+            .exits(0)
+            .json();
+        assert_eq!(report["outcome"], "unchanged");
+    }
+
+    /// Adds a clean-up rule for the tags `git-*`, and has Gitea apply it.
+    fn remove_candidates(&self) {
+        let has_candidates = || self.list_tags().iter().any(|tag| tag.starts_with("git-"));
+        assert!(has_candidates());
+        let rule = "enabled=on&type=container&keep_count=0&remove_days=0&remove_pattern=git-.*&action=save";
+        self.gitea.submit_form(&format!("org/{ORGANISATION}/settings/packages/rules/add"), rule);
+        self.gitea.call("POST", "admin/cron/cleanup_packages", &Value::Null);
+        assert!(!has_candidates(), "{:?}", self.list_tags());
+    }
+
+    /// Asserts that each tag names the release of a version.
+    #[track_caller]
+    fn assert_tags(&self, expected: [(&str, &str); 3]) {
+        for (tag, version) in expected {
+            assert_eq!(self.resolve(tag), self.releases[version], "{tag} must name {version}");
+        }
+    }
+
+    /// Pulls all platforms of each release, and compares the index with the released one.
+    fn pull_releases(&self, skopeo: &Path) {
+        for (version, digest) in &self.releases {
+            let folder = tempfile::tempdir().unwrap();
+            let mut copy = Command::new(skopeo);
+            copy.args(["copy", "--all", "--insecure-policy", "--src-tls-verify=false", "--src-no-creds"]);
+            copy.arg(format!("docker://{}", self.image(version)));
+            run_successfully(copy.arg(format!("dir:{}", folder.path().display())));
+            let index = fs::read(folder.path().join("manifest.json")).unwrap();
+            assert_eq!(&image::digest(&index), digest);
+            assert_contains(&String::from_utf8(index).unwrap(), "org.opencontainers.image.created");
+        }
+    }
+}

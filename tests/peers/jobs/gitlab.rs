@@ -1,0 +1,282 @@
+//! The component for GitLab, run by gitlab-ci-local with the registry of the test bed.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_bed::{Auth, RegistryOptions};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{AMD64, ProgramOutput, run_git};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::actions::{Checkout, GITLAB_TEMPLATE, files_below};
+
+const BUILD: &str = "quorate:build";
+const IMAGE: &str = "quorate:image";
+const ASSEMBLE: &str = "quorate:assemble";
+const PROMOTE: &str = "quorate:promote";
+
+type Scenario = fn(&Checkout, &mut GitLab);
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    let scenarios: [(&str, Scenario); 4] = [
+        ("a_release_gets_its_tags_a_page_and_a_record", run_release),
+        ("bad_inputs_are_text_and_move_no_tag", refuse_bad_inputs),
+        ("the_images_of_a_flake_are_found", find_images),
+        ("a_project_without_a_registry_must_name_a_repository", ask_for_repository),
+    ];
+    let trial = |(name, scenario): (&str, Scenario)| {
+        let needs = [Peer::Node, Peer::ForgeModules, Peer::Nix];
+        peers.trial(&format!("gitlab::{name}"), needs, move |[node, modules, nix]| {
+            let auth = Auth::Basic { user: "ci".into(), password: "secret".into() };
+            let mut checkout = Checkout::new(node, RegistryOptions { auth, ..RegistryOptions::default() });
+            checkout.evaluate_with_real_nix(nix);
+            let component = Path::new(env!("CARGO_MANIFEST_DIR")).join(GITLAB_TEMPLATE);
+            fs::copy(component, checkout.path("repository/component.yml")).unwrap();
+            checkout.git(&["add", "component.yml"]);
+            commit_policy(&checkout, &checkout.env.policy_text(1));
+            scenario(&checkout, &mut GitLab::new(&checkout, [node, modules]).with_registry(&checkout));
+        })
+    };
+    scenarios.map(trial).into()
+}
+
+/// A project on GitLab: its settings, and the program that runs its pipelines.
+pub(crate) struct GitLab {
+    node: PathBuf,
+    program: PathBuf,
+    /// The variables of the project, and those that a server sets, in the format of gitlab-ci-local.
+    variables: Value,
+}
+
+impl GitLab {
+    /// A project on a GitLab that has no container registry, with the builder's key as the manual requires it.
+    pub(crate) fn new(checkout: &Checkout, [node, modules]: [&Path; 2]) -> Self {
+        let program = modules.join("gitlab-ci-local/dist/index.js");
+        let mut gitlab = Self { node: node.to_owned(), program, variables: json!({}) };
+        gitlab.set("GITLAB_CI", "true");
+        gitlab.set("CI_REPOSITORY_URL", checkout.path("repository").to_str().unwrap());
+        gitlab.set("CI_DEFAULT_BRANCH", "main");
+        // The project's own variables override those of a job. The component must not use such names.
+        for (name, value) in [("TAGS", "stolen"), ("POLICY_DIGEST", "any"), ("SYSTEM", "riscv64-linux")] {
+            gitlab.set(name, value);
+        }
+        gitlab.set_for("quorate", "BUILDER_KEY", &checkout.secrets[0].1);
+        gitlab
+    }
+
+    fn with_registry(mut self, checkout: &Checkout) -> Self {
+        self.set("CI_REGISTRY", &checkout.env.host());
+        self.set("CI_REGISTRY_IMAGE", &checkout.env.repository());
+        self.set("CI_REGISTRY_USER", "ci");
+        self.set("CI_REGISTRY_PASSWORD", "secret");
+        self
+    }
+
+    /// Sets a variable for all jobs.
+    pub(crate) fn set(&mut self, name: &str, value: &str) {
+        self.set_for("*", name, value);
+    }
+
+    /// Sets a variable with an environment scope.
+    pub(crate) fn set_for(&mut self, scope: &str, name: &str, value: &str) {
+        self.variables[name] = json!({ "values": { scope: value } });
+    }
+
+    /// Creates a pipeline for the commit that is checked out.
+    pub(crate) fn create_pipeline<'a>(&'a self, checkout: &'a Checkout) -> Pipeline<'a> {
+        let folder = tempfile::tempdir().unwrap();
+        let clone = folder.path().join("app");
+        checkout.git(&["clone", "--quiet", ".", clone.to_str().unwrap()]);
+        run_git(&clone, &["remote", "set-url", "origin", "https://gitlab.example/acme/app.git"]);
+        fs::write(folder.path().join("variables.yml"), self.variables.to_string()).unwrap();
+        Pipeline { gitlab: self, checkout, folder }
+    }
+}
+
+/// The jobs of one commit. It keeps their artifacts, so that single jobs can run again.
+pub(crate) struct Pipeline<'a> {
+    gitlab: &'a GitLab,
+    checkout: &'a Checkout<'a>,
+    folder: TempDir,
+}
+
+impl Pipeline<'_> {
+    /// Writes a `.gitlab-ci.yml` that includes the component with these inputs.
+    fn include(&self, inputs: &Value) -> &Self {
+        let file = json!({
+            "include": [{ "local": "component.yml", "inputs": inputs }],
+            "variables": { "QUORATE_TRUSTED_ROOT": "trusted_root.json", "QUORATE_SIGNING_CONFIG": "signing_config.json" },
+        });
+        fs::write(self.folder.path().join("app/.gitlab-ci.yml"), file.to_string()).unwrap();
+        self
+    }
+
+    /// Runs these jobs, or all jobs if there is none, each in a checkout of its own.
+    pub(crate) fn run(&self, jobs: &[&str]) -> PipelineResult {
+        let mut command = Command::new(&self.gitlab.node);
+        command.arg(&self.gitlab.program).args(jobs).current_dir(self.folder.path().join("app"));
+        command.args(["--force-shell-executor", "--shell-isolation", "--artifacts-to-source=false"]);
+        command.args(["--variables-file=../variables.yml", "--no-color"]);
+        // The jobs share one Nix store. `actions::files_are_as_their_schemas_say` checks the schema, which takes long.
+        command.args(["--concurrency=1", "--json-schema-validation=false"]);
+        // gitlab-ci-local sets the variables of a registry by itself.
+        for name in ["CI_REGISTRY", "CI_REGISTRY_IMAGE"] {
+            if self.gitlab.variables[name].is_null() {
+                command.arg(format!("--unset-variable={name}"));
+            }
+        }
+        command.env_clear().env("PATH", self.checkout.search_path()).env("HOME", self.checkout.env.folder());
+        let run = ProgramOutput::from_command(command.envs(self.checkout.environment.iter().cloned()));
+        PipelineResult { has_passed: run.code == 0, log: run.stdout + &run.stderr }
+    }
+
+    /// The release page in the artifacts of the promote job.
+    fn read_page(&self) -> Option<String> {
+        let artifacts = files_below(&self.folder.path().join("app/.gitlab-ci-local/artifacts"));
+        let page = artifacts.iter().find(|file| file.ends_with("quorate-pages/app.html"))?;
+        Some(fs::read_to_string(page).unwrap())
+    }
+}
+
+pub(crate) struct PipelineResult {
+    has_passed: bool,
+    log: String,
+}
+
+impl PipelineResult {
+    /// Asserts that all jobs passed, and returns their log.
+    #[track_caller]
+    pub(crate) fn assert_passed(self) -> String {
+        assert!(self.has_passed, "{}", self.log);
+        self.log
+    }
+
+    /// Asserts that a job ended with an exit code, and printed a text.
+    #[track_caller]
+    fn assert_job_failed(self, job: &str, code: i32, text: &str) {
+        let lines: Vec<&str> = self.log.lines().filter(|line| line.starts_with(job)).collect();
+        let has_code = lines.iter().any(|line| line.trim_end().ends_with(&format!("FAIL {code}")));
+        assert!(
+            has_code && lines.iter().any(|line| line.contains(text)),
+            "{job}, {code}, {text}:\n{}",
+            self.log
+        );
+    }
+}
+
+fn commit_policy(checkout: &Checkout, policy: &str) {
+    checkout.env.write("repository/quorate.toml", policy);
+    checkout.git(&["commit", "-q", "-a", "-m", "change the policy"]);
+}
+
+/// The usual inputs, with some changes.
+fn inputs_with(changes: &Value) -> Value {
+    let mut inputs = json!({
+        "job-image": "registry.example/nix", "package-name": "app-image", "builder": "github",
+        "key": "env:BUILDER_KEY", "tags": "latest,1.4.2", "wait": "1s",
+    });
+    inputs.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+    inputs
+}
+
+fn run_release(checkout: &Checkout, gitlab: &mut GitLab) {
+    checkout.with_page_and_record_key();
+    checkout.env.push("latest", "amd64", "from before");
+    let before = checkout.tag_digest("latest").unwrap();
+    let pipeline = gitlab.create_pipeline(checkout);
+    // An image from before is only replaced if the pipeline names it, and not in a dry run.
+    pipeline.include(&inputs_with(&json!({}))).run(&[]).assert_job_failed(PROMOTE, 1, "tag-unverified");
+    let mut inputs = inputs_with(&json!({
+        "adopt": before, "page": "empty.html", "record-key": checkout.path("record.key"), "dry-run": true,
+    }));
+    pipeline.include(&inputs).run(&[PROMOTE]).assert_passed();
+    assert_eq!((checkout.tag_digest("latest"), pipeline.read_page()), (Some(before), None));
+
+    inputs["dry-run"] = false.into();
+    let log = pipeline.include(&inputs).run(&[PROMOTE]).assert_passed();
+    assert!(pipeline.read_page().unwrap().contains("\"bundle\":"));
+    for text in ["record  signed and attached", "/artifacts/file/quorate-pages/app.html"] {
+        assert!(log.contains(text), "{text}: {log}");
+    }
+    let candidate = format!("git-{}", checkout.git(&["rev-parse", "HEAD"]));
+    let released = checkout.tag_digest(&candidate).unwrap();
+    for tag in ["latest", "1.4.2"] {
+        assert_eq!(checkout.tag_digest(tag).as_ref(), Some(&released), "{tag}");
+    }
+    // Only the time of the commit distinguishes the index.
+    pipeline.include(&inputs_with(&json!({ "commit-time": false }))).run(&[ASSEMBLE]).assert_passed();
+    assert_ne!(checkout.tag_digest(&candidate).unwrap(), released);
+}
+
+fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
+    // Another branch has a policy that requires two builders.
+    checkout.git(&["branch", "strict", "HEAD~"]);
+    let planted = checkout.path("planted").display().to_string();
+    let pipeline = gitlab.create_pipeline(checkout);
+    let strict = inputs_with(&json!({ "policy-ref": "strict" }));
+    pipeline.include(&strict).run(&[]).assert_job_failed(PROMOTE, 1, "1 of 2");
+    for (job, input, value, message) in [
+        (PROMOTE, "policy-digest", format!("sha256:{}", "0".repeat(64)), "not the pinned"),
+        (PROMOTE, "policy-digest", String::new(), "--policy-digest"),
+        (PROMOTE, "tags", format!("$(touch {planted})"), "is not a tag"),
+        (PROMOTE, "tags", "--allow-rollback".to_owned(), "is not a tag"),
+        (PROMOTE, "wait", format!("`touch {planted}`"), "--wait"),
+        (ASSEMBLE, "policy", "absent.toml".to_owned(), "does not have the policy absent.toml"),
+        (IMAGE, "policy", format!("\"; touch {planted}; \""), "cannot read"),
+        (IMAGE, "builder", format!("'; touch {planted}; '"), "cannot be a slot"),
+    ] {
+        pipeline
+            .include(&inputs_with(&json!({ input: value })))
+            .run(&[job])
+            .assert_job_failed(job, 2, message);
+        assert!(!Path::new(&planted).exists(), "{input}");
+    }
+    // The key is for all jobs, and so for the code that is built.
+    gitlab.set("BUILDER_KEY", &checkout.secrets[0].1);
+    let result = gitlab.create_pipeline(checkout).include(&inputs_with(&json!({}))).run(&[]);
+    result.assert_job_failed(BUILD, 2, "set the environment scope of BUILDER_KEY to `quorate`");
+    assert_eq!(checkout.tag_digest("latest"), None);
+}
+
+/// Without `package-name`, each image of the flake gets a repository of its own.
+fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
+    let Checkout { env, .. } = checkout;
+    let repository = env.repository();
+    commit_policy(
+        checkout,
+        &env.policy_text(1).replace(&format!("{repository}\""), &format!("{repository}/*\"")),
+    );
+    let run = |packages: &str| {
+        env.write(
+            "repository/flake.nix",
+            format!("{{ outputs = _: {{ packages = {{ {packages} }}; }}; }}\n"),
+        );
+        checkout.git(&["add", "-A"]);
+        checkout.git(&["commit", "-q", "-m", packages]);
+        gitlab.create_pipeline(checkout).include(&inputs_with(&json!({ "package-name": "" }))).run(&[])
+    };
+    let both = "app-image = 1; tool-image = throw \"built\"; tool = 2;";
+    run(&format!("x86_64-linux = {{ {both} }}; aarch64-linux = {{ {both} }};")).assert_passed();
+    for image in ["app", "tool"] {
+        let resolve = ["resolve", &format!("{repository}/{image}:latest"), "--creds-env=LOGIN"];
+        env.quorate_with(&resolve, &[("LOGIN", "ci:secret")]).exits(0);
+    }
+    run("x86_64-linux = { a-image = 1; broken-image = 1; c-image = 1; };").assert_job_failed(BUILD, 1, "");
+    env.bed.registry.clear_requests();
+    run("x86_64-linux.tool = 1;").assert_passed();
+    assert!(env.bed.registry.writes().is_empty());
+}
+
+/// `first_releases` has the releases of such a project.
+fn ask_for_repository(checkout: &Checkout, gitlab: &mut GitLab) {
+    gitlab.variables.as_object_mut().unwrap().retain(|name, _| !name.starts_with("CI_REGISTRY"));
+    let inputs = inputs_with(&json!({ "systems": [AMD64.1] }));
+    gitlab.create_pipeline(checkout).include(&inputs).run(&[]).assert_job_failed(
+        IMAGE,
+        2,
+        "set the input `repository`",
+    );
+}

@@ -1,0 +1,10 @@
+//! The CI jobs, on real forges and runners.
+
+pub(crate) mod actions;
+pub(crate) mod build_scripts;
+pub(crate) mod first_releases;
+pub(crate) mod forge;
+pub(crate) mod forge_project;
+pub(crate) mod gitea;
+pub(crate) mod gitlab;
+pub(crate) mod page_upload;

@@ -1,0 +1,4 @@
+//! The published files of `quorate`.
+
+pub(crate) mod man_pages;
+pub(crate) mod publish;

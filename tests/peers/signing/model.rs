@@ -1,0 +1,62 @@
+//! The decision, beside a second model of it in another language, written from docs/policy.md and
+//! docs/concepts.md alone, without a look at crates/verify/src/policy: `model/decide.py` judges random cases that
+//! the crate's own tests write.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use libtest_mimic::Trial;
+use quorate_support::peers::{Peer, Peers};
+
+/// How many streams of cases, and how many cases in each.
+const SEEDS: [u64; 2] = [1, 2];
+const CASES: usize = 8_000;
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    vec![
+        peers.trial("a_second_model_of_the_decision_holds_to_the_docs", [Peer::Python], |[python]| {
+            let judged = Command::new(python).arg("-B").arg(script("test_decide.py")).output().unwrap();
+            assert!(judged.status.success(), "{}", output_text(&judged));
+        }),
+        peers.trial("decisions_equal_those_of_a_second_model", [Peer::Python, Peer::UnitTests], |peers| {
+            let [python, writer] = peers;
+            std::thread::scope(|scope| {
+                for seed in SEEDS {
+                    scope.spawn(move || compare(python, writer, seed));
+                }
+            });
+        }),
+    ]
+}
+
+fn script(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/peers/model").join(name)
+}
+
+/// One program writes the cases into a pipe, the other reads them.
+fn compare(python: &Path, writer: &Path, seed: u64) {
+    let folder = tempfile::tempdir().unwrap();
+    let pipe = folder.path().join("cases");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let writing = Command::new(writer)
+        .args(["policy::tests::second_model::random_cases_reach_every_verdict_and_are_written", "--exact"])
+        .env("QUORATE_MODEL_CASES", &pipe)
+        .env("QUORATE_MODEL_COUNT", CASES.to_string())
+        .env("QUORATE_MODEL_SEED", seed.to_string())
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let judged = Command::new(python).arg("-B").arg(script("decide.py")).arg(&pipe).output().unwrap();
+    let written = writing.wait_with_output().unwrap();
+    let said = output_text(&judged);
+    assert!(judged.status.success(), "seed {seed}: {said}");
+    assert!(written.status.success(), "seed {seed}: {}", self::output_text(&written));
+    assert!(said.contains(&format!("judged {CASES}, agreed {CASES}")), "seed {seed}: {said}");
+    eprintln!("seed {seed}: {}", said.trim());
+}
+
+fn output_text(output: &Output) -> String {
+    let texts = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+    texts.concat()
+}
