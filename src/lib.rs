@@ -108,6 +108,8 @@ pub mod page;
 #[cfg(feature = "cli")]
 mod process;
 #[cfg(feature = "cli")]
+mod progress;
+#[cfg(feature = "cli")]
 mod rebuild;
 #[cfg(feature = "cli")]
 mod registry;

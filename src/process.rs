@@ -7,6 +7,7 @@ use std::io;
 use std::process::{ExitStatus, Output, Stdio};
 use std::time::Duration;
 
+use quorate_types::text::to_printable_line;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command};
@@ -17,6 +18,10 @@ const FIRST_OTHER_DESCRIPTOR: i32 = 3;
 const MAX_STDERR_BYTES: usize = 64 << 10;
 /// The most bytes of one read from a pipe.
 const CHUNK_BYTES: usize = 64 << 10;
+/// A shell script that runs its arguments with umask 022.
+pub(crate) const UMASK_SCRIPT: &str = "umask 022 && exec \"$0\" \"$@\"";
+/// The programs whose arguments `quorate` chooses. The arguments of others, such as login plugins, are not logged.
+const PROGRAMS_WITH_OWN_ARGUMENTS: [&str; 4] = ["git", "nix", "nix-store", "bwrap"];
 
 /// Why a program has no result. An exit code other than 0 is a result. The message continues the name of the program.
 #[derive(Debug, thiserror::Error)]
@@ -120,7 +125,34 @@ impl<'a> ProgramRun<'a> {
 
 /// Starts a program whose output another thread reads. Dropping the result kills the program.
 pub(crate) fn start_program(command: &mut Command) -> io::Result<Child> {
+    tracing::debug!("starting {}", describe_command(command));
     command.kill_on_drop(true).spawn()
+}
+
+/// A command for the log, without the parts that may be secret.
+fn describe_command(command: &Command) -> String {
+    let command = command.as_std();
+    let words: Vec<_> = std::iter::once(command.get_program())
+        .chain(command.get_args())
+        .map(OsStr::to_string_lossy)
+        .collect();
+    let words = match words.as_slice() {
+        [_, _, script, rest @ ..] if script == UMASK_SCRIPT => rest,
+        all => all,
+    };
+    let [program, arguments @ ..] = words else { return String::new() };
+
+    let mut line = to_printable_line(program);
+    let name = program.rsplit('/').next().unwrap_or_default();
+    if PROGRAMS_WITH_OWN_ARGUMENTS.contains(&name) {
+        for argument in arguments {
+            // This leaves out scripts, the values of settings, and addresses with a login or a query.
+            let is_plain = argument.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:+*^{}#".contains(c));
+            line.push(' ');
+            line.push_str(if is_plain { argument } else { "…" });
+        }
+    }
+    line
 }
 
 /// Appends as much of `chunk` as fits into `max_bytes`. It is an error if bytes are left over.
@@ -192,6 +224,22 @@ mod tests {
         let mut shell = new_command("sh");
         shell.args(["-c", script]).stderr(Stdio::piped());
         shell
+    }
+
+    #[test]
+    fn the_log_has_no_secret_arguments() {
+        let arguments = [
+            "-c",
+            UMASK_SCRIPT,
+            "git",
+            "-c",
+            "token=secret",
+            "fetch",
+            "https://me:secret@host/app",
+            "refs/tags/*",
+        ];
+        assert_eq!(describe_command(new_command("/bin/sh").args(arguments)), "git -c … fetch … refs/tags/*");
+        assert_eq!(describe_command(new_command("kubelogin").args(["--password", "secret"])), "kubelogin");
     }
 
     #[tokio::test]

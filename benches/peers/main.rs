@@ -67,6 +67,7 @@ fn main() {
     bench.verify();
     bench.promote();
     bench.list();
+    bench.status();
     if let Some(page) = page {
         bench.write_tables(&mut text, Path::new(&page));
     }
@@ -148,6 +149,37 @@ impl Bench {
                 self.measure_each_workload(|workload| workload.measure(&|run| vec![command(workload, run)])),
             ),
         )
+    }
+
+    fn status(&mut self) {
+        if !self.is_selected("status") {
+            return;
+        }
+        let versions: Vec<String> = (0..20).map(|patch| format!("1.0.{patch}")).collect();
+        let workloads = self.workloads.each_ref().map(|workload| workload.start_with_releases(&versions));
+
+        let ours = workloads
+            .each_ref()
+            .map(|workload| workload.measure(&|_| vec![workload.project.command(&["status"])]));
+        let by_hand = self.peers.path_of(Peer::Crane).map(|crane| {
+            workloads.each_ref().map(|workload| {
+                workload.measure(&|_| {
+                    let repository = workload.project.repository();
+                    let mut list = workload.client(Peer::Crane, crane).command(&[&repository]);
+                    list.args(["ls", &repository]);
+                    let checks = versions.iter().map(|version| {
+                        workload.project.command(&["verify", &format!("{repository}:{version}")])
+                    });
+                    std::iter::once(list).chain(checks).collect()
+                })
+            })
+        });
+
+        let rows = vec![
+            ("quorate".to_owned(), Some(ours)),
+            ("crane ls, and verify for each version".to_owned(), by_hand),
+        ];
+        self.print_table("status of 20 releases, 2 platforms × 2 votes", rows);
     }
 
     fn print_table(&mut self, title: &str, rows: Vec<Row>) {

@@ -165,6 +165,34 @@ impl Workload {
             .unwrap();
     }
 
+    /// A workload with the same setting, whose registry has a release of two platforms for each version.
+    pub(crate) fn start_with_releases(&self, versions: &[String]) -> Self {
+        let workload = self.start_another();
+        let project = &workload.project;
+        workload.registry.set_latency(Duration::ZERO);
+
+        for version in versions {
+            let builds = ARCHITECTURES.map(|(architecture, system)| {
+                let build = BuiltImage::new(&project.path(""), architecture, version);
+                workload.push(&build.image, architecture);
+                (system, build)
+            });
+            let candidate = format!("{}:git-v{version}", project.repository());
+            let sources: Vec<_> = workload.sources(builds.len()).map(|(_, source)| source).collect();
+            project.run(0, &["assemble", &candidate, &sources[0], &sources[1]]);
+
+            for (system, build) in &builds {
+                for builder in BUILDERS {
+                    project.attest(0, &candidate, builder, system, build, &[]);
+                }
+            }
+            project.run(0, &["promote", &candidate, "--tag", version]);
+        }
+
+        workload.registry.set_latency(workload.options.latency);
+        workload
+    }
+
     /// Assembles and attests the release, and attaches its pack.
     fn publish_release(&mut self) {
         let builds = ARCHITECTURES.map(|(architecture, system)| {

@@ -76,6 +76,7 @@ fn main() -> ExitCode {
     release_with_quorum(&project);
     let refusal = release_with_dissent(&project);
     move_latest_by_hand(&project);
+    show_status(&project);
     println!("\nAll steps went as they should.");
 
     if let Some(file) = options.picture {
@@ -132,14 +133,14 @@ fn release_with_quorum(project: &Project) {
     project.attest(&FIRST, "github", BOTH_RESULTS);
 
     print_title("One vote is not enough, so no tag moves");
-    assert_eq!(shell.run(1, &promote).matches("1 of 2").count(), 2);
+    assert_eq!(shell.run(1, &promote).matches("1 (2 needed)").count(), 2);
     assert_eq!(project.resolve_tag("latest"), None);
 
     print_title("The second builder got the same images");
     project.attest(&FIRST, "garnix", BOTH_RESULTS);
 
     print_title("Two builders agree, so the same command moves the tags");
-    assert_eq!(shell.run(0, &promote).matches("2 of 2").count(), 2);
+    assert_eq!(shell.run(0, &promote).matches("2 (2 needed)").count(), 2);
     for tag in ["latest", FIRST.version] {
         assert_eq!(project.resolve_tag(tag), project.resolve_tag(&FIRST.candidate_tag()));
     }
@@ -148,7 +149,7 @@ fn release_with_quorum(project: &Project) {
     shell.run(0, &format!("verify {image}:latest"));
 }
 
-/// Returns the last commands with their output, without the hashes of the dissent.
+/// Returns the last command with its output, without the hashes of the dissent.
 fn release_with_dissent(project: &Project) -> String {
     let Project { shell, image, .. } = project;
     let candidate = format!("{image}:{}", SECOND.candidate_tag());
@@ -167,14 +168,19 @@ fn release_with_dissent(project: &Project) -> String {
     let refusal = shell.run(1, &format!("promote {candidate} --tag 1.5.0,latest"));
     assert_eq!(project.resolve_tag(SECOND.version), None);
 
-    let title = "latest stays on the previous release";
-    print_title(title);
-    let digests = ["latest", FIRST.version].map(|tag| shell.run(0, &format!("resolve {image}:{tag}")));
     assert_eq!(project.resolve_tag("latest"), project.resolve_tag(FIRST.version));
 
     let (votes, _) =
         refusal.split_once("\nlinux/amd64 basement: signed-dissent").expect("the dissent is named");
-    format!("{votes}…\n\n# {title}\n{}", digests.concat())
+    let latest =
+        refusal.lines().find(|line| line.starts_with("`latest` stays on")).expect("`latest` is named");
+    format!("{votes}…\n\n{latest}\n")
+}
+
+fn show_status(project: &Project) {
+    print_title("A release engineer looks at all releases");
+    let status = project.shell.run(0, "status");
+    assert!(status.contains("`latest` names an unapproved image"));
 }
 
 fn move_latest_by_hand(project: &Project) {
@@ -196,7 +202,7 @@ fn move_latest_by_hand(project: &Project) {
     println!("\n`latest` now names {}", image::digest(&index));
 
     print_title("The deploy job refuses this image");
-    assert_eq!(shell.run(1, &format!("verify {image}:latest")).matches("0 of 2").count(), 2);
+    assert_eq!(shell.run(1, &format!("verify {image}:latest")).matches("0 (2 needed)").count(), 2);
 }
 
 /// Creates the state in which the trial of `docs/first-release.md` begins.

@@ -26,7 +26,7 @@ pub(crate) fn split_by_style(text: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// The image of a terminal that shows this text. Lines that begin with `$` are commands, and `#` begins a comment.
 pub(crate) fn draw_terminal(transcript: &str) -> String {
-    let rows: Vec<String> = transcript.lines().map(draw_line).collect();
+    let rows: Vec<String> = transcript.replace("\x1b[1m\x1b[", "\x1b[1;").lines().map(draw_line).collect();
     let (width, height) = (COLUMNS * COLUMN_WIDTH + 2 * MARGIN, rows.len() * LINE_HEIGHT + 2 * MARGIN);
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\">\n\

@@ -31,6 +31,7 @@ mod run;
 mod service;
 mod session;
 mod signing;
+mod status;
 pub(crate) mod timeouts;
 mod trust;
 mod value_parsers;
@@ -86,6 +87,7 @@ commands! {
         Promote(promote::PromoteArgs),
     ]
     "Check": [
+        Status(status::StatusArgs),
         Verify(verify::VerifyArgs),
         Inspect(inspect::InspectArgs),
         Compare(compare::CompareArgs),

@@ -16,7 +16,8 @@ use super::session::CommandSession;
 use super::{AnyCommand, Cli, node};
 use crate::ci::{self, CiOutput};
 use crate::report::UndecidedReport;
-use crate::terminal::{ColorChoice, Printer};
+use crate::terminal::progress::clear_progress;
+use crate::terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
@@ -35,6 +36,7 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
     };
     let ci = CiOutput::detect(options.ci);
     let printer = Printer::new(options.color, options.quiet, ci.is_some());
+    fit_reports_to_stdout();
     if options.verbose {
         printer.enable_tracing();
     }
@@ -133,12 +135,14 @@ fn run_command(
         .listen_with_time_limit(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
     // A separate task, because the work may block its thread.
-    let progress = settings.shows_progress.then(|| runtime.spawn(printer.show_progress()));
+    let progress =
+        (settings.shows_progress && !session.options.verbose).then(|| runtime.spawn(printer.show_progress()));
     let result = runtime.block_on(interrupt.run_until_interrupted(command.run(session)));
     if let Some(progress) = progress {
         progress.abort();
     }
     // Tasks that still wait for a disk or a name get a moment to clean up.
     runtime.shutdown_timeout(Duration::from_millis(250));
+    clear_progress();
     result
 }

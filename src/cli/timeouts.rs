@@ -4,7 +4,7 @@
 pub(crate) const CHECK_SECONDS: u64 = 60;
 /// A command, or a step of `promote` or `rebuild`, that may transfer layers.
 pub(crate) const TRANSFER_SECONDS: u64 = 600;
-/// The check of all images of a cluster.
+/// The check of all images of a cluster, or of a repository.
 pub(crate) const AUDIT_SECONDS: u64 = 600;
 /// Work on release logs. Witnesses can be slow.
 pub(crate) const RELEASE_LOG_SECONDS: u64 = 120;
@@ -21,7 +21,7 @@ pub(super) fn describe_default(command: &str) -> Option<String> {
         "assemble" => format!("{CHECK_SECONDS}, or {TRANSFER_SECONDS} if layers are transferred"),
         "promote" => format!("{CHECK_SECONDS} for each step, {TRANSFER_SECONDS} for a copy"),
         "rebuild" => format!("{TRANSFER_SECONDS} for each vote"),
-        "audit" => AUDIT_SECONDS.to_string(),
+        "audit" | "status" => AUDIT_SECONDS.to_string(),
         "anchor" => RELEASE_LOG_SECONDS.to_string(),
         "monitor" => MONITOR_SECONDS.to_string(),
         "node" => NODE_SECONDS.to_string(),

@@ -208,7 +208,16 @@ fn most_severe_error(results: &[report::ImageVerifyResult]) -> Option<Error> {
         (image, Ok(verified)) => {
             let error = to_refusal_error(&verified.verdict)?;
             let hint = error.hint_text().unwrap_or_default().to_owned();
-            Some(Error::refusal(format!("{image}: {error}")).hint(hint))
+            let refused = results.iter().filter(|(_, result)| {
+                result.as_ref().is_ok_and(|verified| verified.verdict.approval().is_none())
+            });
+            let others: Vec<String> = refused.skip(1).map(|(image, _)| image.to_string()).collect();
+            let also = if others.is_empty() {
+                String::new()
+            } else {
+                format!("; also refused: {}", others.join(", "))
+            };
+            Some(Error::refusal(format!("{image}: {error}{also}")).hint(hint))
         }
         (_, Err(error)) => Some(error.clone()),
     }

@@ -14,7 +14,7 @@ pub(super) fn update_page(page: &str) -> String {
     let times = [
         ("`verify`, `inspect`, `resolve`, `policy`, `pack`, `promote`", seconds(timeouts::CHECK_SECONDS)),
         ("`push`, `attest`, and commands that copy images", seconds(timeouts::TRANSFER_SECONDS)),
-        ("`audit`", seconds(timeouts::AUDIT_SECONDS)),
+        ("`audit`, `status`", seconds(timeouts::AUDIT_SECONDS)),
         ("`anchor`", seconds(timeouts::RELEASE_LOG_SECONDS)),
         ("`rebuild`", seconds(timeouts::TRANSFER_SECONDS) + " for each vote"),
         ("`monitor`", seconds(timeouts::MONITOR_SECONDS) + "; with `--every`, none"),

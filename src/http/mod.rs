@@ -18,7 +18,6 @@ mod pool;
 pub(crate) mod retry;
 pub(crate) mod service;
 pub(crate) mod tls;
-pub(crate) mod traffic;
 
 pub(crate) use body::{BodyError, read_body};
 pub(crate) use client::{HttpClient, HttpOptions, REQUEST_TIMEOUT};

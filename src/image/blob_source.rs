@@ -16,6 +16,7 @@ use tempfile::TempPath;
 
 use super::compressor::Compressor;
 use super::store_layer;
+use crate::progress::{BYTES_COMPRESSED, CountingWriter};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
@@ -47,7 +48,7 @@ impl OutgoingBlob {
     ) -> Result<(), Error> {
         compressor.compress(
             output,
-            |encoder| self.write_verified(encoder),
+            |encoder| self.write_verified(&mut CountingWriter(encoder, &BYTES_COMPRESSED)),
             |error| unreadable_blob_error(self.descriptor.digest, error),
         )
     }

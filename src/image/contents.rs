@@ -12,14 +12,11 @@ use quorate_types::oci::{Descriptor, Digest, ImageConfig};
 
 use super::outgoing_image::OutgoingImage;
 use super::{images, layers};
-use crate::http::traffic::ByteCounter;
+use crate::progress;
 use crate::registry::Registry;
 
 /// The largest layer, compressed or not: 8 GiB.
 const MAX_LAYER_BYTES: u64 = 8 << 30;
-
-/// The bytes of layers that this process has compared, for the progress line.
-pub(crate) static COMPARED: ByteCounter = ByteCounter::new();
 
 /// Lists the selected entries of a stored layer, whose index in its image is `at`. Its first bytes determine the
 /// compression. `None` if the store does not have the layer.
@@ -166,7 +163,7 @@ impl Write for TarFileLister {
         if self.length > MAX_LAYER_BYTES {
             return Err(io::Error::other(format!("it contains more than {MAX_LAYER_BYTES} bytes")));
         }
-        COMPARED.add(bytes.len());
+        progress::BYTES_COMPARED.add(bytes.len());
         self.contents.feed(bytes).map_err(io::Error::other)?;
         Ok(bytes.len())
     }

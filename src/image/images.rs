@@ -13,6 +13,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Manifest};
 
 use super::layout::ImageLayout;
+use crate::progress;
 use crate::registry::{BodySink, MAX_BLOBS_IN_PROGRESS, RawManifest, Registry};
 use crate::sync::lock;
 
@@ -232,6 +233,7 @@ async fn copy_blob(
         (_, ImageStore::Layout(path)) if ImageLayout::create(path)?.has_blob(blob) => return Ok(()),
         _ => {}
     }
+    let _work = progress::COPYING.add_work(blob.size);
     let _turn = registry.wait_for_transfer_turn(blob.size).await;
     if let (ImageStore::Repository(from), ImageStore::Repository(to)) = (from, to)
         && from.host() != to.host()

@@ -20,6 +20,7 @@ use tokio::task::JoinSet;
 
 use super::images;
 use super::layer_cache::LayerCache;
+use crate::progress;
 use crate::registry::{Access, Registry};
 
 /// The beginnings of annotations with which lazy pullers find files without reading the whole layer. They refer to
@@ -145,6 +146,7 @@ pub(crate) async fn check_layers_with_cache(
         let (registry, store, layer, diff_id) = (registry.clone(), store.clone(), layer.clone(), *diff_id);
         let cache = cache.clone();
         tasks.spawn(async move {
+            let _work = progress::CHECKING.add_work(layer.size);
             (layer_index, check_layer(&registry, &store, &layer, diff_id, depth, &cache).await)
         });
     }

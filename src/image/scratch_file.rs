@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 
 use super::blob_source::{BlobSource, OutgoingBlob, unreadable_blob_error};
 use super::compressor::Compressor;
+use crate::progress;
 
 /// Limits the layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
 static COMPRESSIONS: Semaphore = Semaphore::const_new(2);
@@ -19,6 +20,7 @@ static COMPRESSIONS: Semaphore = Semaphore::const_new(2);
 impl Compressor {
     /// Compresses a layer into a scratch file.
     pub(super) async fn compress_layer(self, layer: OutgoingBlob) -> Result<OutgoingBlob, Error> {
+        let _work = progress::COMPRESSING.add_work(layer.descriptor.size);
         compress_into_scratch_file(layer.descriptor.digest, move |file| {
             let mut written = HashingWriter::new(file);
             layer.write_compressed(self, &mut written)?;

@@ -14,6 +14,7 @@ use tokio::sync::SetOnce;
 use super::blob_source::{BlobSource, OutgoingBlob, StoredBlobs, unreadable_blob_error};
 use super::outgoing_image::OutgoingImage;
 use super::scratch_file::compress_into_scratch_file;
+use crate::progress;
 use crate::registry::{MAX_BLOBS_IN_PROGRESS, Registry};
 
 /// The upload of blobs while further layers are compressed.
@@ -92,6 +93,7 @@ async fn send_blob(
 
 async fn upload_blob(registry: &Registry, to: &Repository, mut blob: OutgoingBlob) -> Result<(), Error> {
     let digest = blob.descriptor.digest;
+    let _work = progress::UPLOADING.add_work(blob.descriptor.size);
     if matches!(blob.source, BlobSource::Reused(..)) {
         blob = compress_into_scratch_file(digest, move |file| {
             blob.write_verified(file).map(|()| blob.descriptor)

@@ -4,12 +4,12 @@ use quorate_cluster::AdmissionDecision;
 use quorate_types::error::Error;
 use quorate_verify::policy::Verdict;
 
-use crate::report::verdict::{VerdictNoteCode, describe_refusal};
+use crate::report::verdict::{VerdictNoteCode, describe_refusal, format_version_suffix};
 
 /// The reason for a verdict, in one line. It is empty for a plain approval.
 pub(crate) fn describe_verdict(verdict: &Verdict, is_origin_unread: bool) -> String {
     match verdict.approval() {
-        None => describe_refusal(verdict),
+        None => describe_refusal(verdict) + &format_version_suffix(verdict),
         Some(_) if is_origin_unread => VerdictNoteCode::OriginUnread.text().to_owned(),
         Some(_) => String::new(),
     }

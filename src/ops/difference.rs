@@ -18,6 +18,7 @@ use serde_json::Value;
 use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::layers::{self, LayerCheckDepth};
 use crate::image::outgoing_image::OutgoingImage;
+use crate::progress;
 use crate::registry::Registry;
 
 /// The most pairs of layers that are read. Runtimes mount at most 128 layers.
@@ -97,7 +98,12 @@ impl ComparedImage {
         differences.extend(self.field_differences(theirs));
         let pairs = diagnosis.layer_pairs();
         let first_other = pairs.iter().position(|pair| pair.has_other_diff_ids);
-        for (number, pair) in pairs.iter().take(MAX_COMPARED_LAYERS).enumerate() {
+        let work: Vec<_> = pairs
+            .iter()
+            .take(MAX_COMPARED_LAYERS)
+            .map(|pair| (pair, progress::COMPARING.add_work(1)))
+            .collect();
+        for (number, (pair, _work)) in work.into_iter().enumerate() {
             let found = match compare_layers(registry, [self, theirs], pair, &mut diagnosis).await {
                 Ok(found) => found,
                 Err(error) if Some(number) == first_other => return Err(error),
@@ -290,7 +296,7 @@ pub(super) fn unknown_difference(location: &str, why: String) -> BuildDifference
     BuildDifference {
         cause: DifferenceCauseCode::Unknown,
         at: location.to_owned(),
-        ours: "read".to_owned(),
+        ours: "available".to_owned(),
         theirs: why,
     }
 }

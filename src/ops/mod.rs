@@ -27,6 +27,7 @@ pub(crate) mod rebuild;
 pub mod record;
 pub(crate) mod requirements;
 pub mod sign;
+pub(crate) mod status;
 pub mod verify;
 pub mod withdraw;
 

@@ -12,7 +12,7 @@ use ring::digest::{Context, SHA256};
 use tokio::process::Command;
 
 use super::unwritable_path_error;
-use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
+use crate::process::{ProgramError, ProgramRun, UMASK_SCRIPT, append_up_to, new_command};
 
 /// The exit code of a shell that does not find the program.
 const EXIT_CODE_NOT_FOUND: i32 = 127;
@@ -34,7 +34,7 @@ pub(super) const NETWORK_VARIABLES: [&str; 8] = [
 /// A program with umask 022, so that its files have the same permissions on every machine.
 pub(super) fn command_with_umask(program: &str) -> Command {
     let mut command = new_command("/bin/sh");
-    command.args(["-c", "umask 022 && exec \"$0\" \"$@\"", program]);
+    command.args(["-c", UMASK_SCRIPT, program]);
     command
 }
 

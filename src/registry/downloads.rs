@@ -56,24 +56,10 @@ impl Registry {
         let Some(cached) = cached.filter(|cached| cached.bytes.len() as u64 <= limit) else {
             return Ok(None);
         };
-        let TagOrDigest::Tag(tag) = &reference.target else { return Ok(Some(cached)) };
-        let host = self.host_for(&reference.repository)?;
-        let request = host.new_request(
-            Method::HEAD,
-            reference.repository.path(),
-            &format!("manifests/{tag}"),
-            Access::Pull,
-        )?;
-        let request_line = request.request_line(&host);
-        let request = RegistryRequest {
-            accept: Some(ACCEPTED_MANIFEST_TYPES),
-            redirects: FollowRedirects::SameOrigin,
-            bypass_caches: true,
-            ..request
+        let is_unchanged = match reference.target {
+            TagOrDigest::Digest(_) => true,
+            TagOrDigest::Tag(_) => self.send_manifest_head(reference).await?.1 == Some(cached.digest),
         };
-        let response = self.send(&host, request).await?;
-        let is_unchanged = response.status == StatusCode::OK
-            && parse_digest_header(&response, &request_line).ok().flatten() == Some(cached.digest);
         Ok(is_unchanged.then_some(cached))
     }
 

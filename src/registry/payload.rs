@@ -11,7 +11,7 @@ use reqwest::RequestBuilder;
 use reqwest::header::CONTENT_LENGTH;
 
 use super::relayed_blob::RelayedBlob;
-use crate::http::traffic;
+use crate::progress;
 use crate::sync::lock;
 
 /// The most bytes read from a file at a time.
@@ -59,7 +59,7 @@ impl RequestPayload {
             Self::File(file, part) => {
                 let pieces = stream::try_unfold((file.clone(), part.clone()), |(file, rest)| async move {
                     let piece = read_piece(file.clone(), rest.clone()).await?;
-                    traffic::BYTES_SENT.add(piece.len());
+                    progress::BYTES_SENT.add(piece.len());
                     let rest = rest.start + piece.len() as u64..rest.end;
                     Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, (file, rest))))
                 });
@@ -70,7 +70,7 @@ impl RequestPayload {
                 let relay = relay.ok_or_else(|| io::Error::other("a copied blob can only be sent once"))?;
                 let pieces = stream::try_unfold(relay, |mut relay| async {
                     let piece = relay.next_piece().await?;
-                    traffic::BYTES_SENT.add(piece.as_ref().map_or(0, Bytes::len));
+                    progress::BYTES_SENT.add(piece.as_ref().map_or(0, Bytes::len));
                     Ok::<_, io::Error>(piece.map(|piece| (piece, relay)))
                 });
                 request.header(CONTENT_LENGTH, *length).body(reqwest::Body::wrap_stream(pieces))

@@ -1,29 +1,75 @@
 //! Checks whether manifests and blobs exist, with HEAD requests. Docker Hub does not count them as pulls.
 
 use quorate_types::limits::MAX_MANIFEST_BYTES;
-use quorate_types::oci::{Digest, Reference, Repository};
+use quorate_types::oci::{Digest, Reference, Repository, media_type};
+use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
 use super::error::RegistryError;
 use super::host::Access;
-use super::manifest::ACCEPTED_MANIFEST_TYPES;
-use super::transport::{FollowRedirects, RegistryRequest};
+use super::manifest::{ACCEPTED_MANIFEST_TYPES, parse_digest_header};
+use super::transport::{FollowRedirects, RegistryRequest, RegistryResponse};
+
+/// A manifest as the headers of a response describe it. The digest is not verified.
+pub(crate) struct ManifestHead {
+    pub(crate) digest: Digest,
+    pub(crate) is_index: bool,
+}
 
 impl Registry {
-    /// Whether the reference exists.
-    pub async fn has_manifest(&self, reference: &Reference) -> Result<bool, RegistryError> {
+    /// The manifest that a reference names. It is only downloaded if the headers do not describe it.
+    pub(crate) async fn fetch_manifest_head(
+        &self,
+        reference: &Reference,
+    ) -> Result<Option<ManifestHead>, RegistryError> {
+        let (response, digest) = self.send_manifest_head(reference).await?;
+        let content_type =
+            response.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let is_index = media_type::is_index(content_type);
+        if let Some(digest) = digest
+            && (is_index || media_type::is_manifest(content_type))
+        {
+            return Ok(Some(ManifestHead { digest, is_index }));
+        }
+
+        let Some(fetched) = self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await? else {
+            return Ok(None);
+        };
+        let manifest = fetched.into_manifest()?;
+        Ok(Some(ManifestHead {
+            digest: manifest.digest,
+            is_index: media_type::is_index(&manifest.media_type),
+        }))
+    }
+
+    /// The response to a HEAD request, and the digest that it states for an existing manifest.
+    pub(super) async fn send_manifest_head(
+        &self,
+        reference: &Reference,
+    ) -> Result<(RegistryResponse, Option<Digest>), RegistryError> {
         let repository = &reference.repository;
         let host = self.host_for(repository)?;
         let endpoint = format!("manifests/{}", reference.target);
-        let request = host.new_request(Method::HEAD, repository.path(), &endpoint, Access::Pull)?;
         let request = RegistryRequest {
             accept: Some(ACCEPTED_MANIFEST_TYPES),
             redirects: FollowRedirects::SameOrigin,
             bypass_caches: true,
-            ..request
+            ..host.new_request(Method::HEAD, repository.path(), &endpoint, Access::Pull)?
         };
-        match self.send(&host, request).await?.status.as_u16() {
+        let request_line = request.request_line(&host);
+
+        let response = self.send(&host, request).await?;
+        let digest = match response.status {
+            StatusCode::OK => parse_digest_header(&response, &request_line).ok().flatten(),
+            _ => None,
+        };
+        Ok((response, digest))
+    }
+
+    /// Whether the reference exists.
+    pub async fn has_manifest(&self, reference: &Reference) -> Result<bool, RegistryError> {
+        match self.send_manifest_head(reference).await?.0.status.as_u16() {
             200 => Ok(true),
             404 => Ok(false),
             // Only the response to a GET request contains the reason.

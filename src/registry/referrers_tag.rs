@@ -18,7 +18,7 @@ use super::referrers::parse_index_entries;
 use crate::http::retry::RetryPolicy;
 
 /// The referrers tag of a subject, `sha256-<hex>`.
-pub(super) fn referrers_tag_for(subject: Digest) -> Option<Tag> {
+pub(crate) fn referrers_tag_for(subject: Digest) -> Option<Tag> {
     format!("sha256-{}", subject.to_hex()).parse().ok()
 }
 

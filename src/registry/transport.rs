@@ -21,7 +21,8 @@ use super::host::{Access, RegistryHost};
 pub(super) use super::payload::RequestPayload;
 use crate::http::address::NetworkScope;
 use crate::http::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
-use crate::http::{ConnectionRoute, tls, traffic};
+use crate::http::{ConnectionRoute, tls};
+use crate::progress;
 
 /// The most redirects that are followed for one request.
 const MAX_REDIRECTS: usize = 3;
@@ -494,7 +495,7 @@ impl Registry {
         let mut length = 0;
         while let Some(chunk) = incoming.chunk().await.map_err(broken)? {
             length += chunk.len() as u64;
-            traffic::BYTES_RECEIVED.add(chunk.len());
+            progress::BYTES_RECEIVED.add(chunk.len());
             if length > limit {
                 if may_truncate {
                     break;

@@ -16,7 +16,7 @@ use super::json::{FileDigestJson, WithMediaType, json_types, to_json_document};
 use super::markdown;
 use super::render::{RenderReport, StepOutputs};
 use super::style::{ReportHeadline, ResultTone, TextStyle, format_count, push_wrapped_line, shorten_digests};
-use super::verdict::VerifiedImage;
+use super::verdict::{VerifiedImage, format_version_suffix};
 use super::verify::{VerifyResultJson, to_verify_result_json};
 #[doc(hidden)]
 pub use crate::compat::renamed::report::audit::*;
@@ -75,13 +75,13 @@ impl AuditedImage {
 }
 
 /// The answer as a symbol, a word and a colour.
-fn answer_symbol_word_color(answer: AdmissionDecision) -> (&'static str, &'static str, &'static str) {
+fn answer_symbol_word_color(answer: AdmissionDecision) -> (&'static str, &'static str, Option<ResultTone>) {
     match answer {
-        AdmissionDecision::Met(_) => ("✓", "approved", "32"),
-        AdmissionDecision::Exempt(_) => ("·", "exempt", ""),
-        AdmissionDecision::Undecided(_) => ("?", "undecided", "33"),
-        AdmissionDecision::Uncovered => ("✗", "no rule", "31"),
-        AdmissionDecision::Refused(_) => ("✗", "refused", "31"),
+        AdmissionDecision::Met(_) => ("✓", "approved", Some(ResultTone::Good)),
+        AdmissionDecision::Exempt(_) => ("·", "exempt", None),
+        AdmissionDecision::Undecided(_) => ("?", "undecided", Some(ResultTone::Pending)),
+        AdmissionDecision::Uncovered => ("✗", "no rule", Some(ResultTone::Bad)),
+        AdmissionDecision::Refused(_) => ("✗", "refused", Some(ResultTone::Bad)),
     }
 }
 
@@ -125,6 +125,16 @@ impl<'a> WorkloadGroup<'a> {
 }
 
 impl AuditResult {
+    /// The version after the name of an approved image. For other images, the reason has the version.
+    fn format_approved_version(&self, image: &AuditedImage) -> String {
+        match image.judged_name().and_then(|name| self.judged_by_name.get(&name)) {
+            Some(Ok(verified)) if verified.verdict.approval().is_some() => {
+                format_version_suffix(&verified.verdict)
+            }
+            _ => String::new(),
+        }
+    }
+
     /// The most severe answer, or `None` without any image.
     pub fn most_severe(&self) -> Option<&AuditedImage> {
         self.images.iter().rev().max_by_key(|image| image.answer.severity())
@@ -273,22 +283,19 @@ pub(crate) fn describe_blocked_images(audit: &AuditResult) -> Vec<String> {
 
 /// The result as text: the totals, the workloads by namespace, then the reason of each refusal.
 pub fn render_audit_text(audit: &AuditResult, style: TextStyle) -> String {
-    let headline = audit.headline();
-    let color = if headline.mark == ResultTone::Good { "1;32" } else { "1;31" };
-    let headline = style.paint(color, &format!("{} {}", headline.symbol(), headline.result));
-    let mut text = format!("{headline}\n");
+    let mut text = format!("{}\n", audit.headline().paint(style));
     let mut last_namespace = None;
     for group in audit.group_workloads() {
         if last_namespace != Some(group.namespace) {
-            let _ = writeln!(text, "\n{}", style.paint("1", &group.format_namespace()));
+            let _ = writeln!(text, "\n{}", style.bold(&group.format_namespace()));
             last_namespace = Some(group.namespace);
         }
         let _ = writeln!(text, "  {}", group.title());
         for (image, _) in group.images(audit) {
             let (symbol, word, color) = answer_symbol_word_color(image.answer);
-            let answer = format!("{symbol} {word:<9}");
-            let answer = if color.is_empty() { answer } else { style.paint(color, &answer) };
-            let _ = writeln!(text, "    {answer} {}", shorten_digests(&format_image_name(image)));
+            let answer = style.paint(color, &format!("{symbol} {word:<9}"));
+            let name = shorten_digests(&format_image_name(image));
+            let _ = writeln!(text, "    {answer} {name}{}", audit.format_approved_version(image));
         }
     }
     if audit.has_many_uncovered() {
@@ -464,9 +471,9 @@ pub fn render_audit_html(audit: &AuditResult) -> String {
                 page.add_markup(if image.answer.is_allowed() { "<li>" } else { "<li class=\"bad\">" });
                 let (symbol, word, _) = answer_symbol_word_color(image.answer);
                 page.add_text(&format!("{symbol} {word} "));
-                page.add_code(&format_image_name(image));
+                page.add_code(&format_image_name(image)).add_text(&audit.format_approved_version(image));
                 for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
-                    page.add_markup("<br>").add_text(line);
+                    page.add_markup("<br>").add_sentence(line);
                 }
                 page.add_markup("</li>\n");
             }

@@ -47,7 +47,13 @@ impl CausesText<'_> {
 
     fn add_values(&mut self, depth: usize, entry: &DifferingEntry) {
         for (side, value) in self.sides.into_iter().zip([&entry.ours, &entry.theirs]) {
-            self.add_line(depth, &format!("{side} {}", shorten_digests(value)));
+            let prefix = format!("{}{side} ", " ".repeat(self.indent + depth));
+            push_wrapped_line(
+                &mut self.text,
+                &prefix,
+                prefix.len(),
+                &to_printable_line(&shorten_digests(value)),
+            );
         }
     }
 

@@ -9,8 +9,10 @@ use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
 use super::anchor::describe_log_entry;
 use super::split::PlatformDifferences;
-use super::style::{ReportHeadline, ResultTone, TERMINAL_COLUMNS, format_commit};
-use super::verdict::{VerifiedImage, find_missing_votes, to_refusal_error, verdict_headline};
+use super::style::{ReportHeadline, ResultTone, format_commit, text_columns};
+use super::verdict::{
+    VerifiedImage, find_missing_votes, format_vote_count, to_refusal_error, verdict_headline,
+};
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
 pub(super) struct VerdictDocument<'a> {
@@ -189,10 +191,9 @@ fn build_vote_table(verdict: &Verdict) -> ReportTable {
         ..TableCell::plain(&cell.builder)
     };
     let header =
-        ["platform", "quorum"].map(TableCell::plain).into_iter().chain(first.cells.iter().map(builder));
+        ["platform", "votes"].map(TableCell::plain).into_iter().chain(first.cells.iter().map(builder));
     let rows = verdict.platforms.iter().map(|row| {
-        let start =
-            [TableCell::code(&row.platform), TableCell::plain(format!("{} of {}", row.have, row.need))];
+        let start = [TableCell::code(&row.platform), TableCell::plain(format_vote_count(row))];
         start.into_iter().chain(row.cells.iter().map(TableCell::from_vote)).collect()
     });
     ReportTable([header.collect()].into_iter().chain(rows).collect())
@@ -300,7 +301,7 @@ fn suggest_attest_commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> 
         let mut command = format!("quorate attest {}@\\\n{digest}", verdict.repository);
         let mut line = String::new();
         for option in options.into_iter().flatten() {
-            if line.is_empty() || line.len() + option.len() + 3 > TERMINAL_COLUMNS {
+            if line.is_empty() || line.len() + option.len() + 3 > text_columns() {
                 command.push_str(&line);
                 command.push_str(" \\\n");
                 " ".clone_into(&mut line);

@@ -94,7 +94,7 @@ pub(crate) fn all_topics() -> impl Iterator<Item = &'static CodeTopic> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::style::TERMINAL_COLUMNS;
+    use crate::report::style::DEFAULT_COLUMNS;
 
     #[test]
     fn codes_are_unique_in_their_topic() {
@@ -109,7 +109,7 @@ mod tests {
         for (_, one) in ExplainReport::list_all().codes {
             let text = ExplainReport::find(one.code).unwrap().describe_in_full();
             assert!(!text.contains("](") && !text.contains(".md"), "{text}");
-            assert!(text.lines().all(|line| line.chars().count() <= TERMINAL_COLUMNS), "{text}");
+            assert!(text.lines().all(|line| line.chars().count() <= DEFAULT_COLUMNS), "{text}");
         }
     }
 }

@@ -14,7 +14,7 @@ use super::causes::describe_causes;
 use super::document::{ReportTable, TableCell, VerdictDocument};
 use super::split::PlatformDifferences;
 use super::style::{ReportHeadline, ResultTone};
-use super::verdict::{self, ImageVerifyResult, VerifiedImage};
+use super::verdict::{self, ImageVerifyResult, VerifiedImage, format_version_suffix};
 #[doc(hidden)]
 pub use crate::compat::renamed::report::html::*;
 pub use crate::compat::report::html::*;
@@ -30,6 +30,17 @@ impl HtmlWriter {
     pub(super) fn add_markup(&mut self, markup: &'static str) -> &mut Self {
         self.0.push_str(markup);
         self
+    }
+
+    /// Adds text in which pairs of backticks mark code.
+    pub(super) fn add_sentence(&mut self, mut text: &str) -> &mut Self {
+        while let Some((before, rest)) = text.split_once('`')
+            && let Some((code, after)) = rest.split_once('`')
+        {
+            self.add_text(before).add_code(code);
+            text = after;
+        }
+        self.add_text(text)
     }
 
     /// Adds text, escaped for content and quoted attributes.
@@ -52,7 +63,7 @@ impl HtmlWriter {
     }
 
     pub(super) fn add_paragraph(&mut self, text: &str) -> &mut Self {
-        self.add_markup("<p>").add_text(text).add_markup("</p>\n")
+        self.add_markup("<p>").add_sentence(text).add_markup("</p>\n")
     }
 
     pub(super) fn add_preformatted(&mut self, text: &str) -> &mut Self {
@@ -62,7 +73,7 @@ impl HtmlWriter {
     pub(super) fn add_list(&mut self, items: impl IntoIterator<Item = impl AsRef<str>>) -> &mut Self {
         self.add_markup("<ul>");
         for item in items {
-            self.add_markup("<li>").add_text(item.as_ref()).add_markup("</li>\n");
+            self.add_markup("<li>").add_sentence(item.as_ref()).add_markup("</li>\n");
         }
         self.add_markup("</ul>\n")
     }
@@ -74,7 +85,7 @@ impl HtmlWriter {
         add_details: impl FnOnce(&mut Self),
     ) -> &mut Self {
         self.add_markup("<div class=\"result ").add_markup(css_class(headline.mark)).add_markup("\"><h1>");
-        self.add_text(headline.symbol()).add_text(" ").add_text(&headline.result).add_markup("</h1>\n");
+        self.add_text(headline.symbol()).add_text(" ").add_sentence(&headline.result).add_markup("</h1>\n");
         add_details(self);
         self.add_markup("</div>\n")
     }
@@ -112,7 +123,7 @@ impl HtmlWriter {
             self.add_markup(" <small>").add_code(reason).add_markup("</small>");
         }
         if let Some(detail) = &field.detail {
-            self.add_markup(" <small>").add_text(detail).add_markup("</small>");
+            self.add_markup(" <small>").add_sentence(detail).add_markup("</small>");
         }
         self
     }
@@ -145,7 +156,7 @@ impl HtmlWriter {
         self.add_paragraph(&error.to_string())
             .add_list(error.causes().iter().map(|cause| format!("caused by: {cause}")));
         if let Some(hint) = error.hint_text() {
-            self.add_markup("<p><strong>Next:</strong> ").add_text(hint).add_markup("</p>\n");
+            self.add_markup("<p><strong>Next:</strong> ").add_sentence(hint).add_markup("</p>\n");
         }
     }
 
@@ -224,7 +235,7 @@ impl HtmlWriter {
         self.add_markup("</h2>\n<p>")
             .add_code(split.most_severe_cause().code())
             .add_text(" ")
-            .add_text(split.most_severe_cause().text());
+            .add_sentence(split.most_severe_cause().text());
         self.add_markup("</p>\n").add_table(&ReportTable(rows));
         if !split.causes.is_empty() {
             self.add_preformatted(&describe_causes(&split.causes, 0, ["image ", "theirs"]));
@@ -292,7 +303,12 @@ pub fn render_undecided_html(error: &Error) -> String {
 }
 
 pub(super) fn format_page_title(headline: &ReportHeadline, verdict: &Verdict) -> String {
-    format!("quorate: {}, {}", headline.result, verdict.repository)
+    format!(
+        "quorate: {}, {}{}",
+        headline.result.replace('`', ""),
+        verdict.repository,
+        format_version_suffix(verdict)
+    )
 }
 
 fn css_class(mark: ResultTone) -> &'static str {

@@ -13,8 +13,8 @@ use serde_json::Value;
 use super::json::{DescriptorJson, ImageJson, json_types, to_json_document, to_optional_string};
 use super::render::RenderReport;
 use super::style::{
-    TERMINAL_COLUMNS, TextStyle, format_commit, format_count, format_short_digest, push_line_wrapped_at,
-    shorten_digests,
+    TextStyle, format_commit, format_count, format_short_digest, push_line_wrapped_at, shorten_digests,
+    text_columns,
 };
 #[doc(hidden)]
 pub use crate::compat::renamed::report::inspect::*;
@@ -140,7 +140,7 @@ fn render_tree_branches(text: &mut String, indent: &str, node: &ManifestNode) {
     for (position, (line, below)) in lines.iter().enumerate() {
         let (branch, trunk) = if position == last { ("└─ ", "   ") } else { ("├─ ", "│  ") };
         let mut wrapped = String::new();
-        let columns = TERMINAL_COLUMNS.saturating_sub(indent.chars().count() + branch.chars().count());
+        let columns = text_columns().saturating_sub(indent.chars().count() + branch.chars().count());
         push_line_wrapped_at(&mut wrapped, "", 2, &shorten_digests(&to_printable_line(line)), columns);
         for (number, part) in wrapped.lines().enumerate() {
             let _ = writeln!(text, "{indent}{}{}", if number == 0 { branch } else { trunk }, part.trim_end());
@@ -172,8 +172,11 @@ fn describe_bundle(bundle: &InspectedBundle) -> String {
         None => format!("provenance of {builder}, bundle {}", format_short_digest(bundle.bundle)),
         Some(statement) => {
             let kind = if statement.claim == StatementClaim::Build { "vote" } else { "dissent" };
+            let git_tag =
+                statement.build.git_ref.as_deref().and_then(|git_ref| git_ref.strip_prefix("refs/tags/"));
+            let git_tag = git_tag.map(|name| format!("{name}, ")).unwrap_or_default();
             format!(
-                "{kind} of {builder}, {}",
+                "{kind} of {builder}, {git_tag}{}",
                 format_commit(&statement.build.commit, statement.build.sequence)
             )
         }

@@ -34,6 +34,7 @@ pub(crate) mod rebuild_check;
 mod render;
 pub(crate) mod resolve;
 pub mod split;
+pub(crate) mod status;
 pub mod style;
 pub(crate) mod text;
 #[cfg_attr(not(feature = "anchor-evm"), allow(dead_code, reason = "the schema is generated in every build"))]

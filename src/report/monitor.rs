@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::json::{ErrorJson, FileDigestJson, json_types, to_json_document, to_optional_string};
 use super::markdown;
 use super::render::{RenderReport, StepOutputs};
-use super::style::{TextStyle, push_wrapped_line, shorten_digests};
+use super::style::{ResultTone, TextStyle, push_wrapped_line, shorten_digests};
 #[doc(hidden)]
 pub use crate::compat::renamed::report::monitor::*;
 
@@ -222,7 +222,7 @@ pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
             LogScanOutcome::Unread(error) => {
                 let why = [vec![error.to_string()], error.causes()].concat().join(": ");
                 style.paint(
-                    "33",
+                    ResultTone::Pending,
                     &format!("? {}  not read: {}", to_printable_line(&log.log), to_printable_line(&why)),
                 )
             }
@@ -231,8 +231,10 @@ pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
                     LogInconsistency::Shrunk => format!("had {} entries, now has {}", log.from, log.to),
                     LogInconsistency::Split => "has shown two histories".to_owned(),
                 };
-                style
-                    .paint("31", &format!("✗ {}  {}: {why}", to_printable_line(&log.log), log.outcome_code()))
+                style.paint(
+                    ResultTone::Bad,
+                    &format!("✗ {}  {}: {why}", to_printable_line(&log.log), log.outcome_code()),
+                )
             }
         };
         let _ = writeln!(text, "{line}");
@@ -244,7 +246,8 @@ pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
     }
     for error in &report.trouble {
         let why = [vec![error.to_string()], error.causes()].concat().join(": ");
-        let _ = writeln!(text, "{}", style.paint("33", &format!("? {}", to_printable_line(&why))));
+        let _ =
+            writeln!(text, "{}", style.paint(ResultTone::Pending, &format!("? {}", to_printable_line(&why))));
     }
     for log in report.inconsistent_logs() {
         if let LogScanOutcome::Broken(_, before) = &log.progress {
@@ -258,7 +261,7 @@ pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
         let _ = writeln!(
             text,
             "\n{}",
-            style.paint("31", &format!("✗ {}: {}", standing.as_str(), report.format_signer(open)))
+            style.paint(ResultTone::Bad, &format!("✗ {}: {}", standing.as_str(), report.format_signer(open)))
         );
         push_wrapped_line(
             &mut text,

@@ -19,7 +19,7 @@ use super::causes::{CauseJson, describe_causes, list_causes};
 use super::json::{json_types, to_json_value};
 use super::markdown::escape_markdown;
 use super::render::{RenderReport, StepOutputs};
-use super::style::{TextStyle, format_count, push_wrapped_line, shorten_digests};
+use super::style::{ResultTone, TextStyle, format_count, push_wrapped_line, shorten_digests};
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
 
@@ -71,12 +71,14 @@ impl RebuildStatus {
     }
 
     /// The sign in a terminal, and its ANSI colour.
-    fn symbol_and_color(self) -> (&'static str, &'static str) {
+    fn symbol_and_color(self) -> (&'static str, Option<ResultTone>) {
         match self {
-            Self::Already | Self::Voted | Self::Built => ("✓", "32"),
-            Self::Waiting | Self::Unbuilt => ("·", "2"),
-            Self::Dissented | Self::Unstable | Self::Differs => ("≠", "31"),
-            Self::Rejected | Self::Failed | Self::Invalid | Self::Contradiction => ("✗", "31"),
+            Self::Already | Self::Voted | Self::Built => ("✓", Some(ResultTone::Good)),
+            Self::Waiting | Self::Unbuilt => ("·", None),
+            Self::Dissented | Self::Unstable | Self::Differs => ("≠", Some(ResultTone::Bad)),
+            Self::Rejected | Self::Failed | Self::Invalid | Self::Contradiction => {
+                ("✗", Some(ResultTone::Bad))
+            }
         }
     }
 }

@@ -1,17 +1,27 @@
 //! How text looks in a terminal: colours, width, and short forms of digests and commits.
 
 use std::fmt::Display;
+use std::sync::OnceLock;
 
+use anstyle::AnsiColor;
 use jiff::Timestamp;
 use quorate_verify::attestation::CommitHash;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::report::style::*;
 
-/// The columns of a terminal that a line must fit.
-pub(super) const TERMINAL_COLUMNS: usize = 80;
+/// The columns that a line must fit, if stdout is no terminal.
+pub(super) const DEFAULT_COLUMNS: usize = 80;
 /// Hex digits of a digest or a commit inside a sentence.
 const SHORT_HASH_DIGITS: usize = 12;
+
+/// The columns of stdout, if it is a terminal. `TextStyle` cannot have them: callers of the library fill in its fields.
+pub(crate) static STDOUT_COLUMNS: OnceLock<usize> = OnceLock::new();
+
+/// The columns that a line must fit.
+pub(super) fn text_columns() -> usize {
+    STDOUT_COLUMNS.get().copied().unwrap_or(DEFAULT_COLUMNS)
+}
 
 /// Whether text may be coloured.
 #[derive(Debug, Clone, Copy)]
@@ -21,9 +31,17 @@ pub struct TextStyle {
 }
 
 impl TextStyle {
-    /// `text` in the colour of the ANSI code, if there are colours.
-    pub(super) fn paint(self, ansi_code: &str, text: &str) -> String {
-        if self.color { format!("\x1b[{ansi_code}m{text}\x1b[0m") } else { text.to_owned() }
+    /// `text` in the colour of a result, if there are colours.
+    pub(super) fn paint(self, tone: impl Into<Option<ResultTone>>, text: &str) -> String {
+        self.apply(tone.into().map(ResultTone::style).unwrap_or_default(), text)
+    }
+
+    pub(super) fn bold(self, text: &str) -> String {
+        self.apply(anstyle::Style::new().bold(), text)
+    }
+
+    pub(crate) fn apply(self, style: anstyle::Style, text: &str) -> String {
+        if self.color { format!("{style}{text}{style:#}") } else { text.to_owned() }
     }
 }
 
@@ -34,6 +52,16 @@ pub(super) enum ResultTone {
     /// More votes or another attempt may help.
     Pending,
     Bad,
+}
+
+impl ResultTone {
+    fn style(self) -> anstyle::Style {
+        match self {
+            Self::Good => AnsiColor::Green.on_default(),
+            Self::Pending => AnsiColor::Yellow.on_default(),
+            Self::Bad => AnsiColor::Red.on_default(),
+        }
+    }
 }
 
 /// The first line of a report: the result in words.
@@ -54,12 +82,11 @@ impl ReportHeadline {
 
     /// The line in a terminal, with the image that the result is about.
     pub(super) fn to_terminal_line(&self, image: impl Display, style: TextStyle) -> String {
-        let color = match self.mark {
-            ResultTone::Good => "1;32",
-            ResultTone::Pending => "1;33",
-            ResultTone::Bad => "1;31",
-        };
-        format!("{}  {image}\n", style.paint(color, &format!("{} {}", self.symbol(), self.result)))
+        format!("{}  {image}\n", self.paint(style))
+    }
+
+    pub(super) fn paint(&self, style: TextStyle) -> String {
+        style.apply(self.mark.style().bold(), &format!("{} {}", self.symbol(), self.result))
     }
 }
 
@@ -91,12 +118,45 @@ pub(crate) fn shorten_digests(text: &str) -> String {
 /// A commit and its time: the sequence is the committer time in seconds, unless a builder set it otherwise.
 pub(super) fn format_commit(commit: &CommitHash, sequence: u64) -> String {
     let digits: String = commit.as_str().chars().take(SHORT_HASH_DIGITS).collect();
-    let is_time = (1_000_000_000..10_000_000_000).contains(&sequence);
-    let time = i64::try_from(sequence).ok().filter(|_| is_time);
-    match time.and_then(|time| Timestamp::from_second(time).ok()) {
+    match sequence_as_time(sequence) {
         Some(time) => format!("commit {digits} of {}", time.strftime("%Y-%m-%d %H:%M UTC")),
         None => format!("commit {digits}, sequence {sequence}"),
     }
+}
+
+/// The time of a commit, if its sequence is in the range of such times.
+pub(super) fn sequence_as_time(sequence: u64) -> Option<Timestamp> {
+    if !(1_000_000_000..10_000_000_000).contains(&sequence) {
+        return None;
+    }
+    Timestamp::from_second(sequence.try_into().ok()?).ok()
+}
+
+/// Text as one word of a shell command.
+pub(crate) fn quote_for_shell(text: &str) -> String {
+    if !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:@,".contains(c)) {
+        return text.to_owned();
+    }
+
+    format!("'{}'", text.replace('\'', "'\\''"))
+}
+
+/// A shell command that continues in the next line before an option that does not fit.
+pub(super) fn wrap_command(command: &str) -> String {
+    // A line end would change a quoted value.
+    if command.contains('\'') {
+        return command.to_owned();
+    }
+
+    let mut parts = command.split(" --");
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for option in parts {
+        let used_columns = text.lines().last().map_or(0, str::len);
+        let fits = used_columns + " -- \\".len() + option.len() <= text_columns();
+        text.push_str(if fits { " --" } else { " \\\n  --" });
+        text.push_str(option);
+    }
+    text
 }
 
 /// Names in a sentence: `a, b or c`.
@@ -116,7 +176,7 @@ pub(crate) fn format_count(number: usize, noun: &str) -> String {
 /// Adds a line, broken between words where it does not fit the terminal. Its first line begins with `prefix`, the others
 /// are indented by `indent` spaces.
 pub(super) fn push_wrapped_line(text: &mut String, prefix: &str, indent: usize, line: &str) {
-    push_line_wrapped_at(text, prefix, indent, line, TERMINAL_COLUMNS);
+    push_line_wrapped_at(text, prefix, indent, line, text_columns());
 }
 
 /// Like [`push_wrapped_line`], for a terminal with this number of columns.
@@ -172,7 +232,7 @@ mod tests {
         let mut text = String::new();
         push_wrapped_line(&mut text, "- ", 2, &"word ".repeat(20));
         assert!(
-            text.lines().count() == 2 && text.lines().all(|line| line.chars().count() <= TERMINAL_COLUMNS)
+            text.lines().count() == 2 && text.lines().all(|line| line.chars().count() <= DEFAULT_COLUMNS)
         );
         assert!(text.lines().nth(1).unwrap().starts_with("  word"), "{text}");
     }

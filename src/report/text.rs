@@ -8,20 +8,28 @@ use quorate_verify::policy::{Verdict, VerdictOutcome};
 use super::document::{BuildDisagreement, ReportTable, TableCell, VerdictDocument};
 use super::split;
 use super::style::{
-    ReportHeadline, ResultTone, TERMINAL_COLUMNS, TextStyle, push_wrapped_line, shorten_digests,
+    ReportHeadline, ResultTone, STDOUT_COLUMNS, TextStyle, format_count, push_wrapped_line, shorten_digests,
+    text_columns,
 };
-use super::verdict::{ImageVerifyResult, VerifiedImage, describe_missing_votes};
+use super::verdict::{ImageVerifyResult, VerifiedImage, describe_missing_votes, format_version_suffix};
 
 /// The result for one image as text.
 pub fn render_verified_text(verified: &VerifiedImage, style: TextStyle) -> String {
     let VerifiedImage { verdict, tag, .. } = verified;
+    let document = VerdictDocument::from_verified(verified);
+    if verdict.approval().is_none() {
+        return match tag {
+            Some(tag) => render_document_text(&document, format!("{}:{tag}", verdict.repository), style),
+            None => render_document_text(&document, &verdict.repository, style),
+        };
+    }
+
     // Scripts deploy the third word of this line, so an approved image is named by digest, never by a tag.
-    let image = match tag {
-        _ if verdict.approval().is_some() => verdict.repository.at_digest(verdict.digest).to_string(),
-        Some(tag) => format!("{}:{tag}", verdict.repository),
-        None => verdict.repository.to_string(),
-    };
-    render_document_text(&VerdictDocument::from_verified(verified), image, style)
+    let headline = document.headline.to_terminal_line(&document.image, TextStyle { color: false });
+    if STDOUT_COLUMNS.get().is_some_and(|columns| headline.trim_end().chars().count() > *columns) {
+        return render_document_text(&document, &verdict.repository, style);
+    }
+    render_heading(&document, &document.image, style) + &render_details(&document, style)
 }
 
 /// The results for several images as text.
@@ -52,7 +60,31 @@ pub fn render_verify_list_text(results: &[ImageVerifyResult], style: TextStyle) 
             text
         }
     };
-    results.iter().map(render_result).collect::<Vec<_>>().join("\n")
+    let mut sections: Vec<String> = results.iter().map(render_result).collect();
+    sections.push(render_summary(results, style));
+    sections.join("\n")
+}
+
+/// The number of approved images, and one line for each image.
+fn render_summary(results: &[ImageVerifyResult], style: TextStyle) -> String {
+    let mut lines = String::new();
+    let mut approved = 0;
+    for (reference, result) in results {
+        let (tone, label) = match result {
+            Ok(verified) if verified.verdict.approval().is_some() => (ResultTone::Good, "approved "),
+            Ok(_) => (ResultTone::Bad, "refused  "),
+            Err(_) => (ResultTone::Pending, "undecided"),
+        };
+        approved += usize::from(tone == ResultTone::Good);
+
+        let image = shorten_digests(&reference.to_string());
+        let version =
+            result.as_ref().map(|verified| format_version_suffix(&verified.verdict)).unwrap_or_default();
+        let _ = writeln!(lines, "  {} {image}{version}", style.paint(tone, label));
+    }
+
+    let total = format!("{approved} of {} approved", format_count(results.len(), "image"));
+    format!("{}\n{lines}", style.bold(&total))
 }
 
 /// The verdict as text: a headline, the table of platforms and builders, and the reason of each rejected vote.
@@ -66,11 +98,24 @@ pub(super) fn render_document_text(
     image: impl Display,
     style: TextStyle,
 ) -> String {
+    format!(
+        "{}  {}\n{}",
+        render_heading(document, image, style),
+        document.digest,
+        render_details(document, style)
+    )
+}
+
+fn render_heading(document: &VerdictDocument, image: impl Display, style: TextStyle) -> String {
     let mut text = document.headline.to_terminal_line(image, style);
     for line in &document.build_lines {
         let _ = writeln!(text, "  {}", to_printable_line(line));
     }
-    let _ = writeln!(text, "  {}", document.digest);
+    text
+}
+
+fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
+    let mut text = String::new();
     for refusal in &document.refusals {
         push_wrapped_line(&mut text, "✗ ", 2, &shorten_digests(&to_printable_line(refusal)));
     }
@@ -119,13 +164,13 @@ fn render_disagreement(text: &mut String, disagreement: &BuildDisagreement) {
 /// A table that is too wide is transposed, and split into several tables if necessary.
 fn render_text_table(text: &mut String, table: &ReportTable, style: TextStyle) {
     let ReportTable(all) = table.transposed();
-    if table_width(&all) <= TERMINAL_COLUMNS {
+    if table_width(&all) <= text_columns() {
         return render_columns(text, &all, style);
     }
     let mut shown = Vec::new();
     for row in &table.0 {
         shown.push(row.clone());
-        if table_width(&shown) > TERMINAL_COLUMNS && shown.len() > 2 {
+        if table_width(&shown) > text_columns() && shown.len() > 2 {
             shown.pop();
             render_columns(text, &shown, style);
             text.push('\n');
@@ -152,12 +197,7 @@ fn render_columns(text: &mut String, columns: &[Vec<TableCell>], style: TextStyl
             let Some(field) = column.get(number) else { continue };
             let word = to_printable_line(&field.text);
             let padding = " ".repeat(column_width(column).saturating_sub(word.chars().count()));
-            line.push_str(&match field.mark {
-                _ if number == 0 => style.paint("1", &word),
-                Some(ResultTone::Good) => style.paint("32", &word),
-                Some(_) => style.paint("31", &word),
-                None => word,
-            });
+            line.push_str(&if number == 0 { style.bold(&word) } else { style.paint(field.mark, &word) });
             line.push_str(&padding);
         }
         let _ = writeln!(text, "{}", line.trim_end());

@@ -68,6 +68,15 @@ pub fn find_most_severe_result(results: &[ImageVerifyResult]) -> Option<&ImageVe
     results.iter().rev().max_by_key(|(_, result)| result_severity(result))
 }
 
+/// The version of the release, for the end of a line. Empty if the votes state none.
+pub(crate) fn format_version_suffix(verdict: &Verdict) -> String {
+    verdict.version.as_ref().map(|version| format!(" (version {version})")).unwrap_or_default()
+}
+
+pub(super) fn format_vote_count(row: &PlatformRow) -> String {
+    format!("{} ({} needed)", row.have, row.need)
+}
+
 /// The result of the verdict in words.
 pub(super) fn verdict_headline(verdict: &Verdict) -> ReportHeadline {
     match (&verdict.outcome, refusal_reason_and_hint(verdict)) {

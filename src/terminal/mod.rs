@@ -7,6 +7,7 @@ mod width;
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 
+use anstyle::AnsiColor;
 use quorate_types::error::Error;
 use quorate_types::text::strip_hidden_chars;
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -14,6 +15,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::ci;
+use crate::report::style::{STDOUT_COLUMNS, TextStyle};
 
 /// When to colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -57,7 +59,7 @@ impl Printer {
         }
     }
 
-    /// From now on, prints one line to stderr for each request to a registry, and for each retry.
+    /// From now on, prints one line to stderr for each request to a registry, each retry, and each started program.
     pub fn enable_tracing(&self) {
         let lines = tracing_subscriber::fmt::layer()
             .with_writer(std::io::stderr)
@@ -142,14 +144,14 @@ impl Printer {
 
     /// Prints an error, its causes and the hint.
     pub fn print_error(&self, error: &Error) {
-        let bold =
-            |word: &str| if self.color_stderr { format!("\x1b[1;31m{word}\x1b[0m") } else { word.to_owned() };
+        let label =
+            TextStyle { color: self.color_stderr }.apply(AnsiColor::Red.on_default().bold(), "error:");
         let columns = self.message_columns();
         let wrap_after = |label: &str, message: &str| {
             let message = strip_hidden_chars(message);
             columns.map(|columns| width::wrap_first_line(&message, label.len(), columns)).unwrap_or(message)
         };
-        let mut text = format!("{} {}", bold("error:"), wrap_after("error: ", &error.to_string()));
+        let mut text = format!("{label} {}", wrap_after("error: ", &error.to_string()));
         for cause in error.causes() {
             let _ = write!(text, "\n  caused by: {}", wrap_after("  caused by: ", &cause));
         }
@@ -160,6 +162,13 @@ impl Printer {
         if self.ci {
             write_stderr(&ci::format_error_annotation(error));
         }
+    }
+}
+
+/// Lets reports use the width of stdout, if it is a terminal.
+pub(crate) fn fit_reports_to_stdout() {
+    if let Some(columns) = width::terminal_columns(std::io::stdout()) {
+        let _ = STDOUT_COLUMNS.set(columns);
     }
 }
 

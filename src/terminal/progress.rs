@@ -1,47 +1,65 @@
-//! The progress line on a terminal: the elapsed time, and the amount of data sent, received and compared.
+//! The progress bar on a terminal. Between steps, it shows the elapsed time and the amount of data.
 
 use std::fmt::Write as _;
-use std::io::Write as _;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use crate::http::traffic::{BYTES_RECEIVED, BYTES_SENT};
-use crate::image::contents::COMPARED;
+use indicatif::{ProgressBar, ProgressStyle};
+
+use crate::progress::{BYTES_COMPARED, BYTES_RECEIVED, BYTES_SENT, find_current_step};
+use crate::sync::lock;
 
 /// Shorter runs show no progress.
-const SHOW_AFTER: Duration = Duration::from_secs(2);
-const UPDATE_INTERVAL: Duration = Duration::from_millis(500);
+const SHOW_AFTER: Duration = Duration::from_secs(1);
+const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Whether the last line on the terminal is the progress line.
-static IS_PROGRESS_SHOWN: AtomicBool = AtomicBool::new(false);
+/// The bar, while it is the last line on the terminal.
+static SHOWN_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
 /// Shows progress until this future is dropped.
 pub(crate) async fn show_progress() {
     let begin = Instant::now();
     tokio::time::sleep(SHOW_AFTER).await;
     loop {
-        print_progress_line(&format_progress_line(
-            begin.elapsed(),
-            BYTES_SENT.total(),
-            BYTES_RECEIVED.total(),
-            COMPARED.total(),
-        ));
+        draw_progress(begin.elapsed());
         tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }
 
-fn print_progress_line(line: &str) {
-    let mut terminal = std::io::stderr().lock();
-    IS_PROGRESS_SHOWN.store(true, Relaxed);
-    let _ = write!(terminal, "\r{line}\x1b[K").and_then(|()| terminal.flush());
+fn draw_progress(elapsed: Duration) {
+    let step = find_current_step();
+    let template = match &step {
+        Some(step) if step.is_in_bytes => {
+            "{msg} [{wide_bar}] {decimal_bytes}/{decimal_total_bytes}, {elapsed}"
+        }
+        Some(_) => "{msg} [{wide_bar}] {pos}/{len}, {elapsed}",
+        None => "{msg}",
+    };
+    let Ok(style) = ProgressStyle::with_template(template) else { return };
+
+    let mut shown = lock(&SHOWN_BAR);
+    let bar = shown.get_or_insert_with(|| ProgressBar::new(0).with_elapsed(elapsed));
+    bar.set_style(style.progress_chars("=> "));
+    if let Some(step) = step {
+        bar.update(|state| {
+            state.set_len(step.total);
+            state.set_pos(step.position);
+        });
+        bar.set_message(step.label);
+    } else {
+        bar.set_message(format_progress_line(
+            elapsed,
+            BYTES_SENT.total(),
+            BYTES_RECEIVED.total(),
+            BYTES_COMPARED.total(),
+        ));
+    }
 }
 
-/// Removes the progress line, before other output.
+/// Removes the bar, before other output.
 pub(crate) fn clear_progress() {
-    let mut terminal = std::io::stderr().lock();
-    if IS_PROGRESS_SHOWN.swap(false, Relaxed) {
-        let _ = write!(terminal, "\r\x1b[K").and_then(|()| terminal.flush());
+    if let Some(bar) = lock(&SHOWN_BAR).take() {
+        bar.finish_and_clear();
     }
 }
 

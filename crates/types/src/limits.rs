@@ -33,7 +33,10 @@ limits! {
     /// The most bytes of manifests, lists and blobs that one run may hold, however many there are.
     MAX_BYTES_IN_MEMORY: u64 = 16 << 20, "manifests and votes in one run";
     /// The most tags in a repository that are listed. `quorate` itself adds some for each release.
-    MAX_LISTED_TAGS: usize = 100_000, "tags that `promote` searches for a newer release";
+    MAX_LISTED_TAGS: usize = 100_000, "tags of a repository, for `promote` and `status`";
+    MAX_STATUS_RELEASES: usize = 20, "released images that `status` reads without `--all`";
+    MAX_STATUS_CANDIDATES: usize = 50, "candidates that `status` reads without `--all`";
+    MAX_STATUS_TAGS: usize = 5_000, "tags that `status` resolves without `--all`";
     /// The highest number of repositories in `--evidence-from`.
     MAX_EVIDENCE_REPOSITORIES: usize = 8, "repositories for `--evidence-from`";
     /// The most votes that a run reads from files.

@@ -11,6 +11,7 @@
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `tag_write` | the state of one tag, from its planned step to its report |
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
+//! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
 //! | `untag`, `wait` | the options of these names |
 
 mod copy;
@@ -21,6 +22,7 @@ mod request;
 mod steps;
 mod tag_write;
 mod tag_writes;
+mod unmoved_tags;
 mod untag;
 mod version_tags;
 mod wait;
@@ -106,6 +108,9 @@ pub(crate) async fn promote_release(
     let image = promotion.wait_for_image(&mut wait).await?;
     let mut journal = promotion.open_journal(&image)?;
     let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
+    if report.verdict.approval().is_none() {
+        report.unmoved_tags = Box::pin(promotion.read_unmoved_tags()).await;
+    }
     if let Err(error) = journal.append_step("end", json!({ "outcome": report.outcome().as_str() })) {
         report.unfinished.get_or_insert(error);
     }

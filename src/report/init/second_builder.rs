@@ -8,6 +8,7 @@ use quorate_init::{
 use quorate_types::oci::NixSystem;
 
 use super::advice::{AdviceParagraph, InitAdvice};
+use crate::report::style::quote_for_shell;
 
 /// The placeholder for a repository that belongs to the second builder.
 const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
@@ -114,8 +115,4 @@ impl InitAdvice<'_> {
 /// Whether a build command needs a Docker daemon, which the sandbox of `rebuild` does not have.
 fn needs_docker(build: &str) -> bool {
     build.split_whitespace().any(|word| word == "docker")
-}
-
-fn quote_for_shell(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "'\\''"))
 }

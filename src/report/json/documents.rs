@@ -8,8 +8,8 @@ use super::{
 };
 use crate::report::{
     anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key,
-    man, monitor, nar_hash, node, pack, policy, promote, push, rebuild, rebuild_check, resolve, transaction,
-    verify, webhook,
+    man, monitor, nar_hash, node, pack, policy, promote, push, rebuild, rebuild_check, resolve, status,
+    transaction, verify, webhook,
 };
 
 /// Generates the schema of one Rust type.
@@ -214,6 +214,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         title: "quorate resolve",
         description: "The digest that a reference names.",
         variants: &[schema_with_media_type::<resolve::ResolveJson>],
+    },
+    DocumentSchema {
+        name: "status",
+        title: "quorate status",
+        description: "The releases and candidates of repositories.",
+        variants: &[schema_with_media_type::<status::json::StatusJson>, ERROR_SCHEMA],
     },
     DocumentSchema {
         name: "transaction",

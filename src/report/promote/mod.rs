@@ -62,6 +62,8 @@ pub struct PromoteReport {
     pub(crate) tags_on_withdrawn_release: Vec<Tag>,
     /// Notes of the steps, such as a limit of the verdict.
     pub(crate) remarks: Vec<String>,
+    /// If the release is not approved: tags such as `latest`, with the verdicts on the images that they still name.
+    pub(crate) unmoved_tags: Vec<(Tag, Verdict)>,
 }
 
 /// The result for one tag.
@@ -265,6 +267,7 @@ impl PromoteReport {
             page_url: None,
             tags_on_withdrawn_release: Vec::new(),
             remarks: Vec::new(),
+            unmoved_tags: Vec::new(),
         }
     }
 

@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
+use quorate_verify::policy::Verdict;
 
 use super::{
     CopySummary, PromoteReport, PromotionOutcome, PromotionRecordOutcome, TagAction, TagRemoval, TagReport,
@@ -32,17 +33,13 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
     attachments::render_attachments_text(&mut text, 0, &report.attachments);
     let width = report.tags.iter().map(|tag| tag.tag.as_str().len()).max().unwrap_or(0);
     for tag in &report.tags {
-        let (symbol, line) = report.describe_tag_result(tag);
+        let (mark, line) = report.describe_tag_result(tag);
         let allowed = match tag.allowed {
             Some("rollback") => " (`--allow-rollback`)",
             Some(_) => " (`--adopt`)",
             None => "",
         };
-        let painted = match symbol {
-            "✓" => style.paint("32", symbol),
-            "✗" => style.paint("31", symbol),
-            _ => symbol.to_owned(),
-        };
+        let (symbol, tone) = mark.symbol_and_tone();
         let mut lines = String::new();
         push_wrapped_line(
             &mut lines,
@@ -50,7 +47,7 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
             4,
             &format!("{line}{allowed}"),
         );
-        text.push_str(&lines.replacen(symbol, &painted, 1));
+        text.push_str(&lines.replacen(symbol, &style.paint(tone, symbol), 1));
     }
     for UntagReport { tag, removal } in &report.untagged {
         let line = match removal {
@@ -133,7 +130,7 @@ impl PromoteReport {
     }
 
     /// The symbol of a tag and its result in words.
-    fn describe_tag_result(&self, tag: &TagReport) -> (&'static str, String) {
+    fn describe_tag_result(&self, tag: &TagReport) -> (TagMark, String) {
         let before = tag
             .before_version
             .as_ref()
@@ -150,26 +147,33 @@ impl PromoteReport {
             {
                 let refused =
                     self.find_refused_tag().map(|refused| refused.tag.to_string()).unwrap_or_default();
-                ("·", format!("not written, because `{refused}` cannot move"))
+                (TagMark::Unwritten, format!("{stays}, because `{refused}` cannot move"))
             }
-            (TagAction::Created, _) => ("✓", "new".to_owned()),
-            (TagAction::Moved, _) => {
-                ("✓", format!("{} → {}", before.unwrap_or_default(), self.format_release_for_tag(tag)))
+            (TagAction::Created, _) => (TagMark::Written, "new".to_owned()),
+            (TagAction::Moved, _) => (
+                TagMark::Written,
+                format!("{} → {}", before.unwrap_or_default(), self.format_release_for_tag(tag)),
+            ),
+            (TagAction::Unchanged, _) => (TagMark::Kept, "already names this release".to_owned()),
+            (TagAction::Restored, _) => {
+                (TagMark::Failed, format!("moved back to {}", before.unwrap_or_default()))
             }
-            (TagAction::Unchanged, _) => ("=", "already names this release".to_owned()),
-            (TagAction::Restored, _) => ("✗", format!("moved back to {}", before.unwrap_or_default())),
             // The tag moved to a newer release.
-            (TagAction::Skipped, Some((_, detail))) if tag.after != tag.before => ("✓", detail),
+            (TagAction::Skipped, Some((_, detail))) if tag.after != tag.before => (TagMark::Written, detail),
             (TagAction::Skipped, Some((Reason::TagNotNewest, _))) if self.is_older_than(tag) => {
-                ("=", format!("{stays}, which is newer"))
+                (TagMark::Kept, format!("{stays}, which is newer"))
             }
-            (TagAction::Skipped, Some((reason, detail))) => ("=", format!("{stays}: {detail} ({reason})")),
-            (TagAction::Skipped, None) => ("·", "not written".to_owned()),
-            (TagAction::Unknown, _) => ("✗", "unknown: the registry did not return the tag".to_owned()),
+            (TagAction::Skipped, Some((reason, detail))) => {
+                (TagMark::Kept, format!("{stays}: {detail} ({reason})"))
+            }
+            (TagAction::Skipped, None) => (TagMark::Unwritten, "not written".to_owned()),
+            (TagAction::Unknown, _) => {
+                (TagMark::Failed, "unknown: the registry did not return the tag".to_owned())
+            }
             (TagAction::Elsewhere | TagAction::Refused, Some((reason, detail))) => {
-                ("✗", format!("cannot move: {detail} ({reason})"))
+                (TagMark::Failed, format!("cannot move: {detail} ({reason})"))
             }
-            (TagAction::Elsewhere | TagAction::Refused, None) => ("✗", "cannot move".to_owned()),
+            (TagAction::Elsewhere | TagAction::Refused, None) => (TagMark::Failed, "cannot move".to_owned()),
         }
     }
 
@@ -224,6 +228,7 @@ impl PromoteReport {
         copied
             .chain(self.record.iter().map(PromotionRecordOutcome::format_line))
             .chain(self.anchored.iter().map(LoggedReleaseReport::format_line))
+            .chain(self.unmoved_tags.iter().map(describe_unmoved_tag))
     }
 }
 
@@ -251,4 +256,34 @@ impl CopySummary {
         let attestations = format_count(self.attestations, "attestation");
         format!("copied {} and {attestations} from {}", format_count(self.images, "image"), self.from)
     }
+}
+
+/// The result for a tag, at the start of its line.
+#[derive(Clone, Copy)]
+enum TagMark {
+    Written,
+    Kept,
+    Unwritten,
+    Failed,
+}
+
+impl TagMark {
+    fn symbol_and_tone(self) -> (&'static str, Option<ResultTone>) {
+        match self {
+            Self::Written => ("✓", Some(ResultTone::Good)),
+            Self::Kept => ("=", None),
+            Self::Unwritten => ("·", None),
+            Self::Failed => ("✗", Some(ResultTone::Bad)),
+        }
+    }
+}
+
+fn describe_unmoved_tag((tag, verdict): &(Tag, Verdict)) -> String {
+    let release = match (&verdict.version, &verdict.group) {
+        (Some(version), _) => version.to_string(),
+        (None, Some(group)) => format!("commit {:.12}", group.commit.as_str()),
+        (None, None) => format_short_digest(verdict.digest),
+    };
+    let warning = if verdict.approval().is_some() { "" } else { ", which is not approved" };
+    format!("`{tag}` stays on {release}{warning}")
 }

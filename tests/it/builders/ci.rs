@@ -89,7 +89,10 @@ fn each_command_writes_outputs_and_a_summary() {
         (told["outcome"].as_str(), told["verdict"].as_str(), &told["digest"]),
         ("moved", "met", &digest)
     );
-    assert!(summary.contains("| `linux/amd64` | 2 of 2 | ✓ counted | ✓ counted | · missing |"), "{summary}");
+    assert!(
+        summary.contains("| `linux/amd64` | 2 \\(2 needed\\) | ✓ counted | ✓ counted | · missing |"),
+        "{summary}"
+    );
     assert!(summary.contains(&format!("| `latest` | created | `{digest}` |")), "{summary}");
     let (run, told, _) = run_as_step(&env, &["verify", &target]);
     run.exits(0);

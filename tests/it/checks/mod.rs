@@ -8,5 +8,6 @@ pub(crate) mod packs;
 pub(crate) mod page;
 pub(crate) mod policy_rules;
 pub(crate) mod signed_vectors;
+mod status;
 pub(crate) mod unread_votes;
 pub(crate) mod verify;

@@ -273,11 +273,13 @@ fn a_table_of_ten_builders_fits_a_terminal() {
     };
     let shown = table(&policy);
     assert!(
-        shown.starts_with("platform      linux/amd64  linux/arm64\nquorum        1 of 2       1 of 2\n"),
+        shown.starts_with(
+            "platform      linux/amd64   linux/arm64\nvotes         1 (2 needed)  1 (2 needed)\n"
+        ),
         "{shown}"
     );
-    assert!(shown.contains("\ngithub        ✓ counted    ✓ counted\n"), "{shown}");
-    assert!(shown.contains("\nrebuilder-10  · missing    · missing\n"), "{shown}");
+    assert!(shown.contains("\ngithub        ✓ counted     ✓ counted\n"), "{shown}");
+    assert!(shown.contains("\nrebuilder-10  · missing     · missing\n"), "{shown}");
 
     // Platforms that do not fit get a second table. Each platform appears once.
     let more = ["386", "arm/v7", "ppc64le", "riscv64", "s390x"].map(|name| format!("linux/{name}"));

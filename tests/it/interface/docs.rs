@@ -45,6 +45,7 @@ const PAGES: &[&str] = &[
     "docs/images.md",
     "docs/attest.md",
     RELEASE,
+    "docs/status.md",
     "docs/verify.md",
     "docs/release-page.md",
     KUBERNETES,
@@ -68,6 +69,7 @@ const BENCHMARKS: &str = "benches/README.md";
 
 /// Pages outside of the manual, to which it links.
 const OTHER_PAGES: &[&str] = &[
+    "ARCHITECTURE.md",
     "CHANGELOG.md",
     "CONTRIBUTING.md",
     "SECURITY.md",

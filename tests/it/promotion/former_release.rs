@@ -4,7 +4,7 @@ use quorate_support::TestEnv;
 
 use super::latest_tag::{move_tag_by_hand, promote, start_env, tag_result, vote, voted_build};
 
-fn edit_policy(env: &TestEnv, from: &str, to: &str) {
+pub(crate) fn edit_policy(env: &TestEnv, from: &str, to: &str) {
     let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
     assert!(policy.contains(from), "{policy}");
     env.write("quorate.toml", policy.replacen(from, to, 1));

@@ -217,7 +217,7 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
     let planted = checkout.path("planted").display().to_string();
     let pipeline = gitlab.create_pipeline(checkout);
     let strict = inputs_with(&json!({ "policy-ref": "strict" }));
-    pipeline.include(&strict).run(&[]).assert_job_failed(PROMOTE, 1, "1 of 2");
+    pipeline.include(&strict).run(&[]).assert_job_failed(PROMOTE, 1, "1 (2 needed)");
     for (job, input, value, message) in [
         (PROMOTE, "policy-digest", format!("sha256:{}", "0".repeat(64)), "not the pinned"),
         (PROMOTE, "policy-digest", String::new(), "--policy-digest"),

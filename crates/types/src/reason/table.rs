@@ -822,7 +822,7 @@ codes! {
             about: "`compare`, and `verify --explain-split`, name the most severe difference."
         {
             Unknown = "split-unknown",
-                meaning: "Something that must be compared could not be read.",
+                meaning: "The images differ, but a part of one image could not be read.",
                 cause: "the other builder did not push its image",
                 fix: "push it, and compare again";
             Files = "split-files",

@@ -280,7 +280,7 @@ impl RegistryTool {
     }
 
     /// The program, and what comes before its verbs where they are about these repositories.
-    fn command(&self, references: &[&str]) -> Command {
+    pub fn command(&self, references: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command
             .stdin(Stdio::null())

@@ -164,7 +164,8 @@ impl TagRule {
 
     /// The tag that the rule gives to a release of `version`, if its name is fixed or follows from the
     /// version.
-    pub(crate) fn derive_tag(&self, version: Option<&ReleaseVersion>) -> Option<Tag> {
+    #[doc(hidden)]
+    pub fn derive_tag(&self, version: Option<&ReleaseVersion>) -> Option<Tag> {
         let name = match &self.tags {
             TagPattern::Glob(glob) => glob.is_exact().then(|| glob.as_str().to_owned()),
             TagPattern::Named(template) => version.and_then(|version| template.format_tag(version)),

@@ -1,0 +1,222 @@
+//! `status`, and the version in the reports of other commands.
+
+use quorate_bed::{Fault, RegistryOptions, image};
+use quorate_support::{AMD64, ProgramOutput, Release, TestEnv};
+use serde_json::{Value, json};
+
+use crate::promotion::former_release::edit_policy;
+use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
+
+fn run_status(env: &TestEnv, code: i32, more: &[&str]) -> Value {
+    env.quorate(&[&["status", "-o", "json"], more].concat()).exits(code).json()
+}
+
+fn list_rows(report: &Value) -> &[Value] {
+    report["repositories"][0]["releases"].as_array().unwrap()
+}
+
+fn list_states(report: &Value) -> Value {
+    list_rows(report).iter().map(|row| json!([row["version"], row["state"]])).collect()
+}
+
+/// A candidate with the votes of two builders.
+fn approve(env: &TestEnv, version: &str, sequence: &str) -> Release {
+    let git_ref = format!("refs/tags/v{version}");
+    let candidate = voted_build(env, &git_ref, sequence);
+    vote(env, &candidate, "garnix", &git_ref, sequence);
+    candidate
+}
+
+fn release(env: &TestEnv, version: &str, sequence: &str) -> Release {
+    let release = approve(env, version, sequence);
+    promote(env, &release, &[]).exits(0);
+    release
+}
+
+fn start_with_quorum_of_two() -> TestEnv {
+    let env = start_env("");
+    edit_policy(&env, "quorum = 1", "quorum = 2");
+    env
+}
+
+fn run_next_command(env: &TestEnv) -> ProgramOutput {
+    let report = run_status(env, 0, &[]);
+    env.quorate(&report["next"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>())
+}
+
+fn withdraw(env: &TestEnv, release: &Release) {
+    let lines = env.quorate(&["policy", "withdraw", &release.reference]).exits(0).stdout;
+    edit_policy(env, "[[builder]]", &format!("{lines}\n[[builder]]"));
+}
+
+#[test]
+fn each_release_has_its_state_and_the_next_commands_work() {
+    let env = start_with_quorum_of_two();
+    release(&env, "1.0.0", "10");
+    let withdrawn = release(&env, "1.1.0", "20");
+    withdraw(&env, &withdrawn);
+    run_next_command(&env).exits(0);
+    assert_eq!(env.tag_digest("latest"), env.tag_digest("1.0.0"));
+
+    approve(&env, "1.0.0", "25");
+    let ready = approve(&env, "1.2.0", "30");
+    voted_build(&env, "refs/tags/v1.3.0", "40");
+    let disputed = approve(&env, "1.4.0", "50");
+    let commit = &image::digest(b"50")[7..47];
+    let dissent = ["--record-dissent", "--commit", commit, "--sequence", "50"];
+    env.attest_as(&disputed.reference, "basement", AMD64.1, &image::digest(b"other"), &dissent).exits(0);
+
+    env.bed.registry.clear_requests();
+    let report = run_status(&env, 0, &[]);
+    assert!(env.bed.registry.writes().is_empty());
+    let expected = json!([
+        ["1.4.0", "disputed"],
+        ["1.3.0", "waiting"],
+        ["1.2.0", "ready"],
+        ["1.0.0", "refused"],
+        ["1.1.0", "withdrawn"],
+        ["1.0.0", "released"]
+    ]);
+    assert_eq!(list_states(&report), expected);
+    assert_eq!(list_rows(&report)[1]["votes"][0]["missing"], json!(["garnix", "basement"]));
+    assert_eq!(list_rows(&report)[3]["reason"], "tag-immutable");
+
+    let text = env.quorate(&["status"]).exits(0).stdout;
+    assert!(text.contains("1 vote is missing on linux/amd64: garnix or basement"), "{text}");
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+
+    run_next_command(&env).exits(0);
+    assert_eq!(env.tag_digest("latest"), Some(ready.digest));
+    run_next_command(&env).exits(1).fails_with("a builder disagrees");
+}
+
+#[test]
+fn the_marked_tags_are_those_that_verify_refuses() {
+    let env = start_with_quorum_of_two();
+    let first = release(&env, "1.0.0", "10");
+    let waiting = voted_build(&env, "refs/tags/v1.1.0", "20");
+    move_tag_by_hand(&env, &first.digest, "9.0.0", "");
+    move_tag_by_hand(&env, &waiting.digest, "latest", "");
+
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(list_states(&report), json!([["1.1.0", "waiting"], ["1.0.0", "released"]]));
+    for (row, tag) in list_rows(&report).iter().zip(["latest", "9.0.0"]) {
+        assert_eq!(row["unapprovedTags"], json!([tag]));
+        env.quorate(&["verify", &env.reference(tag)]).exits(1);
+    }
+}
+
+#[test]
+fn two_commits_of_one_index_have_two_rows() {
+    let env = start_with_quorum_of_two();
+    let first = release(&env, "1.0.0", "10");
+    move_tag_by_hand(&env, &first.digest, "git-v1.1.0", "");
+    vote(&env, &first, "github", "refs/tags/v1.1.0", "20");
+    assert_eq!(list_states(&run_status(&env, 0, &[])), json!([["1.1.0", "waiting"], ["1.0.0", "released"]]));
+
+    vote(&env, &first, "garnix", "refs/tags/v1.1.0", "20");
+    run_next_command(&env).exits(0);
+    assert_eq!(list_states(&run_status(&env, 0, &[])), json!([["1.1.0", "released"], ["1.0.0", "released"]]));
+}
+
+#[test]
+fn a_superseded_build_is_not_suggested() {
+    let env = start_env("");
+    for sequence in ["10", "20"] {
+        promote(&env, &voted_build(&env, "refs/heads/main", sequence), &[]).exits(0);
+    }
+    assert_eq!(run_status(&env, 0, &[])["next"], Value::Null);
+}
+
+#[test]
+fn old_releases_are_left_out_except_for_a_new_policy() {
+    let env = start_env("");
+    let candidates: Vec<_> = (1..=23)
+        .map(|patch| voted_build(&env, &format!("refs/tags/v1.0.{patch}"), &patch.to_string()))
+        .collect();
+    for (patch, candidate) in (1..=22).zip(&candidates) {
+        move_tag_by_hand(&env, &candidate.digest, &format!("1.0.{patch}"), "");
+    }
+
+    env.bed.registry.clear_requests();
+    let newest = run_status(&env, 0, &[]);
+    assert_eq!(list_states(&newest)[0], json!(["1.0.23", "ready"]));
+    assert_eq!(newest["repositories"][0]["leftOut"]["releases"], 2);
+    assert_eq!(newest["complete"], false);
+    assert!(env.bed.registry.requests().iter().all(|request| !request.path.contains(&candidates[0].digest)));
+    assert_eq!(run_status(&env, 0, &["--all"])["complete"], true);
+
+    std::fs::copy(env.path("quorate.toml"), env.path("old.toml")).unwrap();
+    withdraw(&env, &candidates[0]);
+    for (code, approval, old, new) in
+        [(1, "lost", "old.toml", "quorate.toml"), (0, "gained", "quorate.toml", "old.toml")]
+    {
+        let preview = run_status(&env, code, &["--policy", old, "--new-policy", new]);
+        let changed: Vec<_> = list_rows(&preview).iter().filter(|row| !row["change"].is_null()).collect();
+        assert_eq!(changed.len(), 1);
+        assert_eq!(changed[0]["version"], "1.0.1");
+        assert_eq!(changed[0]["change"]["approval"], approval);
+        assert_eq!(changed[0]["change"]["reason"], "withdrawn");
+    }
+}
+
+#[test]
+fn a_failed_read_is_shown_and_is_no_success() {
+    let env = start_with_quorum_of_two();
+    release(&env, "1.0.0", "10");
+    let second = release(&env, "1.1.0", "20");
+
+    env.bed.registry.add_fault(Fault::status(403).path(&second.images[0].manifest_digest));
+    let report = run_status(&env, 3, &[]);
+    assert_eq!(list_states(&report), json!([[null, "unreadable"], ["1.0.0", "released"]]));
+    assert_eq!(report["complete"], false);
+
+    env.bed.registry.add_fault(Fault::status(403).path("tags/list"));
+    assert_eq!(run_status(&env, 3, &["--new-policy", "quorate.toml"])["complete"], false);
+}
+
+#[test]
+fn the_kept_objects_cover_everything_that_a_release_wrote() {
+    for referrers in [true, false] {
+        let env = TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() });
+        let release = env.approved_release("git-1", "1");
+        promote(&env, &release, &["--tag", "1.0.0"]).exits(0);
+        env.quorate(&["pack", &release.reference, "--attach"]).exits(0);
+
+        let report = run_status(&env, 0, &[]);
+        let keep = &list_rows(&report)[0]["keep"];
+        let has = |list: &str, name: &str| keep[list].as_array().unwrap().contains(&json!(name));
+        let writes = env.bed.registry.writes();
+        let names: Vec<_> =
+            writes.iter().filter_map(|write| Some(write.path.split_once("/manifests/")?.1)).collect();
+        assert!(names.len() > 8);
+        for name in names {
+            assert!(has("digests", &env.tag_digest(name).unwrap()), "{name}: {keep}");
+            assert!(name.starts_with("sha256:") || has("tags", name), "{name}: {keep}");
+        }
+    }
+}
+
+#[test]
+fn other_reports_name_the_version() {
+    let env = start_with_quorum_of_two();
+    let first = release(&env, "1.0.0", "10");
+    let waiting = voted_build(&env, "refs/tags/v1.1.0", "20");
+    let latest = env.reference("latest");
+    let containers = json!([{"name": "a", "image": latest}, {"name": "b", "image": waiting.reference}]);
+    env.write("pod.json", json!({"kind": "Pod", "spec": {"containers": containers}}).to_string());
+
+    for (command, expected) in [
+        (vec!["promote", &waiting.reference], "`latest` stays on 1.0.0"),
+        (vec!["verify", &latest, &waiting.reference], "1 of 2 images approved"),
+        (vec!["inspect", &latest], "vote of github, v1.0.0"),
+        (vec!["audit", "pod.json"], "latest (version 1.0.0)"),
+        (vec!["audit", "pod.json"], "basement (version 1.1.0)"),
+    ] {
+        let text = env.quorate(&command).stdout;
+        assert!(text.contains(expected), "{command:?}: {text}");
+    }
+
+    let verified = env.quorate(&["verify", &latest]).exits(0).stdout;
+    assert_eq!(verified.matches(&first.digest).count(), 1, "{verified}");
+}
