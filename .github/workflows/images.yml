@@ -69,6 +69,14 @@ on:
         description: A file with the trusted root of a private Sigstore
         type: string
         default: ""
+      transparency:
+        description: What confirms the vote, as in the policy. One of rekor, rekor-v2, timestamp and none
+        type: string
+        default: ""
+      only-public-source:
+        description: Stop if a public log would get the name of a private repository, unless `transparency` names a log
+        type: boolean
+        default: false
       signing-config:
         description: A file with the SigningConfig of a private Sigstore
         type: string
@@ -294,6 +302,8 @@ jobs:
           key: ${{ inputs.key }}
           policy: ${{ inputs.policy }}
           trusted-root: ${{ inputs.trusted-root }}
+          transparency: ${{ inputs.transparency }}
+          only-public-source: ${{ inputs.only-public-source }}
           signing-config: ${{ inputs.signing-config }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}

@@ -61,6 +61,15 @@ pub(crate) async fn find_head_commit() -> Option<CommitHash> {
     read_git_line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
 }
 
+/// The full names of the git tags of `commit`, if it is checked out.
+pub(crate) async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
+    if find_head_commit().await.as_ref() != Some(commit) {
+        return Vec::new();
+    }
+    let listed = run_git(&["for-each-ref", "--points-at=HEAD", "--format=%(refname)", "refs/tags"]).await;
+    listed.map(|listed| listed.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
+}
+
 /// The tracked files that differ from the commit, for messages. Empty if `git` fails.
 pub(super) async fn list_changed_files() -> Vec<String> {
     let text = run_git(&LIST_CHANGES_ARGUMENTS).await.map(|status| status.stdout).unwrap_or_default();

@@ -72,6 +72,15 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
                 .caused_by(why.clone())
                 .hint("give the commit that was built: `--commit`")
         })?;
+        if given.sequence.is_none()
+            && checkout.is_none()
+            && job.as_ref().is_none_or(|job| job.commit.is_none())
+        {
+            return Err(Error::invalid_request("`--sequence` and `--commit` must be given").hint(
+"run `quorate` in the checkout that was built, or in its CI job. Otherwise add `--ref` with the git tag of a \
+                 release, and the output of this command:\n\
+                 git show --no-patch --format='--commit %H --sequence %ct' HEAD"));
+        }
         let (commit, taken_from) = derive_built_commit(job.as_ref(), checkout.as_ref()).await?;
         notes.push(format!("commit {commit}, from {taken_from}"));
         commit

@@ -19,6 +19,7 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
+use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::http::service::ServiceClient;
 use crate::ops::attest::{
     AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_builds, needs_contract_signature,
@@ -64,6 +65,9 @@ pub(super) struct AttestArgs {
     /// Vote again, for a policy that accepts only recent votes
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_AGAIN")]
     again: bool,
+    /// Stop if a public log would get the name of a private repository, unless `--transparency` names a log
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_ONLY_PUBLIC_SOURCE")]
+    only_public_source: bool,
     /// Download every compressed layer, also if this machine has compressed or checked it before
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_REUSE")]
     no_reuse: bool,
@@ -110,70 +114,11 @@ impl CliCommand for AttestArgs {
         let reports = if let Some(path) = &self.bundle {
             vec![Box::pin(self.attach_bundle_file(path, &registry, vote_repository, session)).await?]
         } else {
-            self.bundle_out.as_deref().map_or(Ok(()), check_bundle_out_path)?;
-            let policy = self.read_policy_or_warn(session);
-            let trust = self.trust.for_signing_under(policy.as_ref());
-            let (trust, services) = trust.load_trust_and_services(&self.signing, &registry, session).await?;
-            let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
-            let method =
-                self.signing.load_signing_method(key, "QUORATE_KEY", passphrase_variable, &services).await?;
-            let builder = self.find_builder_name(policy.as_ref(), method.public_key(), session);
-            let repository = &self.image.repository;
-            let build = self.build_under(policy.as_ref());
-            let builds = build.resolve_builds(builder.as_deref(), &registry, session.printer).await?;
-            if let Some(policy) = &policy {
-                for build in &builds {
-                    if let Some((reason, detail)) =
-                        predict_vote_rejection(policy, repository, build, method.public_key())
-                    {
-                        let vote = format!("the policy will not count this vote on {}", build.system);
-                        session.warn(&format!("{vote} ({reason}): {detail}"));
-                    }
-                }
-            }
-            let has_several_builds = builds.len() > 1;
-            if has_several_builds && (self.record_dissent || self.bundle_out.is_some()) {
-                return Err(Error::invalid_request(
-                    "`--record-dissent` and `--bundle-out` need the build of a single system",
-                ));
-            }
-            let builder = builder.as_deref().unwrap_or_default();
-            let policy_builder = policy
-                .as_ref()
-                .and_then(|policy| policy.builders().iter().find(|b| b.has_name_or_id(builder)));
-            let policy_slot = policy_builder.and_then(|builder| builder.slots.first());
-            let slot = self.slot.as_ref().or(policy_slot).cloned();
-            let request = AttestRequest {
-                image: self.image.clone(),
-                builds,
-                store: vote_repository.clone(),
-                slot: slot.map_or_else(|| slot_for_builder(builder), Ok)?,
-                agree: policy
-                    .as_ref()
-                    .map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
-                record_dissent: self.record_dissent,
-                votes: needs_contract_signature(policy.as_ref(), repository, method.public_key()),
-                again: self.again,
-                attach: !self.no_attach,
-                bundle_out: self.bundle_out.clone(),
-                reuse_from: (!self.no_reuse).then(Vec::new),
-            };
-            self.announce_access(&registry, vote_repository)?;
-            let service = ServiceClient::with_client(registry.http());
-            let signing =
-                SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
-            let reports = attest_builds(&registry, &signing, &request, |text| session.warn(text)).await?;
-            let has_failed = |report: &AttestOutcome| {
-                matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
-            };
-            if !reports.iter().any(has_failed)
-                && let Some(warning) = self.signing.token_exposure_warning(key, &services)
-            {
-                session.warn(&warning);
-            }
-            reports
+            Box::pin(self.sign_votes(&registry, vote_repository, session)).await?
         };
-        let (mut notes, mut error) = (Vec::new(), None);
+
+        let mut notes = Vec::new();
+        let mut error = None;
         for report in &reports {
             match report {
                 AttestOutcome::Attested(attested) => {
@@ -202,6 +147,91 @@ impl CliCommand for AttestArgs {
 }
 
 impl AttestArgs {
+    async fn sign_votes(
+        &self,
+        registry: &Registry,
+        vote_repository: &Repository,
+        session: &CommandSession,
+    ) -> Result<Vec<AttestOutcome>, Error> {
+        self.bundle_out.as_deref().map_or(Ok(()), check_bundle_out_path)?;
+        let policy = self.read_policy_or_warn(session);
+
+        let key = self.key.as_ref();
+        let options = VoteSignerOptions {
+            signing: &self.signing,
+            trust: &self.trust,
+            key,
+            passphrase_variable: &self.key_passphrase_env,
+            builder: self.build.builder.as_deref(),
+            policy: policy.as_ref(),
+        };
+        let signer = options.load_signer(registry, session).await?;
+        let service = ServiceClient::with_client(registry.http());
+        signer.check_publication(self.only_public_source, &service, session).await?;
+        if let Some(problem) = signer.describe_missing_proof() {
+            session.warn(&problem);
+        }
+        let VoteSigner { method, trust, services, .. } = signer;
+
+        let builder = self.find_builder_name(policy.as_ref(), method.public_key(), session);
+        let repository = &self.image.repository;
+        let build = self.build_under(policy.as_ref());
+        let builds = build.resolve_builds(builder.as_deref(), registry, session.printer).await?;
+        if let Some(policy) = &policy {
+            for build in &builds {
+                if let Some((reason, detail)) =
+                    predict_vote_rejection(policy, repository, build, method.public_key())
+                {
+                    let vote = format!("the policy will not count this vote on {}", build.system);
+                    session.warn(&format!("{vote} ({reason}): {detail}"));
+                }
+            }
+        }
+
+        let has_several_builds = builds.len() > 1;
+        if has_several_builds && (self.record_dissent || self.bundle_out.is_some()) {
+            return Err(Error::invalid_request(
+                "`--record-dissent` and `--bundle-out` need the build of a single system",
+            ));
+        }
+
+        let builder = builder.as_deref().unwrap_or_default();
+        let policy_builder =
+            policy.as_ref().and_then(|policy| policy.builders().iter().find(|b| b.has_name_or_id(builder)));
+        let policy_slot = policy_builder.and_then(|builder| builder.slots.first());
+        let slot = self.slot.as_ref().or(policy_slot).cloned();
+        let request = AttestRequest {
+            image: self.image.clone(),
+            builds,
+            store: vote_repository.clone(),
+            slot: slot.map_or_else(|| slot_for_builder(builder), Ok)?,
+            agree: policy
+                .as_ref()
+                .map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
+            record_dissent: self.record_dissent,
+            votes: needs_contract_signature(policy.as_ref(), repository, method.public_key()),
+            again: self.again,
+            attach: !self.no_attach,
+            bundle_out: self.bundle_out.clone(),
+            reuse_from: (!self.no_reuse).then(Vec::new),
+        };
+
+        self.announce_access(registry, vote_repository)?;
+
+        let signing = SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
+        let reports = attest_builds(registry, &signing, &request, |text| session.warn(text)).await?;
+
+        let has_failed = |report: &AttestOutcome| {
+            matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
+        };
+        if !reports.iter().any(has_failed)
+            && let Some(warning) = self.signing.token_exposure_warning(key, &services)
+        {
+            session.warn(&warning);
+        }
+        Ok(reports)
+    }
+
     /// The options of the build, with the names and the git tags that `policy` has for the image.
     fn build_under(&self, policy: Option<&Policy>) -> BuildArgs {
         let repository = &self.image.repository;
@@ -262,7 +292,11 @@ impl AttestArgs {
         self.announce_access(registry, vote_repository)?;
         let trusts = match &policy {
             Some(policy) => self.trust.load_policy_trusts(policy, registry, session).await?,
-            None => NamedTrusts::from_default_trust(self.trust.load_trust(registry, session).await?),
+            None => NamedTrusts::from_default_trust(
+                self.trust
+                    .load_trust(self.signing.transparency.unwrap_or_default(), registry, session)
+                    .await?,
+            ),
         };
         let key = key.map(AcceptedSigner::Key);
         let may_sign = match (&policy, &key) {

@@ -9,17 +9,21 @@ use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, ImageConfig, NixSystem, Repository};
+use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
 use quorate_verify::policy::model::git_refs::expand_short_ref;
 use quorate_verify::policy::model::version::GitTagTemplate;
 
 use super::option_files::format_path;
+use crate::ci::git;
 use crate::ci::origin::{self, BuildOrigin, GivenBuildOrigin};
 use crate::files;
 use crate::image::build_output::BuildOutput;
 use crate::image::{pushed_config, tree};
 use crate::registry::Registry;
 use crate::terminal::Printer;
+
+const MISSING_RESULT: &str = "one of `--result`, `--nar-hash` and `--build-metadata` is required";
 
 /// Options that describe a build.
 #[derive(Args, Clone)]
@@ -192,35 +196,32 @@ impl BuildArgs {
         registry: &Registry,
         printer: Printer,
     ) -> Result<Vec<BuildPredicate>, Error> {
-        let systems = self.list_systems();
-        let (Some(builder), false) = (builder, systems.is_empty()) else {
-            let options = [("`--builder`", builder.is_none()), ("`--system`", systems.is_empty())];
-            let missing: Vec<_> =
-                options.iter().filter(|(_, is_missing)| *is_missing).map(|(option, _)| *option).collect();
-            return Err(Error::invalid_request(format!("{} must be given", missing.join(" and "))).hint(
-                "`--builder` is the name in the policy, and a CI job must always give it; \
-                 `--result x86_64-linux=PATH` also sets the system",
-            ));
-        };
-        if let Some(target) = self.target.as_ref().filter(|target| NixSystem::is_named_in_attribute(target)) {
-            return Err(Error::invalid_request(format!("`--target {target}` contains a system"))
-                .hint("use a name without the system: all platforms of a release have the same target"));
-        }
         let given = GivenBuildOrigin {
             commit: self.commit.clone(),
             sequence: self.sequence,
             source_uri: self.source_uri.clone(),
             git_ref: self.git_ref.clone(),
         };
-        let BuildOrigin { commit, sequence, source_uri, git_ref, notes } =
-            origin::complete_build_origin(given, !self.no_infer).await?;
+        let origin = origin::complete_build_origin(given, !self.no_infer).await;
+        self.require_options(builder, origin.as_ref().err())?;
+        let builder = builder.unwrap_or_default();
+
+        if let Some(target) = self.target.as_ref().filter(|target| NixSystem::is_named_in_attribute(target)) {
+            return Err(Error::invalid_request(format!("`--target {target}` contains a system"))
+                .hint("use a name without the system: all platforms of a release have the same target"));
+        }
+        let BuildOrigin { commit, sequence, source_uri, git_ref, notes } = origin?;
         for note in notes {
             printer.print_message(&format!("note: {note}"));
         }
-        let git_ref = git_ref.map(|name| self.expand_ref(name, printer));
+        let git_ref = match git_ref {
+            Some(name) => Some(self.expand_ref(name, printer)),
+            None if self.no_infer => None,
+            None => self.find_version_tag(&commit, printer).await,
+        };
 
         let mut builds = Vec::new();
-        for system in systems {
+        for system in self.list_systems() {
             let options = self.options_for_system(system)?;
             let config_digest = options.resolve_config_digest(registry).await?;
             let content = BuildContent { config_digest, nar_hash: options.resolve_nar_hash(config_digest)? };
@@ -243,6 +244,52 @@ impl BuildArgs {
             builds.push(build);
         }
         Ok(builds)
+    }
+
+    /// Reports all missing options at once, together with those that `origin_error` names.
+    fn require_options(&self, builder: Option<&str>, origin_error: Option<&Error>) -> Result<(), Error> {
+        let mut problems = Vec::new();
+        let mut hints = Vec::new();
+
+        let options = [("`--builder`", builder.is_none()), ("`--system`", self.list_systems().is_empty())];
+        let missing: Vec<_> =
+            options.iter().filter(|(_, is_missing)| *is_missing).map(|(option, _)| *option).collect();
+        if !missing.is_empty() {
+            problems.push(format!("{} must be given", missing.join(" and ")));
+            hints.push("`--builder` is the name in the policy, and a CI job must always give it");
+            hints.push("`--result x86_64-linux=PATH` also sets the system");
+        }
+        if self.result.is_empty()
+            && self.nar_hash.is_empty()
+            && self.build_metadata.is_empty()
+            && (origin_error.is_some() || !problems.is_empty())
+        {
+            problems.push(MISSING_RESULT.to_owned());
+        }
+        if problems.is_empty() {
+            return Ok(());
+        }
+
+        problems.extend(origin_error.map(ToString::to_string));
+        hints.extend(origin_error.and_then(Error::hint_text));
+        Err(Error::invalid_request(problems.join("; ")).hint(hints.join("; ")))
+    }
+
+    /// The only version tag of a checkout that is on no branch, as after `git checkout v1.4.2`.
+    async fn find_version_tag(&self, commit: &CommitHash, printer: Printer) -> Option<String> {
+        let mut tags = git::list_tags_of_head(commit).await;
+        tags.retain(|tag| self.git_tags.parse_version_name(tag).is_some());
+        if tags.len() > 1 {
+            let choices = to_printable_line(&tags.join(", "));
+            printer.print_message(&format!(
+                "warning: the vote names no version; choose one with `--ref`: {choices}"
+            ));
+            return None;
+        }
+
+        let tag = tags.pop()?;
+        printer.print_message(&format!("note: ref {tag}, from the checkout"));
+        Some(tag)
     }
 
     /// The full name of a git ref. An unclear name stays as it is, so that it passes neither as a branch nor as a tag.
@@ -356,9 +403,7 @@ impl SystemBuildOptions<'_> {
             }
             (_, Some(hash)) | (Some(hash), None) => Ok(hash),
             (None, None) if self.metadata.is_some() => Ok(pushed_config::hash_image_id(config_digest)),
-            (None, None) => Err(Error::invalid_request(
-                "one of `--result`, `--nar-hash` and `--build-metadata` is required",
-            )),
+            (None, None) => Err(Error::invalid_request(MISSING_RESULT)),
         }
     }
 

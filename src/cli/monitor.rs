@@ -114,7 +114,8 @@ impl MonitorArgs {
         }
         let policy = self.rules.read_given_or_local_policy(session)?;
         let registry = session.registry_client(timeouts::MONITOR_SECONDS)?;
-        let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+        let trusts =
+            self.rules.trust.with_default_instance().load_policy_trusts(&policy, &registry, session).await?;
         let (logs, _) = trusts.monitored_logs();
         if logs.is_empty() {
             return Err(Error::invalid_request(

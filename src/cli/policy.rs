@@ -4,31 +4,84 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
+use quorate_init::first_policy::FirstPolicy;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::{Policy, TransparencyLevel};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
-use super::option_files::format_path;
+use super::option_files::{format_path, read_public_key};
+use super::policy_args::NEW_POLICY_COMMAND;
 use super::session::CommandSession;
 use super::timeouts;
-use super::value_parsers::parse_image_name;
+use super::value_parsers::{
+    PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
+    transparency_parser,
+};
 use crate::ops::withdraw;
 use crate::registry::Access;
-use crate::report::policy::{self as report, AddBuilderReport, PolicyCheckReport, WithdrawReport};
+use crate::report::policy::{
+    self as report, AddBuilderReport, NewPolicyReport, PolicyCheckReport, WithdrawReport,
+};
 use crate::{clock, files};
 
-/// Check or extend a policy
+/// Create, check or extend a policy
 #[derive(Args)]
+#[command(after_long_help = "\
+A minimal policy, quorate.toml:
+  version = 1
+
+  [[image]]
+  repository = \"ghcr.io/acme/app\"
+  platforms = [\"linux/amd64\", \"linux/arm64\"]
+  quorum = 1
+
+  [[builder]]
+  name = \"ci\"
+  operator = \"Acme\"
+  key = \"ci.key.pub\"")]
 pub(super) struct PolicyArgs {
     #[command(subcommand)]
     action: PolicySubcommand,
 }
 
+#[derive(Args)]
+struct NewPolicyArgs {
+    /// Repository of the image
+    #[arg(value_parser = parse_image_name::<Repository>)]
+    repository: Repository,
+    /// Public key of a builder, which gets the name of the file. May be repeated
+    #[arg(long, value_name = "FILE", required = true, value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_PUBLIC_KEY")]
+    public_key: Vec<SeparatedList<PathBuf>>,
+    /// Platforms of each release
+    #[arg(
+        long,
+        alias = "platforms",
+        value_name = "PLATFORM",
+        default_value = "amd64,arm64",
+        env = "QUORATE_POLICY_PLATFORM"
+    )]
+    platform: Vec<SeparatedList<PlatformArg>>,
+    /// Number of builders that must agree [default: all]
+    #[arg(long, value_name = "N", env = "QUORATE_POLICY_QUORUM")]
+    quorum: Option<usize>,
+    /// What must confirm a vote: a log (rekor), a timestamp, or none
+    #[arg(long, value_name = "LEVEL", value_parser = transparency_parser(), hide_possible_values = true, env = "QUORATE_TRANSPARENCY")]
+    transparency: Option<TransparencyLevel>,
+}
+
 #[derive(Subcommand)]
 enum PolicySubcommand {
+    /// Print a first policy for builders with keys
+    ///
+    /// Needs no checkout and no network. For a project on a forge, `quorate init` also writes the CI jobs.
+    #[command(after_help = "\
+Example:
+  quorate policy new ghcr.io/acme/app --public-key ci.key.pub,home.key.pub > quorate.toml")]
+    New(NewPolicyArgs),
     /// Show the rules of a policy and their weak spots
     ///
     /// Weak spots are allowed, and marked with `!`. An invalid policy is an error (exit code 2).
@@ -106,6 +159,8 @@ Examples:
 
 impl CliCommand for PolicyArgs {
     const HELP: &[HelpPage] = &[
+        HelpPage::new("policy new", &["repository", "public_key", "platform", "quorum", "transparency"])
+            .hide_options(&[NETWORK_OPTIONS]),
         HelpPage::new("policy check", &["file", "image", "cluster", "strict"])
             .hide_options(&[NETWORK_OPTIONS]),
         HelpPage::new("policy withdraw", &["image", "reason"]),
@@ -124,6 +179,7 @@ impl CliCommand for PolicyArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
+            PolicySubcommand::New(options) => options.create_policy(),
             PolicySubcommand::Check { file, image, cluster, strict } => {
                 check_policy(file, image.as_ref(), cluster.as_deref(), *strict)
             }
@@ -139,7 +195,7 @@ impl CliCommand for PolicyArgs {
                 Ok(CommandOutput::success(WithdrawReport { repository, digest, version, configs, reason }))
             }
             PolicySubcommand::AddBuilder { name, operator, public_key, issuer, san, policy } => {
-                let key = public_key.as_deref().map(super::option_files::read_public_key).transpose()?;
+                let key = public_key.as_deref().map(read_public_key).transpose()?;
                 let identity_fields = match (&key, issuer, san) {
                     (Some(key), ..) => vec![("key", key.to_pem())],
                     (None, issuer, san) => {
@@ -149,7 +205,8 @@ impl CliCommand for PolicyArgs {
                 };
                 let builder = AddBuilderReport::new(name, operator, &identity_fields);
                 let extended_policy =
-                    files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))?;
+                    files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))
+                        .map_err(offer_new_policy)?;
                 let operators =
                     extended_policy.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
                 let note = format!(
@@ -159,6 +216,43 @@ impl CliCommand for PolicyArgs {
             }
         }
     }
+}
+
+impl NewPolicyArgs {
+    fn create_policy(&self) -> Result<CommandOutput, Error> {
+        let mut builders = Vec::new();
+        for file in flatten_lists(&self.public_key) {
+            let file_name = file.file_name().unwrap_or_default().to_string_lossy();
+            let name = file_name.split('.').next().unwrap_or_default().to_owned();
+            builders.push((name, read_public_key(&file)?));
+        }
+
+        let policy = FirstPolicy {
+            repository: &self.repository,
+            platforms: flatten_lists(&self.platform)
+                .into_iter()
+                .map(|PlatformArg(platform)| platform)
+                .collect(),
+            quorum: self.quorum.unwrap_or(builders.len()),
+            builders,
+            transparency: self.transparency.unwrap_or_default(),
+        };
+        let text = policy.to_string();
+        Policy::parse(&text, |file| Err(format!("`{file}` is not expected"))).map_err(|error| {
+            Error::invalid_request("these options do not make a valid policy").caused_by(error).hint(
+                "give at least as many keys as `--quorum`, in files that are named after their builders",
+            )
+        })?;
+
+        let note = "each key counts as an independent operator; give builders of one organisation the same `operator`";
+        Ok(CommandOutput::success(NewPolicyReport(text)).with_notes([note.to_owned()]))
+    }
+}
+
+/// `add-builder` only extends a policy whose quorum can be met.
+fn offer_new_policy(error: Error) -> Error {
+    let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
+    error.hint(format!("{next}to create a policy with all its builders:\n{NEW_POLICY_COMMAND}"))
 }
 
 fn check_policy(

@@ -19,6 +19,9 @@ use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_p
 use crate::files;
 use crate::registry::{Access, Registry};
 
+pub(super) const NEW_POLICY_COMMAND: &str =
+    "quorate policy new REPOSITORY --public-key ci.key.pub,home.key.pub > quorate.toml";
+
 /// Options of commands that read a policy and votes.
 #[derive(Args)]
 pub(super) struct PolicySourceArgs {
@@ -81,7 +84,7 @@ impl PolicySourceArgs {
     pub(super) fn read_given_policy(&self) -> Result<Policy, Error> {
         let Some(path) = &self.policy else {
             return Err(Error::invalid_request("`--policy FILE` must be given").hint(
-                "set the option or QUORATE_POLICY; this command does not use a policy from the current folder",
+                "add `--policy quorate.toml`, or set QUORATE_POLICY; this command does not use a policy from the current folder",
             ));
         };
         self.read_pinned_policy(path)
@@ -92,7 +95,7 @@ impl PolicySourceArgs {
         match find_policy_path(self.policy.as_deref(), session) {
             Some(path) => self.read_pinned_policy(&path),
             None => Err(Error::invalid_request("there is no policy")
-                .hint("add `--policy FILE`, or run the command in the folder of `quorate.toml`")),
+                .hint(format!("add `--policy FILE`, or run the command in the folder of `quorate.toml`. To create a policy:\n{NEW_POLICY_COMMAND}"))),
         }
     }
 

@@ -16,7 +16,7 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{SigstoreTrust, VerifierId};
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
-use quorate_verify::policy::{Policy, VerdictPurpose};
+use quorate_verify::policy::{Policy, TransparencyLevel, VerdictPurpose};
 use url::Url;
 
 use super::anchor::{check_log_keys, load_log_keys};
@@ -143,7 +143,8 @@ pub(super) struct PromoteArgs {
 }
 
 impl CliCommand for PromoteArgs {
-    const HELP: &[HelpPage] = &[HelpPage::new("promote", &["image", "tags", "policy", "wait", "dry_run"])];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("promote", &["image", "tags", "policy", "quorum", "wait", "dry_run"])];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -176,8 +177,9 @@ impl CliCommand for PromoteArgs {
         let trust_and_services;
         let mut warning = None;
         let recording = if self.record {
-            trust_and_services =
-                trust_args.load_trust_and_services(&self.signing, &registry, session).await?;
+            trust_and_services = trust_args
+                .load_trust_and_services(&self.signing, TransparencyLevel::default(), &registry, session)
+                .await?;
             warning = self.signing.token_exposure_warning(self.key.as_ref(), &trust_and_services.1);
             Some(
                 self.prepare_record_signer(&policy, &trust_and_services.1, &service, &trust_and_services.0)
@@ -275,10 +277,8 @@ impl PromoteArgs {
         trust: &'a SigstoreTrust,
     ) -> Result<PromotionRecordSigner<'a>, Error> {
         let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
-        let hand = self
-            .signing
-            .load_signing_method(key, "QUORATE_PROMOTE_KEY", passphrase_variable, services)
-            .await?;
+        let key = self.signing.load_key(key, "QUORATE_PROMOTE_KEY", passphrase_variable).await?;
+        let hand = self.signing.select_signing_method(key, services)?;
         if let Some(key) = hand.public_key() {
             check_signer_is_not_builder(policy, &key.clone().into())?;
         }

@@ -4,10 +4,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_types::error::Error;
+use quorate_verify::policy::TransparencyLevel;
 use sigstore_crypto::KeyAlgorithm;
 use url::Url;
 
 use super::option_files::read_option_file;
+use super::value_parsers::transparency_parser;
 use crate::clock;
 use crate::http::plain_http::is_allowed_for_service;
 use crate::ops::sign::SigningMethod;
@@ -27,6 +29,12 @@ pub(super) const DEFAULT_PASSPHRASE_VARIABLE: &str = "QUORATE_KEY_PASSPHRASE";
 #[derive(Args)]
 #[command(next_help_heading = "Signing services [default: of the trusted instance]")]
 pub(super) struct SigningArgs {
+    /// What confirms a signature, as in the policy [default: rekor]
+    ///
+    /// `rekor` adds the signature to a transparency log, and `timestamp` only gets a verified time. `none` needs a key, and
+    /// contacts no service.
+    #[arg(long, value_name = "LEVEL", value_parser = transparency_parser(), env = "QUORATE_TRANSPARENCY")]
+    pub(super) transparency: Option<TransparencyLevel>,
     /// Without a key: identity token, as a file or `env:NAME` [default: token of the CI job]
     ///
     /// The jobs of GitHub Actions, Forgejo, GitLab, Buildkite and CircleCI have such a token.
@@ -61,55 +69,66 @@ impl SigningArgs {
             || self.tsa_url.is_some()
     }
 
-    /// The signer. The key comes from `--key` or from this `key_variable`.
-    pub(super) async fn load_signing_method(
+    /// The key of `--key`, which `key_variable` also sets. `None` if the identity of a job signs.
+    pub(super) async fn load_key(
         &self,
         key: Option<&KeySource>,
         key_variable: &str,
         passphrase_variable: &str,
-        services: &SigningServices,
-    ) -> Result<SigningMethod, Error> {
+    ) -> Result<Option<SigningMethod>, Error> {
         require_nonempty_source(key, "--key", key_variable)?;
         require_nonempty_source(self.identity_token.as_ref(), "--identity-token", "QUORATE_IDENTITY_TOKEN")?;
-        match (key, &self.identity_token) {
-            (Some(_), Some(_)) => {
+
+        match key {
+            None => Ok(None),
+            Some(_) if self.identity_token.is_some() => {
                 Err(Error::invalid_request("`--key` and `--identity-token` cannot be combined"))
             }
-            (Some(KeySource::Program(path)), None) => {
-                Ok(SigningMethod::Program(SigningProgram::new(path).await?))
+            Some(KeySource::Program(path)) => {
+                Ok(Some(SigningMethod::Program(SigningProgram::new(path).await?)))
             }
-            (Some(key), None) => {
-                let pair = KeyPair::load(key, passphrase_variable)?;
-                let rekor_v2 = services.logs.iter().find(|log| log.version == RekorVersion::V2);
-                match rekor_v2.filter(|_| pair.public().algorithm() == KeyAlgorithm::Ed25519) {
-                    None => Ok(SigningMethod::Key(pair)),
-                    // Rekor v2 accepts only Ed25519ph, which no verifier of these bundles supports.
-                    Some(log) => Err(Error::invalid_request(format!(
-                        "the key `{key}` is an Ed25519 key, but the log {} (Rekor v2) needs a P-256 key",
-                        log.url
-                    ))
-                    .hint(
-                        "create a P-256 key with `quorate key generate`, or use Rekor v1: `--rekor-url URL \
-                         --rekor-version 1`",
-                    )),
-                }
-            }
-            (None, token) => {
-                if token.as_ref().is_some_and(KeySource::is_inline_token) {
-                    // The message must not contain the token.
-                    return Err(Error::invalid_request("`--identity-token` contains the token")
-                        .hint("other users can read arguments: use a file or `env:NAME`"));
-                }
-                let fulcio = services.fulcio.clone().ok_or_else(|| {
-                    Error::invalid_request("there is no key and no certificate authority to sign with")
-                        .hint("add `--key FILE`, or `--fulcio-url URL` to sign without a key")
-                })?;
-                let tokens = token.clone().map_or(IdentityTokenSource::Job, IdentityTokenSource::Given);
-                Ok(SigningMethod::Keyless(
-                    KeylessSigner::new(fulcio, tokens).with_audience(&self.token_audience),
-                ))
-            }
+            Some(key) => Ok(Some(SigningMethod::Key(KeyPair::load(key, passphrase_variable)?))),
         }
+    }
+
+    /// The loaded key, if the services accept it, or else the identity of the job.
+    pub(super) fn select_signing_method(
+        &self,
+        key: Option<SigningMethod>,
+        services: &SigningServices,
+    ) -> Result<SigningMethod, Error> {
+        let Some(key) = key else { return self.to_keyless_signer(services) };
+
+        // Rekor v2 accepts only Ed25519ph, which no verifier of these bundles supports.
+        if let SigningMethod::Key(pair) = &key
+            && pair.public().algorithm() == KeyAlgorithm::Ed25519
+            && let Some(log) = services.logs.iter().find(|log| log.version == RekorVersion::V2)
+        {
+            let problem =
+                format!("the key is an Ed25519 key, but the log {} (Rekor v2) needs a P-256 key", log.url);
+            return Err(Error::invalid_request(problem).hint("create a P-256 key with `quorate key generate`, or use Rekor v1: `--rekor-url URL --rekor-version 1`"));
+        }
+        Ok(key)
+    }
+
+    fn to_keyless_signer(&self, services: &SigningServices) -> Result<SigningMethod, Error> {
+        if self.transparency == Some(TransparencyLevel::None) {
+            return Err(Error::invalid_request("`--transparency none` needs a key")
+                .hint("add `--key FILE`; `quorate key generate FILE` creates one"));
+        }
+
+        let token = &self.identity_token;
+        if token.as_ref().is_some_and(KeySource::is_inline_token) {
+            // The message must not contain the token.
+            return Err(Error::invalid_request("`--identity-token` contains the token")
+                .hint("other users can read arguments: use a file or `env:NAME`"));
+        }
+        let fulcio = services.fulcio.clone().ok_or_else(|| {
+            Error::invalid_request("there is no key and no certificate authority to sign with")
+                .hint("add `--key FILE`, or `--fulcio-url URL` to sign without a key")
+        })?;
+        let tokens = token.clone().map_or(IdentityTokenSource::Job, IdentityTokenSource::Given);
+        Ok(SigningMethod::Keyless(KeylessSigner::new(fulcio, tokens).with_audience(&self.token_audience)))
     }
 
     /// The warning about an identity token that a private Fulcio could misuse.
@@ -143,7 +162,7 @@ impl SigningArgs {
         let services = match (&given.signing_config, has_urls) {
             (Some(path), _) => {
                 let services =
-                    SigningServices::from_json(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
+                    SigningServices::parse_config(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
                 // A runner may have variables with the URLs, while the project has a file with the same services.
                 let urls_match_file =
                     given.fulcio_url.iter().all(|url| services.fulcio.as_ref() == Some(url))
@@ -165,10 +184,9 @@ impl SigningArgs {
                     .map(|url| RekorLog { url: url.clone(), version: given.rekor_version })
                     .collect(),
                 tsas: given.tsa_url.iter().cloned().collect(),
-            }
-            .require_log_and_time()?,
+            },
             (None, false) => match (published_config, trusted_instance) {
-                (Some(config), _) => SigningServices::from_json(&String::from_utf8_lossy(config), now)?,
+                (Some(config), _) => SigningServices::parse_config(&String::from_utf8_lossy(config), now)?,
                 (None, Some(instance)) => {
                     printer.print_message(
                         "note: the TUF repository has no list of signing services, so the built-in list is used, which may be \
@@ -177,12 +195,7 @@ impl SigningArgs {
                     SigningServices::from_instance(instance, now)?
                 }
                 // A signature for a private log must not be published in another log.
-                (None, None) => {
-                    return Err(Error::invalid_request(
-                        "the signing services for this trusted root are not known",
-                    )
-                    .hint("add `--signing-config FILE`, or `--rekor-url URL --tsa-url URL`"));
-                }
+                (None, None) => SigningServices::NONE,
             },
         };
         let service_urls = services.fulcio.iter().chain(services.logs.iter().map(|log| &log.url));

@@ -7,9 +7,9 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
-use quorate_verify::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
+use quorate_verify::attestation::{LogOperators, NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use quorate_verify::policy;
-use quorate_verify::policy::Policy;
+use quorate_verify::policy::{Policy, TransparencyLevel};
 use url::Url;
 
 use super::option_files::format_path;
@@ -91,8 +91,17 @@ impl TrustArgs {
 
     /// These options with the trusted root in `path`, unless they name another one.
     pub(super) fn with_default_root_file(self, path: PathBuf) -> Self {
-        let is_given = self.trust.is_some() || self.trusted_root.is_some() || self.tuf_url.is_some();
-        if is_given { self } else { Self { trusted_root: Some(path), ..self } }
+        if self.names_root() { self } else { Self { trusted_root: Some(path), ..self } }
+    }
+
+    /// These options with the public instance, unless they name another trusted root. It is loaded even if no vote needs it.
+    pub(super) fn with_default_instance(&self) -> Self {
+        let trust = if self.names_root() { self.trust } else { Some(SigstoreInstanceArg::PublicGood) };
+        Self { trust, ..self.clone() }
+    }
+
+    fn names_root(&self) -> bool {
+        self.trust.is_some() || self.trusted_root.is_some() || self.tuf_url.is_some()
     }
 
     /// These options with a cache in `folder`. The trusted root is downloaded again after `refresh_after`.
@@ -148,6 +157,11 @@ impl TrustArgs {
         let mut sources = Vec::new();
         for (name, rule) in policy.trusts() {
             sources.push(match &rule.source {
+                policy::TrustedRootSource::Given
+                    if rule.transparency == TransparencyRequirement::None && !self.names_root() =>
+                {
+                    TrustedRootLocation::empty()
+                }
                 policy::TrustedRootSource::Given => self.resolve_trust_source(session)?,
                 policy::TrustedRootSource::PublicGood => {
                     TrustedRootLocation::Instance(BuiltInInstance::PublicGood)
@@ -196,47 +210,71 @@ impl TrustArgs {
         Ok((trusts.into_iter().collect(), root_files))
     }
 
-    /// The trust of the options.
+    /// The trust of the options, for signatures of this level.
     pub(super) async fn load_trust(
         &self,
+        level: TransparencyLevel,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<SigstoreTrust, Error> {
-        let note = |text: &str| session.print_note(text);
-        self.root_loader(registry)
-            .load(&self.resolve_trust_source(session)?, TransparencyRequirement::default(), note)
-            .await
+        let source = match level {
+            TransparencyLevel::None => TrustedRootLocation::empty(),
+            _ => self.resolve_trust_source(session)?,
+        };
+        self.root_loader(registry).load(&source, to_requirement(level), |text| session.print_note(text)).await
     }
 
     /// The trust of the options, and the signing services. They come from the TUF repository unless `signing` names them.
+    /// `required` is the level that the policy requires of the signer.
     pub(super) async fn load_trust_and_services(
         &self,
         signing: &SigningArgs,
+        required: TransparencyLevel,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<(SigstoreTrust, SigningServices), Error> {
-        let (trust, published) = if signing.has_explicit_services() {
-            (self.load_trust(registry, session).await?, None)
-        } else {
-            let note = |text: &str| session.print_note(text);
-            let roots = self.root_loader(registry);
-            let roots = if self.only_v2 { roots.with_only_rekor_v2() } else { roots };
-            let (trust, published) =
-                roots.load_with_signing_config(&self.resolve_trust_source(session)?, note).await?;
-            if self.only_v2 && published.is_none() {
-                return Err(Error::invalid_request(
-                    "the policy accepts only Rekor v2, but the trusted instance publishes no such log",
-                )
-                .hint("name the log: `--rekor-url URL --tsa-url URL`, or `--signing-config FILE`"));
-            }
-            (trust, published)
-        };
+        if signing.transparency == Some(TransparencyLevel::None) {
+            return Ok((
+                self.load_trust(TransparencyLevel::None, registry, session).await?,
+                SigningServices::NONE,
+            ));
+        }
+
+        let note = |text: &str| session.print_note(text);
+        let uses_published_services = !signing.has_explicit_services();
+        let only_v2 = self.only_v2 || signing.transparency == Some(TransparencyLevel::RekorV2);
+        let roots = self.root_loader(registry);
+        let roots = if only_v2 { roots.with_only_rekor_v2() } else { roots };
+        let files =
+            roots.load_files(&self.resolve_trust_source(session)?, uses_published_services, &note).await?;
+
+        let published = files.signing_config.as_deref();
+        if only_v2 && uses_published_services && published.is_none() {
+            return Err(Error::invalid_request(
+                "the policy accepts only Rekor v2, but the trusted instance publishes no such log",
+            )
+            .hint("name the log: `--rekor-url URL --tsa-url URL`, or `--signing-config FILE`"));
+        }
         let services = signing.select_services(
             self.instance(),
-            published.as_deref(),
+            published,
             &session.plain_http_hosts(),
             session.printer,
         )?;
-        Ok((trust.for_signing(), services))
+
+        // A known log is used even if this policy needs none: the policy of a cluster may need it.
+        let default_level = if services.logs.is_empty() { required } else { TransparencyLevel::Rekor };
+        let level = signing.transparency.unwrap_or(default_level);
+        let trust = files.to_trust(to_requirement(level), &LogOperators::default(), note)?;
+        Ok((trust.for_signing(), services.select_for(level)?))
+    }
+}
+
+/// The proofs that a new signature of this level must have.
+fn to_requirement(level: TransparencyLevel) -> TransparencyRequirement {
+    match level {
+        TransparencyLevel::None => TransparencyRequirement::None,
+        TransparencyLevel::Timestamp => TransparencyRequirement::Timestamp,
+        TransparencyLevel::Rekor | TransparencyLevel::RekorV2 => TransparencyRequirement::default(),
     }
 }

@@ -6,10 +6,12 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use jiff::SignedDuration;
 use quorate_image::place::{ArchiveFormat, LAYOUT_SCHEME};
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
+use quorate_verify::policy::TransparencyLevel;
 
 use crate::sigstore::signer::KeySource;
 
@@ -71,6 +73,13 @@ pub(super) fn flatten_lists<T: Clone>(lists: &[SeparatedList<T>]) -> Vec<T> {
 
 /// The prefixes that skopeo, the kubelet and Helm put before the name of an image.
 const IMAGE_NAME_PREFIXES: [&str; 3] = ["docker://", "docker-pullable://", "oci://"];
+
+/// Reads a value of `--transparency`.
+pub(super) fn transparency_parser() -> impl TypedValueParser<Value = TransparencyLevel> {
+    PossibleValuesParser::new(TransparencyLevel::ALL.map(TransparencyLevel::as_str)).try_map(|name| {
+        TransparencyLevel::ALL.into_iter().find(|level| level.as_str() == name).ok_or("unknown level")
+    })
+}
 
 /// Reads an image or a repository, also with a prefix: `docker://ghcr.io/acme/app:1.4.2`.
 pub(super) fn parse_image_name<T: FromStr>(text: &str) -> Result<T, T::Err> {

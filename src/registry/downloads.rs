@@ -8,14 +8,11 @@ use std::sync::{Arc, Mutex};
 
 use quorate_types::limits::MAX_BYTES_IN_MEMORY;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
-use reqwest::{Method, StatusCode};
 
 use super::Registry;
 use super::error::RegistryError;
-use super::host::Access;
-use super::manifest::{ACCEPTED_MANIFEST_TYPES, FetchedManifest, parse_digest_header};
+use super::manifest::FetchedManifest;
 use super::tag_writer::is_attachment_tag;
-use super::transport::{FollowRedirects, RegistryRequest};
 use crate::sync::lock;
 
 /// Manifests and blobs whose digests were verified.

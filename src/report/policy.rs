@@ -386,6 +386,23 @@ impl RenderReport for AddBuilderReport {
     }
 }
 
+/// The result of `policy new`: a policy as TOML.
+pub(crate) struct NewPolicyReport(pub(crate) String);
+
+json_types! {
+    pub(super) struct NewPolicyJson<'a> { text: &'a str }
+}
+
+impl RenderReport for NewPolicyReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        self.0.clone()
+    }
+
+    fn render_json(&self) -> Value {
+        to_json_document("application/vnd.quorate.policy-new.v1+json", NewPolicyJson { text: &self.0 })
+    }
+}
+
 json_types! {
     pub(super) struct PolicyJson<'a> {
         policy: FileDigestJson,

@@ -153,6 +153,12 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
             "conflicting votes",
             "find out why one builder signed two results for one build, before you trust it again",
         ),
+        VerdictOutcome::Dissent if rows.iter().all(has_only_equal_images) => (
+            "a builder disagrees",
+            "the builders got equal images, and only the narHashes of their results differ, as with two archives of one image \
+             (see `quorate verify --explain-split`). To accept this, add this line to `[[image]]` in the policy:\n\
+             agree = \"image\"",
+        ),
         VerdictOutcome::Dissent => (
             "a builder disagrees",
             "`quorate verify --explain-split` names the field, layer or file that differs",
@@ -173,6 +179,16 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
         }
         VerdictOutcome::Short => (MISSING, missing_votes_hint(verdict)),
     })
+}
+
+/// Whether all builders that disagree about a platform got the same image as the others.
+fn has_only_equal_images(row: &PlatformRow) -> bool {
+    let configs: BTreeSet<Digest> =
+        row.cells.iter().filter_map(|cell| Some(cell.content?.config_digest)).collect();
+    let nar_hashes: BTreeSet<_> = row.cells.iter().filter_map(|cell| Some(cell.content?.nar_hash)).collect();
+    let mut dissents = row.cells.iter().filter(|cell| cell.status == VoteStatus::Dissent);
+    dissents
+        .all(|cell| cell.reason == Some(Reason::ContentDiffers) && configs.len() == 1 && nar_hashes.len() > 1)
 }
 
 const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \

@@ -58,6 +58,9 @@ struct TokenClaims {
     /// The pipeline of a job of GitLab, such as `gitlab.com/acme/app//.gitlab-ci.yml@REF`.
     #[serde(default)]
     ci_config_ref_uri: Option<String>,
+    /// `public`, `internal` or `private`, in the tokens of GitHub Actions and GitLab.
+    #[serde(default, alias = "project_visibility")]
+    repository_visibility: Option<String>,
     /// The upstream issuer, if the token is from a federating issuer such as Sigstore's Dex.
     #[serde(default, rename = "federated_claims")]
     federated: Option<FederatedClaims>,
@@ -103,6 +106,10 @@ impl IdentityTokenSource {
 }
 
 impl IdentityToken {
+    pub(super) fn is_of_private_repository(&self) -> bool {
+        self.claims.repository_visibility.as_deref().is_some_and(|visibility| visibility != "public")
+    }
+
     fn parse(text: Secret, now: Timestamp, audience: &str) -> Result<Self, String> {
         let token = text.expose();
         if token.len() > MAX_TOKEN_BYTES {

@@ -6,6 +6,7 @@ use std::num::NonZeroUsize;
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
+use quorate_verify::policy::TransparencyLevel;
 use sigstore_trust_root::{
     SIGSTORE_PRODUCTION_SIGNING_CONFIG, SIGSTORE_STAGING_SIGNING_CONFIG, ServiceConfiguration,
     ServiceEndpoint, ServiceSelector, SigningConfig,
@@ -37,6 +38,8 @@ enum ServiceCount {
 }
 
 impl SigningServices {
+    pub(crate) const NONE: Self = Self { fulcio: None, logs: Vec::new(), tsas: Vec::new() };
+
     /// The built-in services of a Sigstore instance.
     ///
     /// # Errors
@@ -58,6 +61,11 @@ impl SigningServices {
     /// # Errors
     /// When the configuration is malformed, or has fewer services than its selectors require.
     pub fn from_json(text: &str, now: Timestamp) -> Result<Self, Error> {
+        Self::parse_config(text, now)?.require_log_and_time()
+    }
+
+    /// Like [`Self::from_json`], but the file may name no log.
+    pub(crate) fn parse_config(text: &str, now: Timestamp) -> Result<Self, Error> {
         let unusable = |why: String| {
             Error::invalid_request(format!("the signing configuration cannot be used: {why}"))
                 .hint("it must be a Sigstore SigningConfig of version 0.2")
@@ -67,8 +75,12 @@ impl SigningServices {
             select_services(services, versions, &parse_service_count(config)?, now)
                 .map_err(|why| format!("{what}: {why}"))
         };
-        let logs = pick("rekorTlogUrls", &config.rekor_tlog_urls, &[2, 1], &config.rekor_tlog_config)
-            .map_err(unusable)?;
+        let logs = if config.rekor_tlog_urls.is_empty() {
+            Vec::new()
+        } else {
+            pick("rekorTlogUrls", &config.rekor_tlog_urls, &[2, 1], &config.rekor_tlog_config)
+                .map_err(unusable)?
+        };
         let logs = logs
             .into_iter()
             .map(|(url, version)| RekorLog {
@@ -87,7 +99,34 @@ impl SigningServices {
             let found = select_services(&config.ca_urls, &[1], &ServiceCount::One, now);
             found.map_err(|why| unusable(format!("caUrls: {why}")))?.into_iter().next().map(|(url, _)| url)
         };
-        Self { fulcio, logs, tsas: tsas.into_iter().map(|(url, _)| url).collect() }.require_log_and_time()
+        Ok(Self { fulcio, logs, tsas: tsas.into_iter().map(|(url, _)| url).collect() })
+    }
+
+    /// Whether one of the logs belongs to the Sigstore project, which publishes all entries.
+    pub(crate) fn has_public_log(&self) -> bool {
+        let mut hosts = self.logs.iter().filter_map(|log| log.url.host_str());
+        hosts.any(|host| host.ends_with(".sigstore.dev") || host.ends_with(".sigstage.dev"))
+    }
+
+    /// The services that a signature of this level uses.
+    pub(crate) fn select_for(mut self, level: TransparencyLevel) -> Result<Self, Error> {
+        match level {
+            TransparencyLevel::None => Ok(Self::NONE),
+            TransparencyLevel::Timestamp if self.tsas.is_empty() => {
+                Err(Error::invalid_request("no timestamp authority is named")
+                    .hint("`--tsa-url URL` names one"))
+            }
+            TransparencyLevel::Timestamp => Ok(Self { logs: Vec::new(), ..self }),
+            _ if self == Self::NONE => {
+                Err(Error::invalid_request("the signing services for this trusted root are not known")
+                    .hint("add `--signing-config FILE`, or `--rekor-url URL --tsa-url URL`"))
+            }
+            TransparencyLevel::Rekor => self.require_log_and_time(),
+            TransparencyLevel::RekorV2 => {
+                self.logs.retain(|log| log.version == RekorVersion::V2);
+                self.require_log_and_time()
+            }
+        }
     }
 
     /// Checks that the services include a log and a source of verified time.

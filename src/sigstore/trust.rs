@@ -49,6 +49,15 @@ pub enum TrustedRootLocation {
 }
 
 impl TrustedRootLocation {
+    /// A trusted root without logs and authorities, for signatures that need only a key.
+    pub(crate) fn empty() -> Self {
+        let root = serde_json::json!({
+            "mediaType": "application/vnd.dev.sigstore.trustedroot+json;version=0.1",
+            "tlogs": [], "certificateAuthorities": [], "ctlogs": [], "timestampAuthorities": [],
+        });
+        Self::Json(root.to_string().into_bytes())
+    }
+
     /// The address of the TUF repository, if the trusted root comes from one.
     pub(crate) fn tuf_url(&self) -> Option<&str> {
         match self {
@@ -112,11 +121,11 @@ impl BuiltInInstance {
 }
 
 /// The files that a [`TrustedRootLocation`] provides.
-struct TrustFiles {
+pub(crate) struct TrustFiles {
     /// The JSON of a trusted root.
     trusted_root: Vec<u8>,
     /// The JSON of the `SigningConfig`, if the source has one.
-    signing_config: Option<Vec<u8>>,
+    pub(crate) signing_config: Option<Vec<u8>>,
     /// A description of the source, for messages.
     description: String,
 }
@@ -221,7 +230,7 @@ impl TrustedRootLoader {
         Ok((trust, trust_files.signing_config))
     }
 
-    async fn load_files(
+    pub(crate) async fn load_files(
         &self,
         source: &TrustedRootLocation,
         wants_signing_config: bool,
@@ -326,7 +335,7 @@ impl TrustedRootLoader {
 }
 
 impl TrustFiles {
-    fn to_trust(
+    pub(crate) fn to_trust(
         &self,
         transparency: TransparencyRequirement,
         operators: &LogOperators,

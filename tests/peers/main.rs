@@ -39,6 +39,7 @@ const GROUPS: [(&str, &[ListTrials]); 6] = [
         "peers",
         &[
             signing::service_faults::trials,
+            registries::trial::trials,
             registries::release::trials,
             registries::promote_faults::trials,
             logs::monitor::trials,

@@ -40,6 +40,12 @@ inputs:
   trusted-root:
     description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
+  transparency:
+    description: What confirms the vote, as in the policy. One of rekor, rekor-v2, timestamp and none
+    default: ""
+  only-public-source:
+    description: Stop if a public log would get the name of a private repository, unless `transparency` names a log
+    default: "false"
   signing-config:
     description: A Sigstore SigningConfig file with the services that certify, log and timestamp the vote
     default: ""
@@ -80,6 +86,8 @@ runs:
         POLICY: ${{ inputs.policy }}
         BUNDLE_OUT: ${{ inputs.bundle-out }}
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
+        TRANSPARENCY: ${{ inputs.transparency }}
+        ONLY_PUBLIC_SOURCE: ${{ inputs.only-public-source == 'true' && 'true' || '' }}
         SIGNING_CONFIG: ${{ inputs.signing-config }}
         LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
@@ -102,6 +110,8 @@ runs:
           ${POLICY:+"--policy=$POLICY"} \
           ${BUNDLE_OUT:+"--bundle-out=$BUNDLE_OUT"} \
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
+          ${TRANSPARENCY:+"--transparency=$TRANSPARENCY"} \
+          ${ONLY_PUBLIC_SOURCE:+--only-public-source} \
           ${SIGNING_CONFIG:+"--signing-config=$SIGNING_CONFIG"} \
           ${LOGIN:+--creds-env=LOGIN} \
           -- "$IMAGE"

@@ -10,6 +10,7 @@
 mod build_script;
 mod derived;
 mod existing;
+pub mod first_policy;
 mod flake;
 mod home;
 mod linked_sources;
@@ -32,6 +33,7 @@ pub use linked_sources::SubmodulesAndLfsFiles;
 pub use pieces::{FlakePackage, FlakePackageError, WorkflowSource, WorkflowSourceError};
 use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
 use quorate_verify::attestation::PublicKey;
+use quorate_verify::policy::TransparencyLevel;
 pub use release_tags::GitTagFormat;
 
 /// The path of the policy, from the top of the checkout.
@@ -90,6 +92,8 @@ pub struct ProjectSettings {
     git_tags: GitTagFormat,
     /// The text before the version in the tags of the image.
     image_tag_prefix: String,
+    /// `None` if the owner has not chosen a level.
+    transparency: Option<TransparencyLevel>,
 }
 
 /// The settings that every project needs.
@@ -295,6 +299,7 @@ impl ProjectSettings {
             extras,
             git_tags: tags,
             image_tag_prefix: String::new(),
+            transparency: None,
         })
     }
 
@@ -302,6 +307,22 @@ impl ProjectSettings {
     #[doc(hidden)]
     pub fn with_git_tags(self, git_tags: GitTagFormat) -> Self {
         Self { git_tags, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn with_transparency(self, transparency: Option<TransparencyLevel>) -> Self {
+        Self { transparency, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn transparency(&self) -> Option<TransparencyLevel> {
+        self.transparency
+    }
+
+    /// Whether the votes go into the public log, although the owner has not chosen it.
+    #[doc(hidden)]
+    pub fn uses_public_log_by_default(&self) -> bool {
+        self.transparency.is_none() && !self.extras.signing_config
     }
 
     /// Sets the text before the version in the tags of the image. It is ignored if it is not the start of a tag.
@@ -441,7 +462,7 @@ impl ProjectSettings {
         format!(
             r#"# The released images and their builders. `quorate policy check {POLICY_PATH}` explains this policy.
 version = 1
-
+{trust}
 [[image]]
 repository = "{image}"
 platforms = [{platforms}]
@@ -472,6 +493,7 @@ refs = ["{refs}"]
 name = "{builder}"
 operator = "{operator}"
 {identity}"#,
+            trust = self.transparency.unwrap_or_default().to_policy_table(),
             image = self.image,
             prefix = self.image_tag_prefix,
             pattern = self.git_tags.format_tag("*"),

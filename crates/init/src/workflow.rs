@@ -1,6 +1,7 @@
 //! Generates the release workflows, which docs/github-actions.md and docs/other-ci.md describe.
 
 use quorate_types::oci::NixSystem;
+use quorate_verify::policy::TransparencyLevel;
 
 use crate::template::{TemplateValues, quote_yaml};
 use crate::{Forge, ProjectSettings};
@@ -78,6 +79,10 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
     let (extras, pattern) = (&project.extras, project.git_tags.workflow_pattern());
     // Only `v*` needs no quotes.
     let trigger = if pattern == "v*" { pattern.clone() } else { quote_yaml(&pattern) };
+    let publishes_name = project.uses_public_log_by_default() && !project.has_key();
+    let has_variables =
+        extras.trusted_root || extras.signing_config || project.transparency.is_some() || publishes_name;
+
     TemplateValues::default()
         .with_plain("tag_pattern", &pattern)
         .with_plain("trigger", &trigger)
@@ -89,7 +94,9 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
         .with_condition("has_key", project.has_key())
         .with_condition("has_trusted_root", extras.trusted_root)
         .with_condition("has_signing_config", extras.signing_config)
-        .with_condition("has_sigstore", extras.trusted_root || extras.signing_config)
+        .with_quoted("transparency", project.transparency.map(TransparencyLevel::as_str))
+        .with_condition("publishes_name", publishes_name)
+        .with_condition("has_variables", has_variables)
 }
 
 fn generate_github_workflow(project: &ProjectSettings) -> String {

@@ -9,13 +9,16 @@ use clap::builder::BoolishValueParser;
 use quorate_init::{FlakePackage, Forge, ForgeRepository, POLICY_PATH, ProjectSettings, WorkflowSource};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository};
+use quorate_verify::policy::TransparencyLevel;
 
 use self::prompt::{TerminalPrompt, parse_one_line_command};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::option_files::read_public_key;
 use super::session::CommandSession;
-use super::value_parsers::{PlatformArg, SeparatedList, flatten_lists, parse_image_name};
+use super::value_parsers::{
+    PlatformArg, SeparatedList, flatten_lists, parse_image_name, transparency_parser,
+};
 use crate::credentials::Secret;
 use crate::http::service::ServiceClient;
 use crate::ops::init::{
@@ -77,6 +80,11 @@ pub(super) struct InitArgs {
     /// On GitLab: container image of the jobs, with bash, git, quorate, and nix or what `--build` runs
     #[arg(long, value_name = "IMAGE", value_parser = parse_image_name::<Reference>, env = "QUORATE_JOB_IMAGE")]
     job_image: Option<Reference>,
+    /// What confirms a vote [default: rekor; the jobs of a private repository stop until you choose]
+    ///
+    /// With `timestamp` and `none`, the jobs sign with a key, and no log gets their votes.
+    #[arg(long, value_name = "LEVEL", value_parser = transparency_parser(), env = "QUORATE_TRANSPARENCY")]
+    transparency: Option<TransparencyLevel>,
     /// Do not look for the tag `latest` in the registry
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_INIT_OFFLINE")]
     offline: bool,
@@ -133,12 +141,15 @@ impl InitArgs {
             None => detect_project_home().await?,
         };
 
-        let sigstore = PrivateSigstore::from_variables(read_nonempty_env_var)?.unwrap_or_default();
+        let sigstore =
+            PrivateSigstore::from_variables(read_nonempty_env_var, self.transparency.unwrap_or_default())?
+                .unwrap_or_default();
         let private_variables =
             ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
-        if let Some(name) = private_variables
-            .iter()
-            .find(|name| sigstore.files.is_empty() && read_nonempty_env_var(name).is_some())
+        if self.transparency != Some(TransparencyLevel::None)
+            && let Some(name) = private_variables
+                .iter()
+                .find(|name| sigstore.files.is_empty() && read_nonempty_env_var(name).is_some())
         {
             session.warn(&format!(
                 "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
@@ -166,6 +177,7 @@ impl InitArgs {
             workflow_source: self.pieces.clone(),
             public_key: self.public_key.as_deref().map(read_public_key).transpose()?,
             job_image: self.job_image.clone(),
+            transparency: self.transparency,
         };
 
         let mut prompt = TerminalPrompt::new(session.printer);

@@ -15,7 +15,7 @@ use futures_util::FutureExt as _;
 use machine::BuildMachineArgs;
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Slot};
-use quorate_verify::attestation::{BuildRemarks, PublicKey, SigstoreTrust};
+use quorate_verify::attestation::{BuildRemarks, PublicKey};
 use quorate_verify::policy::{Builder, Policy};
 use scope::RebuildScopeArgs;
 use secrets::SecretLocations;
@@ -29,11 +29,12 @@ use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
+use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::http::service::ServiceClient;
 use crate::ops::attest::{self, slot_for_builder};
 use crate::ops::context::JudgingContext;
 use crate::ops::rebuild::{RebuildProject, RebuildRun, SignVoteCallback, VoterSettings};
-use crate::ops::sign::{SigningMethod, SigningSetup};
+use crate::ops::sign::SigningSetup;
 use crate::process::hide_open_files_from_children;
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;
@@ -44,7 +45,6 @@ use crate::registry::{Access, Registry};
 use crate::report::RenderReport as _;
 use crate::report::rebuild::RebuildReport;
 use crate::sigstore::signer::KeySource;
-use crate::sigstore::signing_config::SigningServices;
 use crate::{clock, files, report};
 
 /// Be a second builder: build each release again, and vote
@@ -213,7 +213,7 @@ impl RebuildArgs {
         let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if is_signing {
-            self.load_signer(policy, registry, session).await?.0.public_key().cloned()
+            self.load_signer(policy, registry, session).await?.method.public_key().cloned()
         } else {
             None
         };
@@ -393,14 +393,20 @@ impl RebuildArgs {
         policy: Option<&Policy>,
         registry: &Registry,
         session: &CommandSession,
-    ) -> Result<(SigningMethod, SigstoreTrust, SigningServices), Error> {
-        let trust = self.rules.trust.for_signing_under(policy);
-        let (trust, services) = trust.load_trust_and_services(&self.signing, registry, session).await?;
-        let hand = self
-            .signing
-            .load_signing_method(self.key.as_ref(), "QUORATE_KEY", &self.key_passphrase_env, &services)
-            .await?;
-        Ok((hand, trust, services))
+    ) -> Result<VoteSigner, Error> {
+        let options = VoteSignerOptions {
+            signing: &self.signing,
+            trust: &self.rules.trust,
+            key: self.key.as_ref(),
+            passphrase_variable: &self.key_passphrase_env,
+            builder: self.builder.as_deref(),
+            policy,
+        };
+        let signer = options.load_signer(registry, session).await?;
+        match signer.describe_missing_proof() {
+            Some(problem) => Err(Error::invalid_request(problem)),
+            None => Ok(signer),
+        }
     }
 
     /// Signs one vote. Logins and certificates are read again, because they may expire during a build.
@@ -413,12 +419,15 @@ impl RebuildArgs {
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         registry.announce_access(&request.image.repository, Access::Pull)?;
         registry.announce_access(&request.store, Access::Push)?;
-        let (hand, trust, services) = self.load_signer(policy, &registry, session).await?;
+
+        let service = ServiceClient::with_client(registry.http());
+        let signer = self.load_signer(policy, &registry, session).await?;
+        signer.check_publication(false, &service, session).await?;
         let signing = SigningSetup {
-            hand,
-            services: &services,
-            service: &ServiceClient::with_client(registry.http()),
-            trust: &trust,
+            hand: signer.method,
+            services: &signer.services,
+            service: &service,
+            trust: &signer.trust,
         };
         attest::attest_builds(&registry, &signing, &request, |text| session.warn(text)).await
     }

@@ -134,7 +134,9 @@ fn build_project(
     let project = ProjectSettings::from_required_settings(required, pieces, extras)
         .map_err(|why| settings.explain_refusal(why))?;
     let project = project.with_git_tags(checkout.tags.clone()).with_program_source(source);
-    Ok(project.with_image_tag_prefix(&settings.image_tag_prefix.value))
+    Ok(project
+        .with_transparency(request.transparency)
+        .with_image_tag_prefix(&settings.image_tag_prefix.value))
 }
 
 /// The files for the project. The policy among them is checked.

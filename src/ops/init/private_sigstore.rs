@@ -4,6 +4,7 @@ use std::path::Path;
 
 use quorate_init::{GeneratedFile, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH};
 use quorate_types::error::Error;
+use quorate_verify::policy::TransparencyLevel;
 use serde_json::{Value, json};
 
 use crate::sigstore::signing_config::SigningServices;
@@ -23,13 +24,18 @@ impl PrivateSigstore {
         self.files.iter().any(|file| file.path == path)
     }
 
-    /// Reads the files and addresses in the variables; `None` without a trusted root.
+    /// Reads the files and addresses in the variables; `None` if the jobs need no private trusted root.
     ///
     /// # Errors
     /// If a file cannot be read.
     pub(crate) fn from_variables(
         read_variable: impl Fn(&str) -> Option<String>,
+        transparency: TransparencyLevel,
     ) -> Result<Option<Self>, Error> {
+        if transparency == TransparencyLevel::None {
+            return Ok(None);
+        }
+
         let read_file = |name: &str| -> Result<Option<String>, Error> {
             let Some(path) = read_variable(name) else { return Ok(None) };
             let bytes = files::read_file(Path::new(&path)).map_err(|why| {
@@ -45,7 +51,10 @@ impl PrivateSigstore {
         }
         let Some(root) = root else { return Ok(None) };
         let has_authority = match &services {
-            Some(services) => SigningServices::from_json(services, clock::now())?.fulcio.is_some(),
+            Some(services) => SigningServices::parse_config(services, clock::now())?
+                .select_for(transparency)?
+                .fulcio
+                .is_some(),
             // The jobs sign with the public services.
             None => true,
         };

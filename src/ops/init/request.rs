@@ -4,6 +4,7 @@ use quorate_init::{BuildMethod, DerivedSetting, FlakePackage, Forge, WorkflowSou
 use quorate_types::error::Error;
 use quorate_types::oci::{Platform, Reference, Repository};
 use quorate_verify::attestation::PublicKey;
+use quorate_verify::policy::TransparencyLevel;
 
 use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
@@ -18,6 +19,7 @@ pub(crate) struct InitRequest {
     pub(crate) workflow_source: Option<WorkflowSource>,
     pub(crate) public_key: Option<PublicKey>,
     pub(crate) job_image: Option<Reference>,
+    pub(crate) transparency: Option<TransparencyLevel>,
 }
 
 /// A value that the user must give.
@@ -48,7 +50,7 @@ impl InitRequest {
         }
 
         let can_create_key = CiBuilderKey::default_path(&detected.home).is_some();
-        if self.public_key.is_none() && detected.needs_key(forge) && !can_create_key {
+        if self.public_key.is_none() && self.needs_key(forge, detected) && !can_create_key {
             missing.push(MissingValue::PublicKey);
         }
         if self.job_image.is_none() && forge == Forge::GitLab {
@@ -88,13 +90,18 @@ impl InitRequest {
         detected.old_jobs.select_release_jobs(image).derive_build(&detected.flake_images, read_file)
     }
 
+    /// Without a log, the jobs sign with a key: a certificate would still publish the name of the repository.
+    fn needs_key(&self, forge: Forge, detected: &DetectedProject) -> bool {
+        detected.needs_key(forge) || !self.transparency.unwrap_or_default().has_log()
+    }
+
     /// The key that `init` creates, if the jobs need one and the user gave none.
     pub(super) fn prepare_new_key(
         &self,
         forge: Forge,
         detected: &DetectedProject,
     ) -> Result<Option<CiBuilderKey>, Error> {
-        if self.public_key.is_some() || !detected.needs_key(forge) {
+        if self.public_key.is_some() || !self.needs_key(forge, detected) {
             return Ok(None);
         }
         CiBuilderKey::default_path(&detected.home).map(CiBuilderKey::load_or_generate).transpose()

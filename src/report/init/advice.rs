@@ -87,6 +87,18 @@ impl InitAdvice<'_> {
                 columns,
             );
         }
+        if self.project.uses_public_log_by_default() {
+            let published = if self.project.has_key() {
+                "the key and the time of each vote"
+            } else {
+                "the repository's name"
+            };
+            let choices = format!(
+                "Sigstore's public log keeps {published} permanently. Other choices: `--transparency none`, \
+                 `--transparency timestamp`, or your own Sigstore services."
+            );
+            AdviceParagraph::new(choices).write(&mut text, "  ", columns);
+        }
         AdviceParagraph::new("To use another option, remove the new files and run `init` again.")
             .write(&mut text, "  ", columns);
         let sections = [("Done on the forge", self.describe_forge_changes())];

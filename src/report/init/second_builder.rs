@@ -89,6 +89,9 @@ impl InitAdvice<'_> {
             systems.join(","),
             self.format_trusted_root()
         );
+        if let Some(level) = self.project.transparency() {
+            let _ = write!(command, " --transparency {}", level.as_str());
+        }
         if self.project.has_signing_config() {
             let _ = write!(command, " --signing-config {SIGNING_CONFIG_PATH}");
         }

@@ -179,6 +179,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         variants: &[schema_with_media_type::<policy::PolicyJson>, ERROR_SCHEMA],
     },
     DocumentSchema {
+        name: "policy-new",
+        title: "quorate policy new",
+        description: "A first policy, as TOML.",
+        variants: &[schema_with_media_type::<policy::NewPolicyJson>],
+    },
+    DocumentSchema {
         name: "promote",
         title: "quorate promote",
         description: "The verdict on an image, and the result for each tag.",

@@ -4,6 +4,7 @@ pub(crate) mod bad_input;
 pub(crate) mod cmd;
 pub(crate) mod docs;
 pub(crate) mod examples;
+mod first_steps;
 pub(crate) mod fuzz;
 pub(crate) mod input_spellings;
 pub(crate) mod man_pages;

@@ -13,7 +13,8 @@ on:
       release:
         description: After a withdrawal, the image tag of a valid release, such as __example_tag__. `latest` moves at once
         required: true
-env: #if has_sigstore
+env: #if has_variables
+  QUORATE_TRANSPARENCY: __transparency__
   QUORATE_TRUSTED_ROOT: 'trusted_root.json' #if has_trusted_root
   QUORATE_SIGNING_CONFIG: 'signing_config.json' #if has_signing_config
 jobs:

@@ -315,7 +315,8 @@ codes! {
             ContentDiffers = "content-differs",
                 meaning: "The builder got another build result.",
                 cause: "the build is not reproducible, or a builder is compromised",
-                fix: "compare the builds: `verify --explain-split` shows what differs",
+                fix: "compare the builds: `verify --explain-split` shows what differs. If only the narHashes differ, \
+                      set `agree = \"image\"` in the policy",
                 see: "operations.md#a-builder-disagrees";
             BuilderSilent = "builder-silent",
                 meaning: "The builder has not voted, but the policy requires a vote from every builder.",

@@ -43,7 +43,8 @@ pub use decision::{DecisionInput, decide};
 pub use model::builder::{Builder, IndependenceDomain, IndependenceDomains};
 pub use model::tag::{BuildFilter, Glob, RequiredQuorum, TagKind, TagRule};
 pub use model::{
-    AgreementLevel, ContractRule, ImageRule, Policy, ReleaseLogRule, TrustRule, TrustedRootSource, Waiver,
+    AgreementLevel, ContractRule, ImageRule, Policy, ReleaseLogRule, TransparencyLevel, TrustRule,
+    TrustedRootSource, Waiver,
 };
 pub use parser::error::PolicyError;
 pub use question::{ImageEvidence, ReleaseExpectations, VerdictPurpose};

@@ -269,7 +269,9 @@ fn tally_platform<'a>(
         } else if is_disputing(vote) {
             (VoteStatus::Dissent, Some(Reason::SignedDissent), None)
         } else if is_different {
-            (VoteStatus::Dissent, Some(Reason::ContentDiffers), None)
+            let has_equal_images = consistent.iter().all(|content| has_config_digest(image, *content));
+            let detail = has_equal_images.then(|| "the image is equal, but the narHash differs".to_owned());
+            (VoteStatus::Dissent, Some(Reason::ContentDiffers), detail)
         } else if let Some((reason, detail)) = &vote.rejection {
             (VoteStatus::Rejected, Some(*reason), Some(detail.clone()))
         } else if approves_image(vote, image) {

@@ -17,7 +17,7 @@ pub use anchor::{ContractRule, ReleaseLogRule};
 pub use image::{AgreementLevel, ImageRule, OptionalVoteField, Withdrawal};
 use jiff::Timestamp;
 use quorate_types::oci::{Digest, Repository, Slot, Tag};
-pub use trust::{TrustRule, TrustedRootSource};
+pub use trust::{TransparencyLevel, TrustRule, TrustedRootSource};
 pub(crate) use withdrawal::{ImageDigests, ReleaseIdentity};
 
 use self::builder::Builder;

@@ -218,7 +218,8 @@ impl GitTagTemplate {
 
     /// The version that restricts the version tags of a release. By default, `v1.4` and `v2026.03.16` have one too,
     /// although they give the release no tag and no position.
-    pub(crate) fn parse_version_name(&self, git_ref: &str) -> Option<ReleaseVersion> {
+    #[doc(hidden)]
+    pub fn parse_version_name(&self, git_ref: &str) -> Option<ReleaseVersion> {
         if self.0.is_some() {
             return self.parse_version(git_ref);
         }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::error::{PolicyError, check_text, table_error};
 use crate::attestation::{LogOperators, TransparencyRequirement, Witness, WitnessQuorum};
-use crate::policy::model::{TrustRule, TrustedRootSource};
+use crate::policy::model::{TransparencyLevel, TrustRule, TrustedRootSource};
 
 /// The maximum number of logs that a signature must be in.
 const MAX_LOGS: usize = 8;
@@ -21,23 +21,12 @@ pub(super) struct RawTrust {
     tuf: Option<String>,
     tuf_root: Option<String>,
     #[serde(default)]
-    transparency: RawTransparency,
+    transparency: TransparencyLevel,
     logs: Option<NonZeroUsize>,
     operators: Option<NonZeroUsize>,
     log_operators: Option<BTreeMap<String, String>>,
     witnesses: Option<NonZeroUsize>,
     witness_keys: Option<Vec<String>>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum RawTransparency {
-    #[default]
-    Rekor,
-    #[serde(rename = "rekor-v2")]
-    RekorV2,
-    Timestamp,
-    None,
 }
 
 impl RawTrust {
@@ -72,9 +61,9 @@ impl RawTrust {
             .map(|_| "logs")
             .or(has_operators.then_some("operators"))
             .or(has_witnesses.then_some("witnesses"));
-        let only_v2 = matches!(self.transparency, RawTransparency::RekorV2);
+        let only_v2 = matches!(self.transparency, TransparencyLevel::RekorV2);
         let transparency = match (self.transparency, rekor_field) {
-            (RawTransparency::Rekor | RawTransparency::RekorV2, _) => {
+            (TransparencyLevel::Rekor | TransparencyLevel::RekorV2, _) => {
                 // That many operators have at least as many logs.
                 let logs = self.logs.max(self.operators).unwrap_or(NonZeroUsize::MIN);
                 if logs.get() > MAX_LOGS {
@@ -93,8 +82,8 @@ impl RawTrust {
                     format!("{field}: only allowed with `transparency = \"rekor\"` or `\"rekor-v2\"`"),
                 ));
             }
-            (RawTransparency::Timestamp, None) => TransparencyRequirement::Timestamp,
-            (RawTransparency::None, None) => TransparencyRequirement::None,
+            (TransparencyLevel::Timestamp, None) => TransparencyRequirement::Timestamp,
+            (TransparencyLevel::None, None) => TransparencyRequirement::None,
         };
         let operators = parse_log_operators(table, self.operators, self.log_operators)?;
         Ok(TrustRule { source, transparency, operators, only_v2 })

@@ -1,5 +1,7 @@
 //! `quorate assemble`.
 
+mod hints;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -79,8 +81,8 @@ pub(super) struct AssembleArgs {
     #[arg(value_name = "SOURCE", value_parser = parse_image_name::<ImageLocation>)]
     sources: Vec<ImageLocation>,
     /// Use the tag `TAG-ARCH` for each architecture in `--arch` [default: TARGET]
-    #[arg(long, value_name = "TAG", value_parser = parse_image_name::<Reference>, env = "QUORATE_FROM_TAGS")]
-    from_tags: Option<Reference>,
+    #[arg(long, value_name = "TAG", value_parser = parse_base_tag, env = "QUORATE_FROM_TAGS")]
+    from_tags: Option<BaseTag>,
     /// Architectures (`amd64`) or Nix systems (`x86_64-linux`) in the tags [default: platforms of the policy]
     #[arg(long, value_name = "ARCH", env = "QUORATE_ARCH")]
     arch: Vec<SeparatedList<ArchSuffix>>,
@@ -241,6 +243,18 @@ fn have_same_required_platforms(rules: &[&ImageRule]) -> bool {
     rules.windows(2).all(|pair| matches!(pair, [one, other] if one.required == other.required))
 }
 
+/// The value of `--from-tags`.
+#[derive(Clone)]
+enum BaseTag {
+    /// A tag in the repository of TARGET.
+    InTarget(Tag),
+    Full(Reference),
+}
+
+fn parse_base_tag(text: &str) -> Result<BaseTag, ReferenceError> {
+    text.parse().map(BaseTag::InTarget).or_else(|_| parse_image_name(text).map(BaseTag::Full))
+}
+
 impl CliCommand for AssembleArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("assemble", &["target", "sources", "policy", "dry_run"])];
 
@@ -265,7 +279,10 @@ impl CliCommand for AssembleArgs {
         let rules = policy.as_ref().zip(self.target.repository().ok());
         let rules =
             rules.map(|(policy, repository)| policy.rules_for_repository(repository)).unwrap_or_default();
-        let (request, mut notes) = self.build_request(&rules)?;
+        let (request, mut notes) = match self.build_request(&rules) {
+            Ok(built) => built,
+            Err(error) => return Err(self.add_working_command(error, &rules, session).await),
+        };
         let stores = || request.sources.iter().map(|source| source.place.store());
         // Layers may be large.
         let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
@@ -407,7 +424,7 @@ impl AssembleArgs {
         };
         let Some((repository, tag)) = self.find_base_tag()?.filter(|_| !required.is_empty()) else {
             return Err(Error::invalid_request("there are no images for the index").hint(
-                "name them after TARGET; or use a policy and a TARGET with a tag, whose images then have the tags \
+                "name them after TARGET, or with `--arch`; or use a policy and a TARGET with a tag, whose images then have the tags \
                  `TAG-amd64` and so on",
             ));
         };
@@ -418,8 +435,11 @@ impl AssembleArgs {
     /// The tag that the suffixes follow: that of `--from-tags`, or else that of TARGET.
     fn find_base_tag(&self) -> Result<Option<(&Repository, &Tag)>, Error> {
         match &self.from_tags {
-            Some(Reference { repository, target: TagOrDigest::Tag(tag) }) => Ok(Some((repository, tag))),
-            Some(base) => {
+            Some(BaseTag::InTarget(tag)) => Ok(Some((self.target.repository()?, tag))),
+            Some(BaseTag::Full(Reference { repository, target: TagOrDigest::Tag(tag) })) => {
+                Ok(Some((repository, tag)))
+            }
+            Some(BaseTag::Full(base)) => {
                 Err(Error::invalid_request(format!("`--from-tags` needs a tag, and `{base}` has none"))
                     .hint("name images with a digest as SOURCE"))
             }

@@ -1,0 +1,122 @@
+//! The key or identity with which `attest` and `rebuild` vote, and the services that confirm its signatures.
+
+use quorate_types::error::Error;
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{NamedTrusts, PublicKey, SigstoreTrust};
+use quorate_verify::policy::{Policy, TransparencyLevel};
+
+use super::session::CommandSession;
+use super::signing::SigningArgs;
+use super::trust::TrustArgs;
+use crate::http::service::ServiceClient;
+use crate::ops::sign::SigningMethod;
+use crate::registry::Registry;
+use crate::sigstore::signer::KeySource;
+use crate::sigstore::signing_config::SigningServices;
+use crate::sigstore::trust::BuiltInInstance;
+
+/// The options that select a signer.
+pub(super) struct VoteSignerOptions<'a> {
+    pub(super) signing: &'a SigningArgs,
+    pub(super) trust: &'a TrustArgs,
+    pub(super) key: Option<&'a KeySource>,
+    pub(super) passphrase_variable: &'a str,
+    pub(super) builder: Option<&'a str>,
+    pub(super) policy: Option<&'a Policy>,
+}
+
+pub(super) struct VoteSigner {
+    pub(super) method: SigningMethod,
+    pub(super) trust: SigstoreTrust,
+    pub(super) services: SigningServices,
+    /// The value of `--transparency`.
+    chosen: Option<TransparencyLevel>,
+    /// The level that the policy requires of this builder.
+    required: Option<TransparencyLevel>,
+}
+
+impl VoteSignerOptions<'_> {
+    pub(super) async fn load_signer(
+        &self,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<VoteSigner, Error> {
+        let key = self.signing.load_key(self.key, "QUORATE_KEY", self.passphrase_variable).await?;
+        let required = self.find_required_level(key.as_ref().and_then(SigningMethod::public_key));
+
+        let trust = self.trust.for_signing_under(self.policy);
+        let (trust, services) = trust
+            .load_trust_and_services(self.signing, required.unwrap_or_default(), registry, session)
+            .await?;
+        let method = self.signing.select_signing_method(key, &services)?;
+        Ok(VoteSigner { method, trust, services, chosen: self.signing.transparency, required })
+    }
+
+    fn find_required_level(&self, key: Option<&PublicKey>) -> Option<TransparencyLevel> {
+        let policy = self.policy?;
+        let builder = match key {
+            Some(key) => policy.find_builder(&key.clone().into()),
+            None => policy
+                .builders()
+                .iter()
+                .find(|builder| self.builder.is_some_and(|name| builder.has_name_or_id(name))),
+        };
+        let trust_name = builder.map_or(NamedTrusts::DEFAULT, |builder| &builder.trust);
+        policy.trusts().get(trust_name).map(TransparencyLevel::required_by)
+    }
+}
+
+impl VoteSigner {
+    /// Why the policy will not count the votes, if `--transparency` is too weak for it.
+    pub(super) fn describe_missing_proof(&self) -> Option<String> {
+        let (chosen, required) = self.chosen.zip(self.required)?;
+        if chosen.has_log() || chosen >= required {
+            return None;
+        }
+
+        let reason = if required.has_log() { Reason::LogMissing } else { Reason::NoVerifiedTime };
+        Some(format!(
+            "the policy will not count this vote ({reason}): it requires `--transparency {}`",
+            required.as_str()
+        ))
+    }
+
+    /// Warns before a signature becomes public, unless the user has chosen a log. With `only_public_source`, a private
+    /// repository is an error.
+    pub(super) async fn check_publication(
+        &self,
+        only_public_source: bool,
+        service: &ServiceClient,
+        session: &CommandSession,
+    ) -> Result<(), Error> {
+        if self.chosen.is_some_and(TransparencyLevel::has_log) {
+            return Ok(());
+        }
+
+        let has_public_log = self.services.has_public_log();
+        if let Some(required) = self.required
+            && !required.has_log()
+            && has_public_log
+        {
+            session.warn(&format!("the vote goes into Sigstore's public log, although the policy needs no log; to avoid this, add \
+                 `--transparency {}`", required.as_str()));
+        }
+
+        // The public Fulcio publishes its certificates, also without a Rekor.
+        let is_public =
+            has_public_log || self.services.fulcio.as_ref().is_some_and(BuiltInInstance::is_built_in_fulcio);
+        let SigningMethod::Keyless(keyless) = &self.method else { return Ok(()) };
+        if !is_public || !keyless.has_private_repository(service).await? {
+            return Ok(());
+        }
+
+        let problem = "this repository is private, and Sigstore's public logs keep its name, commit and git ref permanently";
+        let choices = "to accept this, set `transparency` to `rekor` in the job (`--transparency`, QUORATE_TRANSPARENCY). \
+             Otherwise sign with a key, or with your own Sigstore services";
+        if only_public_source {
+            return Err(Error::invalid_request(format!("nothing was signed: {problem}")).hint(choices));
+        }
+        session.warn(&format!("{problem}; {choices}"));
+        Ok(())
+    }
+}

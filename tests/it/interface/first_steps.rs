@@ -1,0 +1,96 @@
+//! The stops of a new user. Each prints a command or a line that works.
+
+use std::path::Path;
+
+use quorate_support::{AMD64, ARM64, NAR_HASH, ProgramOutput, TestEnv, build_image, run_git};
+
+use crate::promotion::former_release::edit_policy;
+
+fn run_line(env: &TestEnv, line: &str) -> ProgramOutput {
+    env.write("line.sh", line);
+    ProgramOutput::from_command(
+        env.script_command(Path::new("sh"), &["line.sh"]).env_remove("QUORATE_POLICY"),
+    )
+}
+
+fn last_line(output: &ProgramOutput) -> &str {
+    output.stderr.lines().last().unwrap()
+}
+
+#[test]
+fn the_hints_lead_from_tags_with_a_version_to_a_candidate() {
+    let env = TestEnv::start();
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
+    for architecture in ["amd64", "arm64"] {
+        env.push(&format!("1.4.2-{architecture}"), architecture, "hello");
+    }
+
+    let assemble = format!("quorate assemble {}", env.reference("1.4.2"));
+    let without_policy = run_line(&env, &assemble).exits(2).notes("`1.4.2-amd64`, `1.4.2-arm64`");
+    run_line(&env, last_line(&without_policy)).exits(0);
+
+    let promote = format!("quorate promote {} --quorum 2", env.reference("git-v1.4.2"));
+    let new_policy = last_line(&run_line(&env, &promote).exits(2)).replace("REPOSITORY", &env.repository());
+    run_line(&env, &format!("quorate key generate ci.key && quorate key generate home.key && {new_policy}"))
+        .exits(0);
+    run_line(&env, &promote).exits(1).fails_with("2 votes are missing on each platform: ci or home");
+
+    let with_policy = run_line(&env, &assemble).exits(2);
+    run_line(&env, last_line(&with_policy)).exits(0);
+    assert_eq!(env.tag_digest("1.4.2"), None);
+}
+
+#[test]
+fn a_new_policy_is_only_printed_if_it_is_valid() {
+    let env = TestEnv::start();
+    let create = ["policy", "new", "registry.example/app", "--public-key", "github.key.pub"];
+    assert_eq!(env.quorate(&[&create[..], &["--quorum", "2"]].concat()).exits(2).stdout, "");
+
+    let created = env.quorate(&[&create[..], &["-o", "json"]].concat()).exits(0).json();
+    let help = env.quorate(&["policy", "--help"]).stdout.replace("ci.key", "github.key");
+    for policy in [created["text"].as_str().unwrap(), help.split_once("quorate.toml:\n").unwrap().1] {
+        env.write("new.toml", policy);
+        env.quorate(&["policy", "check", "new.toml"]).exits(0);
+    }
+}
+
+#[test]
+fn attest_names_all_missing_values_at_once() {
+    let env = TestEnv::start();
+    let failed = env.quorate(&["attest", &env.reference("git-1"), "--key", "github.key"]).exits(2);
+    failed.notes("`--result`").notes("`--commit`").notes("`--sequence`");
+}
+
+#[test]
+fn a_detached_head_has_the_ref_of_its_only_version_tag() {
+    let env = TestEnv::start();
+    env.write("image.tar", build_image("amd64", "hello").docker_archive());
+    for command in [
+        "init -q",
+        "commit -q --allow-empty -m first",
+        "tag -m one v1.4.2",
+        "tag stable",
+        "checkout -q v1.4.2",
+    ] {
+        run_git(env.folder(), &command.split(' ').collect::<Vec<_>>());
+    }
+    let predicate = "quorate predicate --builder github --result image.tar";
+    assert!(run_line(&env, predicate).exits(0).stdout.contains("refs/tags/v1.4.2"));
+
+    run_git(env.folder(), &["tag", "v1.5.0"]);
+    assert!(!run_line(&env, predicate).exits(0).notes("`--ref`").stdout.contains("refs/"));
+}
+
+#[test]
+fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &["github"]);
+    for (_, system) in [AMD64, ARM64] {
+        env.attest(&release, "garnix", system, &["--nar-hash", &NAR_HASH.replace("pQ", "AA")]).exits(0);
+    }
+
+    let refused = env.quorate(&["promote", &release.reference]).exits(1).notes("equal images");
+    edit_policy(&env, "quorum", &format!("{}\nquorum", last_line(&refused)));
+    env.quorate(&["promote", &release.reference]).exits(0);
+}
