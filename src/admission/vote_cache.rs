@@ -252,6 +252,8 @@ pub(super) struct VoteCache {
     slow_reads: AtomicUsize,
     /// Repositories whose registry is down, and when that was last noticed.
     outages: Mutex<HashMap<Repository, Instant>>,
+    /// Held while an image is read that exceeds its share of the memory.
+    large_read: tokio::sync::Mutex<()>,
 }
 
 impl VoteCache {
@@ -264,6 +266,7 @@ impl VoteCache {
             namespace_permits: Mutex::default(),
             slow_reads: AtomicUsize::default(),
             outages: Mutex::default(),
+            large_read: tokio::sync::Mutex::default(),
         })
     }
 
@@ -489,8 +492,24 @@ impl VoteCache {
         generation: &RulesGeneration,
         name: &ImageName,
     ) -> Result<Arc<CachedImage>, Error> {
-        let image = &name.reference;
         let registry = self.registry().with_deadline(READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
+        let result = Box::pin(self.fetch_with_client(registry.clone(), generation, name)).await;
+        if result.is_ok() || !registry.is_over_memory_limit() {
+            return result;
+        }
+
+        // An image with many votes gets the whole limit of `verify`, but only one image at a time.
+        let _turn = self.large_read.lock().await;
+        Box::pin(self.fetch_with_client(registry.with_deadline(READ_TIMEOUT), generation, name)).await
+    }
+
+    async fn fetch_with_client(
+        &self,
+        registry: Registry,
+        generation: &RulesGeneration,
+        name: &ImageName,
+    ) -> Result<Arc<CachedImage>, Error> {
+        let image = &name.reference;
         let AdmissionRules { policy, trusts, evidence_from, .. } = &*generation.rules;
         let repository = &image.repository;
         let context = JudgingContext::new(&registry, policy, trusts, evidence_from);

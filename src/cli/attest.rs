@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_types::error::Error;
+use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_types::reason::{BuildMismatchCode, Reason};
 use quorate_verify::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
 use quorate_verify::policy::decision::vote::predict_vote_rejection;
 use quorate_verify::policy::{AgreementLevel, ImageRule, Policy};
@@ -14,6 +16,7 @@ use super::build_args::BuildArgs;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file, read_public_key};
+use super::policy_args::find_policy_path;
 use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
@@ -21,10 +24,12 @@ use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::http::service::ServiceClient;
+use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
-    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_builds, needs_contract_signature,
-    slot_for_builder,
+    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_builds, attest_under_policy,
+    needs_contract_signature, slot_for_builder,
 };
+use crate::ops::context::JudgingContext;
 use crate::ops::sign::SigningSetup;
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, AttestOutcome};
@@ -82,7 +87,8 @@ pub(super) struct AttestArgs {
     attach_to: Option<Repository>,
     /// Attach this vote, which was signed before. Needs `--public-key` or `--policy`
     ///
-    /// The vote is verified and compared with the image. Options for the build and for signing have no effect.
+    /// The vote is verified and compared with the image. Options for the build and for signing have no effect. An offline
+    /// bundle of `quorate pack` restores all its votes.
     #[arg(long, value_name = "FILE", env = "QUORATE_ATTEST_BUNDLE", conflicts_with_all = ["bundle_out", "no_attach", "record_dissent"])]
     bundle: Option<PathBuf>,
     /// With `--bundle`: public key of the signer
@@ -112,7 +118,15 @@ impl CliCommand for AttestArgs {
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let vote_repository = self.attach_to.as_ref().unwrap_or(&self.image.repository);
         let reports = if let Some(path) = &self.bundle {
-            vec![Box::pin(self.attach_bundle_file(path, &registry, vote_repository, session)).await?]
+            let bundle = read_option_file(path)?;
+            match ImageParts::from_offline_bundle(bundle.clone()) {
+                Ok(parts) => {
+                    Box::pin(self.restore_from_pack(&parts, &registry, vote_repository, session)).await?
+                }
+                Err(_) => vec![
+                    Box::pin(self.attach_bundle_file(bundle, &registry, vote_repository, session)).await?,
+                ],
+            }
         } else {
             Box::pin(self.sign_votes(&registry, vote_repository, session)).await?
         };
@@ -126,7 +140,10 @@ impl CliCommand for AttestArgs {
                 }
                 AttestOutcome::Already(_) => {}
                 AttestOutcome::Differs(difference) => {
-                    let why = format!("the build differs from the pushed image ({})", difference.reason);
+                    let is_conflict = difference.reason == BuildMismatchCode::Equivocation.code();
+                    let other =
+                        if is_conflict { "an earlier statement of this builder" } else { "the pushed image" };
+                    let why = format!("the build differs from {other} ({})", difference.reason);
                     error = Some(Error::refusal(why).hint(difference.hint.to_owned()));
                 }
                 AttestOutcome::Unfinished(unfinished) => {
@@ -177,10 +194,12 @@ impl AttestArgs {
         let repository = &self.image.repository;
         let build = self.build_under(policy.as_ref());
         let builds = build.resolve_builds(builder.as_deref(), registry, session.printer).await?;
+        // The signer is checked later, together with its certificate.
         if let Some(policy) = &policy {
             for build in &builds {
                 if let Some((reason, detail)) =
                     predict_vote_rejection(policy, repository, build, method.public_key())
+                    && reason != Reason::SignerUnknown
                 {
                     let vote = format!("the policy will not count this vote on {}", build.system);
                     session.warn(&format!("{vote} ({reason}): {detail}"));
@@ -219,7 +238,9 @@ impl AttestArgs {
         self.announce_access(registry, vote_repository)?;
 
         let signing = SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
-        let reports = attest_builds(registry, &signing, &request, |text| session.warn(text)).await?;
+        let reports =
+            attest_under_policy(registry, &signing, &request, policy.as_ref(), |text| session.warn(text))
+                .await?;
 
         let has_failed = |report: &AttestOutcome| {
             matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
@@ -249,8 +270,7 @@ impl AttestArgs {
 
     /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.
     fn read_policy_or_warn(&self, session: &CommandSession) -> Option<Policy> {
-        let read =
-            files::read_policy(&super::policy_args::find_policy_path(self.policy.as_deref(), session)?);
+        let read = files::read_policy(&find_policy_path(self.policy.as_deref(), session)?);
         read.map_err(|error| session.warn(&format!("the vote is not checked with a policy: {error}"))).ok()
     }
 
@@ -271,15 +291,33 @@ impl AttestArgs {
         })
     }
 
+    async fn restore_from_pack(
+        &self,
+        parts: &ImageParts,
+        registry: &Registry,
+        vote_repository: &Repository,
+        session: &CommandSession,
+    ) -> Result<Vec<AttestOutcome>, Error> {
+        let path = find_policy_path(self.policy.as_deref(), session).ok_or_else(|| {
+            Error::invalid_request("the signers of the offline bundle are not known")
+                .hint("add `--policy FILE`")
+        })?;
+        let policy = files::read_policy(&path)?;
+        let trusts = self.trust.load_policy_trusts(&policy, registry, session).await?;
+
+        self.announce_access(registry, vote_repository)?;
+        let context = JudgingContext::new(registry, &policy, &trusts, &[]);
+        restore_votes(&context, &self.image, vote_repository, parts, |text| session.warn(text)).await
+    }
+
     /// Attaches a vote that was signed before. The policy names the trust of its signer.
     async fn attach_bundle_file(
         &self,
-        path: &Path,
+        bundle: Vec<u8>,
         registry: &Registry,
         vote_repository: &Repository,
         session: &CommandSession,
     ) -> Result<AttestOutcome, Error> {
-        let bundle = read_option_file(path)?;
         let key = self.public_key.as_deref().map(read_public_key).transpose()?;
         let policy = self.policy.as_deref().map(files::read_policy).transpose()?;
         if key.is_none() && policy.is_none() {

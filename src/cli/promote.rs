@@ -84,8 +84,8 @@ pub(super) struct PromoteArgs {
     wait: Option<Duration>,
     /// Afterwards, remove this tag of a single platform. May be repeated
     ///
-    /// The tag must name an image of the release. The image stays. Some registries cannot remove a tag without its image;
-    /// there, the tag stays too.
+    /// The tag must name the index of the release, or one of its images. These stay. Some registries cannot remove a tag
+    /// without its image; there, the tag stays too.
     #[arg(long, value_name = "TAG", env = "QUORATE_UNTAG", conflicts_with = "to")]
     untag: Vec<SeparatedList<Tag>>,
     /// Copy the image with its votes and attachments to this repository, and move the tags there

@@ -158,14 +158,23 @@ impl StatusArgs {
 
 /// The error that sets the exit code. A lost approval is more severe than a failed read.
 fn find_error(report: &StatusReport) -> Option<Error> {
-    let released = report.rows().filter(|row| row.state() == ReleaseState::Released);
-    let lost = released.filter(|row| matches!(row.change, Some(ApprovalChange::Loses(_)))).count();
-    if lost > 0 {
-        let error =
-            Error::refusal(format!("the new policy refuses {}", format_count(lost, "released image")));
-        return Some(error.hint(
-            "if this is not intended, `quorate verify` with the new policy shows how to keep a release",
+    let mut refusals = Vec::new();
+    for row in report.rows().filter(|row| row.state() == ReleaseState::Released) {
+        if let Some(ApprovalChange::Loses(refusal)) = &row.change {
+            refusals.push(refusal);
+        }
+    }
+
+    if !refusals.is_empty() {
+        let error = Error::refusal(format!(
+            "the new policy refuses {}",
+            format_count(refusals.len(), "released image")
         ));
+        // The lines for the newest release also keep the earlier ones.
+        return Some(match refusals.iter().find(|refusal| !refusal.repairs.is_empty()) {
+            Some(refusal) => error.hint(format!("check whether these releases may end. {}", refusal.repairs)),
+            None => error.hint("check whether these releases may end. If not, get their missing votes first"),
+        });
     }
 
     let failure = report.read_errors().next()?;

@@ -29,6 +29,7 @@ pub(crate) mod requirements;
 pub mod sign;
 pub(crate) mod status;
 pub mod verify;
+mod vote_copy;
 pub mod withdraw;
 
 pub(crate) use answer::answer_from_error;

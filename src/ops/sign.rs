@@ -74,6 +74,11 @@ impl SigningMethod {
 }
 
 impl SigningSetup<'_> {
+    /// The signer as a verifier will see it. Without a key, this requests the certificate.
+    pub(crate) async fn identify_signer(&self) -> Result<Signer, Error> {
+        Ok(self.signing_key(None).await?.to_signer())
+    }
+
     /// The key for the next signature. The expired certificate `expired` is not used again.
     pub(super) async fn signing_key(
         &self,
@@ -301,10 +306,14 @@ impl SigningKey<'_> {
 
     /// A matcher for this signer, which also matches its certificates from other runs.
     pub(super) fn to_signer_matcher(&self) -> AcceptedSigner {
+        (&self.to_signer()).into()
+    }
+
+    pub(super) fn to_signer(&self) -> Signer {
         match self {
             Self::Key(pair) => pair.public().clone().into(),
             Self::Program(program) => program.public().clone().into(),
-            Self::Certified(certified) => (&Signer::Certificate(Box::new(certified.identity.clone()))).into(),
+            Self::Certified(certified) => Signer::Certificate(Box::new(certified.identity.clone())),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+use quorate_types::oci::Digest;
 use reqwest::header::HeaderMap;
 use url::Url;
 
@@ -14,6 +15,9 @@ use super::error::RegistryError;
 use crate::credentials::{FoundLogin, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
 use crate::sync::lock;
+
+/// Guards the manifests that this run has seen under the first tags of a slot.
+type SlotLock = Arc<tokio::sync::Mutex<Vec<Digest>>>;
 
 /// The access that a run needs to a repository. Each level includes the previous ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +80,7 @@ pub(super) struct RegistryHost {
     pub(super) logins: tokio::sync::Mutex<HashMap<String, Arc<FoundLogin>>>,
     paths_without_referrers: Mutex<BTreeSet<String>>,
     /// For each slot of an image, a lock that is held while a vote gets its tag.
-    slot_locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    slot_locks: Mutex<HashMap<String, SlotLock>>,
     /// The most bytes in one request of an upload, after a larger request was refused.
     upload_limit: Mutex<Option<u64>>,
     /// The secrets that were sent to this registry. They are removed from its messages.
@@ -175,7 +179,7 @@ impl RegistryHost {
     }
 
     /// Waits until no other task of this run writes a tag of the slot. `first_tag` is the reference of its first tag.
-    pub(super) async fn lock_slot(&self, first_tag: String) -> tokio::sync::OwnedMutexGuard<()> {
+    pub(super) async fn lock_slot(&self, first_tag: String) -> tokio::sync::OwnedMutexGuard<Vec<Digest>> {
         let slot_lock = lock(&self.slot_locks).entry(first_tag).or_default().clone();
         slot_lock.lock_owned().await
     }

@@ -40,6 +40,7 @@ pub(crate) mod tag_writer;
 mod tagged_artifacts;
 mod tags;
 mod transport;
+mod untag_probe;
 mod upload;
 mod vote_tags;
 

@@ -4,10 +4,13 @@
 //! Registries have no atomic update, so concurrent writers can lose entries. `quorate` therefore stores votes
 //! under its own tags, and only updates this index for other tools.
 
-use quorate_image::attachment::to_referrer_descriptor;
+use std::collections::BTreeSet;
+
+use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, to_referrer_descriptor};
 use quorate_types::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
 use quorate_types::oci::json::{JsonShape, parse_strict};
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
+use quorate_verify::attestation::predicate::BUILD_V1;
 use serde_json::{Value, json};
 
 use super::Registry;
@@ -58,6 +61,36 @@ impl Registry {
             // The response may come from a proxy or a login page.
             Err(_) => found.into_manifest().map(|_| Vec::new()),
         }
+    }
+
+    /// Removes the entries of deleted votes from the referrers tag, and returns their number. The entry of a deleted dissent
+    /// stays, because `hear_all` must notice it.
+    pub(crate) async fn unlist_deleted_votes(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        deleted: &BTreeSet<Digest>,
+    ) -> Result<usize, RegistryError> {
+        let Some(tag) = referrers_tag_for(subject) else { return Ok(0) };
+        let reference = repository.at_tag(tag.clone());
+        let Some(found) = self.fetch_tag_or_late_write(&reference).await? else { return Ok(0) };
+        let mut index = parse_strict(&found.bytes, &JsonShape::Any).unwrap_or_default();
+        let Some(entries) = index.get_mut("manifests").and_then(Value::as_array_mut) else { return Ok(0) };
+
+        let deleted_votes = entries.extract_if(.., |entry| {
+            let entry = &*entry;
+            let digest = entry["digest"].as_str().and_then(|digest| digest.parse().ok());
+            entry["annotations"][PREDICATE_TYPE_ANNOTATION] == BUILD_V1
+                && digest.is_some_and(|digest| deleted.contains(&digest))
+        });
+        let removed = deleted_votes.count();
+
+        if removed > 0 {
+            let bytes = index.to_string().into_bytes();
+            self.put_tag(repository, &tag, media_type::INDEX, &bytes).await?;
+            self.wait_for_tag(&reference, Digest::of(&bytes)).await?;
+        }
+        Ok(removed)
     }
 
     /// Adds `manifests` to the referrers tag, and keeps all existing entries.

@@ -98,16 +98,26 @@ impl Registry {
         tag: &Tag,
         digest: Digest,
     ) -> Result<UntagResult, RegistryError> {
+        self.with_delete_access(repository, |access| self.untag_with_access(repository, tag, digest, access))
+            .await
+    }
+
+    /// Sends requests with the access that this registry requires for a deletion.
+    pub(super) async fn with_delete_access<T, F: Future<Output = Result<T, RegistryError>>>(
+        &self,
+        repository: &Repository,
+        send: impl Fn(Access) -> F,
+    ) -> Result<T, RegistryError> {
         let host = self.host_for(repository)?;
         let path = repository.path();
         host.announce_access(path, Access::Delete);
-        match self.untag_with_access(repository, tag, digest, Access::Delete).await {
+        match send(Access::Delete).await {
             // Quay's token service does not know `delete`. There, push access is enough to remove a tag.
             Err(RegistryError::Refused { asked: request_line, .. })
                 if !request_line.url.contains(&format!("/v2/{path}/")) =>
             {
                 host.drop_delete_access(path);
-                self.untag_with_access(repository, tag, digest, Access::Push).await
+                send(Access::Push).await
             }
             done => done,
         }

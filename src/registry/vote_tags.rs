@@ -69,11 +69,15 @@ impl SlotTags<'_> {
     pub(super) async fn write_to_free_tag(self, manifest: &Manifest) -> Result<VoteTag, RegistryError> {
         let Self { registry, repository, .. } = self;
         // Two votes of one builder would find the same free tag.
-        let _turn = registry
+        let mut taken = registry
             .host_for(repository)?
             .lock_slot(repository.at_tag(self.numbered_tag(0)?).to_string())
             .await;
-        for number in 0..MAX_SLOT_TAGS {
+        let first_number =
+            taken.iter().position(|digest| *digest == manifest.digest()).unwrap_or(taken.len());
+        taken.truncate(first_number);
+
+        for number in first_number..MAX_SLOT_TAGS {
             let tag = self.numbered_tag(number)?;
             let reference = repository.at_tag(tag.clone());
             let mut current = registry.fetch_tag_or_late_write(&reference).await?.map(|found| found.digest);
@@ -84,6 +88,7 @@ impl SlotTags<'_> {
             if current.is_none_or(|current| current == manifest.digest()) {
                 return Ok(VoteTag { tag, is_late: current.is_none() });
             }
+            taken.extend(current);
         }
         Err(self.slot_full_error())
     }

@@ -10,6 +10,7 @@ pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::anchor::ReleaseLogEntry;
 use quorate_verify::offline::ReleaseLogCheck;
+use quorate_verify::policy::decision::repairs::PolicyRepair;
 use quorate_verify::policy::{BuilderCell, Candidate, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 
 use super::split::PlatformDifferences;
@@ -135,7 +136,19 @@ pub(crate) fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
         (_, Some(why)) => format!("{what} ({why})"),
         (_, None) => what.to_owned(),
     };
+    let repairs = describe_repairs(verdict);
+    let hint = if repairs.is_empty() { hint.to_owned() } else { format!("{hint}. {repairs}") };
     Some(Error::refusal(message).hint(hint))
+}
+
+/// The changes of the policy that may get the release approved, with each field on its own line.
+pub(super) fn describe_repairs(verdict: &Verdict) -> String {
+    let mut text = Vec::new();
+    for PolicyRepair { advice, lines } in &verdict.repairs {
+        text.push(if lines.is_empty() { advice.clone() } else { format!("{advice}:") });
+        text.extend(lines.iter().cloned());
+    }
+    text.join("\n")
 }
 
 /// Why a release is not approved, and the next step; `None` if it is approved.
@@ -153,7 +166,7 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
             "conflicting votes",
             "find out why one builder signed two results for one build, before you trust it again",
         ),
-        VerdictOutcome::Dissent if rows.iter().all(has_only_equal_images) => (
+        VerdictOutcome::Dissent if verdict.repairs.is_empty() && rows.iter().all(has_only_equal_images) => (
             "a builder disagrees",
             "the builders got equal images, and only the narHashes of their results differ, as with two archives of one image \
              (see `quorate verify --explain-split`). To accept this, add this line to `[[image]]` in the policy:\n\

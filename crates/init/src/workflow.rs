@@ -115,6 +115,7 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
             .map(|file| format!("./{file}")),
     };
     collect_common_values(project)
+        .with_condition("has_pinned_signer", project.workflow_source.is_some() && !project.has_key())
         .with_plain("images_workflow", &images_workflow)
         .with_plain("release_workflow", &release_workflow)
         .with_quoted("name", name)
@@ -141,6 +142,7 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
         None => ("local", ".gitlab/quorate.yml".to_owned()),
     };
     collect_common_values(project)
+        .with_quoted("is_release", format_tag_condition(&project.git_tags.refs_pattern()).as_str())
         .with_plain("include_kind", include_kind)
         .with_plain("component", &component)
         .with_plain("systems", &systems.join(", "))
@@ -148,6 +150,19 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
         .with_quoted("source", source.as_deref())
         .with_quoted("repository", project.image.to_string().as_str())
         .fill_template(GITLAB_TEMPLATE, &[])
+}
+
+/// A rule of GitLab that matches the same git tags as a pattern in `refs`.
+fn format_tag_condition(refs_pattern: &str) -> String {
+    let mut expression = String::new();
+    for character in refs_pattern.trim_start_matches("refs/tags/").chars() {
+        match character {
+            '*' => expression.push_str(".*"),
+            '.' | '/' | '+' | '(' | ')' | '{' | '}' | '|' | '$' => expression.extend(['\\', character]),
+            _ => expression.push(character),
+        }
+    }
+    format!("$CI_COMMIT_TAG =~ /^{expression}$/")
 }
 
 /// The workflow for Forgejo and Gitea. Each system has two jobs: one runs the code of the commit, and the other has the

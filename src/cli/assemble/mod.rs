@@ -30,8 +30,8 @@ use super::value_parsers::{
 use crate::files;
 use crate::files::build_outputs;
 use crate::ops::assemble::{AssembleRequest, IndexType, assemble_index};
-use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
+use crate::registry::{Access, Registry};
 use crate::report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};
 use crate::report::to_pretty_json;
 
@@ -279,7 +279,7 @@ impl CliCommand for AssembleArgs {
         let rules = policy.as_ref().zip(self.target.repository().ok());
         let rules =
             rules.map(|(policy, repository)| policy.rules_for_repository(repository)).unwrap_or_default();
-        let (request, mut notes) = match self.build_request(&rules) {
+        let (mut request, mut notes) = match self.build_request(&rules) {
             Ok(built) => built,
             Err(error) => return Err(self.add_working_command(error, &rules, session).await),
         };
@@ -298,6 +298,12 @@ impl CliCommand for AssembleArgs {
         }
         if let ImageStore::Repository(repository) = &self.target.store {
             registry.announce_access(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
+        }
+        if self.has_no_sources() && self.platforms.is_empty() {
+            for source in self.find_new_platforms(&rules, &registry).await? {
+                notes.push(format!("using `{}` for a platform in `since`", source.place));
+                request.sources.push(source);
+            }
         }
         let has_ambiguous_platforms =
             self.has_no_sources() && self.platforms.is_empty() && !have_same_required_platforms(&rules);
@@ -430,6 +436,28 @@ impl AssembleArgs {
         };
         let suffixes = required.iter().filter_map(NixSystem::for_platform).map(|system| system.tag_suffix());
         suffixes.map(|suffix| to_suffixed_source(repository, tag, suffix)).collect()
+    }
+
+    /// The pushed images of the platforms in `since`. Only the votes show whether this release must have them.
+    async fn find_new_platforms(
+        &self,
+        rules: &[&ImageRule],
+        registry: &Registry,
+    ) -> Result<Vec<ImageSource>, Error> {
+        let Some((repository, tag)) = self.find_base_tag()? else { return Ok(Vec::new()) };
+        let mut platforms: BTreeSet<&Platform> = rules.iter().flat_map(|rule| rule.since.keys()).collect();
+        platforms.retain(|platform| rules.iter().all(|rule| !rule.required.contains_key(platform)));
+
+        let mut sources = Vec::new();
+        for system in platforms.into_iter().filter_map(NixSystem::for_platform) {
+            let source = to_suffixed_source(repository, tag, system.tag_suffix())?;
+            if let ImageLocation::Registry(image) = &source.place
+                && registry.has_manifest(image).await?
+            {
+                sources.push(source);
+            }
+        }
+        Ok(sources)
     }
 
     /// The tag that the suffixes follow: that of `--from-tags`, or else that of TARGET.

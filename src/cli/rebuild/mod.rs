@@ -16,6 +16,7 @@ use machine::BuildMachineArgs;
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Slot};
 use quorate_verify::attestation::{BuildRemarks, PublicKey};
+use quorate_verify::policy::decision::vote::predict_signer_rejection;
 use quorate_verify::policy::{Builder, Policy};
 use scope::RebuildScopeArgs;
 use secrets::SecretLocations;
@@ -33,7 +34,9 @@ use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::http::service::ServiceClient;
 use crate::ops::attest::{self, slot_for_builder};
 use crate::ops::context::JudgingContext;
-use crate::ops::rebuild::{RebuildProject, RebuildRun, SignVoteCallback, VoterSettings};
+use crate::ops::rebuild::{
+    RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, uncounted_vote_error,
+};
 use crate::ops::sign::SigningSetup;
 use crate::process::hide_open_files_from_children;
 use crate::rebuild::job::RebuildJob;
@@ -429,7 +432,13 @@ impl RebuildArgs {
             service: &service,
             trust: &signer.trust,
         };
-        attest::attest_builds(&registry, &signing, &request, |text| session.warn(text)).await
+        if let Some(policy) = policy
+            && let Some(rejection) =
+                predict_signer_rejection(policy, &signing.identify_signer().await?, clock::now())
+        {
+            return Err(uncounted_vote_error(rejection));
+        }
+        attest::attest_under_policy(&registry, &signing, &request, policy, |text| session.warn(text)).await
     }
 }
 

@@ -5,9 +5,10 @@ use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::attestation::verify::verify_attestation;
 use quorate_verify::attestation::{AcceptedSigner, BuildContent, BuildRemarks, SigstoreTrust, Statement};
-use quorate_verify::policy::AgreementLevel;
+use quorate_verify::policy::{AgreementLevel, Policy};
 
 use super::to_signed_vote_report;
+use crate::clock;
 use crate::registry::CollectedBundles;
 use crate::report::attest::{BuildMismatch, SignedVoteReport};
 
@@ -21,9 +22,18 @@ pub(super) enum EarlierVote {
     Contradicts(Digest, BuildContent),
 }
 
+/// How the earlier statements of a signer are recognized and compared.
+#[derive(Clone, Copy)]
+pub(super) struct OwnVoteRules<'a> {
+    pub(super) signers: &'a [(&'a AcceptedSigner, &'a SigstoreTrust)],
+    pub(super) agreement: AgreementLevel,
+    /// A statement that this policy waives does not conflict with a new one.
+    pub(super) policy: Option<&'a Policy>,
+}
+
 pub(super) fn find_earlier_vote(
     attached_votes: &CollectedBundles,
-    (own_signers, agreement): (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
+    OwnVoteRules { signers, agreement, policy }: OwnVoteRules<'_>,
     statement: &Statement,
 ) -> EarlierVote {
     // Parts of the result that builders need not agree on are ignored.
@@ -41,12 +51,18 @@ pub(super) fn find_earlier_vote(
     };
     for bytes in &attached_votes.bundles {
         let Ok(bundle) = Bundle::parse(bytes) else { continue };
-        let Ok(attestation) = verify_attestation(&bundle, own_signers.iter().copied()) else { continue };
+        let Ok(attestation) = verify_attestation(&bundle, signers.iter().copied()) else { continue };
         let earlier_statement = attestation.statement();
         if comparable(earlier_statement) == comparable(statement) {
             let same = to_signed_vote_report(&attestation, bundle.log_index(), None);
             return EarlierVote::Same(Box::new(same), bytes.clone());
         }
+        if policy
+            .is_some_and(|policy| policy.find_waiver(attestation.payload_digest(), clock::now()).is_some())
+        {
+            continue;
+        }
+
         let build_identity = |signed: &Statement| {
             let mut build = signed.build.clone();
             build.remarks = BuildRemarks::default();

@@ -3,6 +3,8 @@
 mod build_check;
 mod earlier_vote;
 mod new_bundle;
+pub(crate) mod restore;
+mod room;
 mod signed_bundle;
 
 use std::path::PathBuf;
@@ -15,16 +17,18 @@ use quorate_verify::anchor::release::hash_image_leaf;
 use quorate_verify::attestation::{
     AcceptedSigner, Attestation, BuildPredicate, PublicKey, SigstoreTrust, Statement, StatementClaim,
 };
+use quorate_verify::policy::decision::vote::predict_signer_rejection;
 use quorate_verify::policy::{AgreementLevel, Policy};
 use sigstore_crypto::KeyAlgorithm;
 
 use self::build_check::compare_build_with_image;
 pub(super) use self::build_check::fetch_platform_manifest;
-use self::earlier_vote::{EarlierVote, conflicting_vote_mismatch, find_earlier_vote};
+use self::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use self::new_bundle::{sign_and_store_vote, write_bundle_file};
 pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
 use super::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
 use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
+use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::attest::*;
 use crate::image::layer_cache::LayerCache;
@@ -83,6 +87,17 @@ pub async fn attest_builds(
     request: &AttestRequest,
     warn: impl Fn(&str),
 ) -> Result<Vec<AttestOutcome>, Error> {
+    attest_under_policy(registry, signing, request, None, warn).await
+}
+
+/// Like [`attest_builds`]. It also applies the waivers of `policy`, and warns if the policy does not accept the signer.
+pub(crate) async fn attest_under_policy(
+    registry: &Registry,
+    signing: &SigningSetup<'_>,
+    request: &AttestRequest,
+    policy: Option<&Policy>,
+    warn: impl Fn(&str),
+) -> Result<Vec<AttestOutcome>, Error> {
     let image = fetch_required_manifest(registry, &request.image).await?;
     let cache = request.reuse_from.as_ref().map(|_| LayerCache::open()).unwrap_or_default();
     let compared = request.builds.iter().map(|build| prepare_vote(registry, &image, request, build, &cache));
@@ -98,24 +113,26 @@ pub async fn attest_builds(
     if !differences.is_empty() {
         return Ok(differences);
     }
-    let may_sign = signing_key?.to_signer_matcher();
-    let own_signers = [(&may_sign, signing.trust)];
+
+    let signer = signing_key?.to_signer();
+    if let Some((reason, detail)) =
+        policy.and_then(|policy| predict_signer_rejection(policy, &signer, clock::now()))
+    {
+        warn(&format!("the policy will not count this vote ({reason}): {detail}"));
+    }
+
+    let may_sign = AcceptedSigner::from(&signer);
+    let own_votes = OwnVoteRules { signers: &[(&may_sign, signing.trust)], agreement: request.agree, policy };
     let warn = request.attach.then_some(&warn);
     try_join_all(prepared_votes.iter_mut().map(|prepared| {
-        prepared.add_unlisted_votes(
-            registry,
-            &request.store,
-            &request.slot,
-            (&own_signers, request.agree),
-            warn,
-        )
+        prepared.add_unlisted_votes(registry, &request.store, &request.slot, own_votes, warn)
     }))
     .await?;
+
     let mut to_sign = Vec::new();
     let mut reports = Vec::new();
     for prepared in prepared_votes {
-        match find_earlier_vote(&prepared.attached_votes, (&own_signers, request.agree), &prepared.statement)
-        {
+        match find_earlier_vote(&prepared.attached_votes, own_votes, &prepared.statement) {
             EarlierVote::Absent { .. } => to_sign.push(prepared),
             EarlierVote::Same(..) if request.again => to_sign.push(prepared),
             EarlierVote::Same(attested, bundle) => {
@@ -130,8 +147,10 @@ pub async fn attest_builds(
     if !differences.is_empty() {
         return Ok(differences);
     }
+
     if request.attach {
-        to_sign.iter().try_for_each(PreparedVote::check_attestation_limit)?;
+        let platforms = room::count_platforms(&image, &request.image.repository, policy);
+        try_join_all(to_sign.iter().map(|vote| vote.make_room(registry, &request.store, platforms))).await?;
     }
     let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, signing, request, &may_sign, vote));
     // All signatures are completed, so that one error does not leave others half done.
@@ -210,19 +229,6 @@ pub fn slot_for_builder(builder: &str) -> Result<Slot, Error> {
 }
 
 impl PreparedVote {
-    /// Refuses a vote after which `verify` could not read the votes of the image any more. A dissent is always
-    /// attached: the image must not be approved without it.
-    fn check_attestation_limit(&self) -> Result<(), Error> {
-        let attached = self.attached_votes.bundles.len() + self.attached_votes.skipped.len();
-        if self.statement.claim != StatementClaim::Build || attached < MAX_ATTESTATIONS {
-            return Ok(());
-        }
-        let image = self.subject.digest;
-        Err(Error::undecided(format!("the vote is not attached: {image} has {attached} attestations"))
-            .caused_by(format!("`verify` reads at most {MAX_ATTESTATIONS}"))
-            .hint("delete old votes of this image in the registry, or release a new image"))
-    }
-
     /// Before this signer makes a new statement, searches for votes that the registry does not list,
     /// and warns of older signatures.
     async fn add_unlisted_votes(
@@ -230,11 +236,11 @@ impl PreparedVote {
         registry: &Registry,
         vote_repository: &Repository,
         slot: &Slot,
-        signer: (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
+        own_votes: OwnVoteRules<'_>,
         warn: Option<&impl Fn(&str)>,
     ) -> Result<(), Error> {
         let EarlierVote::Absent { is_first_bundle } =
-            find_earlier_vote(&self.attached_votes, signer, &self.statement)
+            find_earlier_vote(&self.attached_votes, own_votes, &self.statement)
         else {
             return Ok(());
         };

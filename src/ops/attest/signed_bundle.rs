@@ -10,7 +10,8 @@ use quorate_verify::policy::decision::collected_votes::RECOMPRESSED_HINT;
 use quorate_verify::policy::{AgreementLevel, Policy};
 
 use super::build_check::{compare_build_with_image, fetch_platform_manifest};
-use super::earlier_vote::{EarlierVote, conflicting_vote_mismatch, find_earlier_vote};
+use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
+use super::room::count_platforms;
 use super::{PreparedVote, slot_for_builder, to_signed_vote_report};
 use crate::image::layer_cache::LayerCache;
 use crate::ops::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
@@ -104,10 +105,9 @@ pub async fn attach_signed_bundle(
     let mut prepared = PreparedVote { statement: statement.clone(), subject, attached_votes };
     let agreement =
         request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
-    prepared
-        .add_unlisted_votes(registry, vote_repository, &slot, (&own_signers, agreement), Some(&warn))
-        .await?;
-    match find_earlier_vote(&prepared.attached_votes, (&own_signers, agreement), statement) {
+    let own_votes = OwnVoteRules { signers: &own_signers, agreement, policy: request.policy };
+    prepared.add_unlisted_votes(registry, vote_repository, &slot, own_votes, Some(&warn)).await?;
+    match find_earlier_vote(&prepared.attached_votes, own_votes, statement) {
         EarlierVote::Absent { .. } => {}
         EarlierVote::Same(..)
             if request.again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
@@ -121,7 +121,9 @@ pub async fn attach_signed_bundle(
             )));
         }
     }
-    prepared.check_attestation_limit()?;
+    prepared
+        .make_room(registry, vote_repository, count_platforms(&image, repository, request.policy))
+        .await?;
     let attached =
         prepared.attach_vote(registry, &attestation, vote_repository, &slot, &request.bundle).await?;
     Ok(AttestOutcome::Attested(to_signed_vote_report(&attestation, bundle.log_index(), Some(attached))))

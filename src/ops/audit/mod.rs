@@ -125,7 +125,7 @@ struct ImageAuditor<'a, F> {
     parents: BTreeMap<Reference, Vec<ImageName>>,
 }
 
-impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'a, F> {
+impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_, F> {
     /// Judges the images that were not judged before.
     async fn judge_all(&mut self, mut images: BTreeSet<ImageName>) {
         images.retain(|image| !self.results.contains_key(image));

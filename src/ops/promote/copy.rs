@@ -16,6 +16,7 @@ use crate::ops::image_parts::{
     AnyAttestation, GatheredImage, VerifiedBundle, accepted_predicate_types, verify_any_bundle,
 };
 use crate::ops::sign::{BundleTarget, attach_bundle};
+use crate::ops::vote_copy::{VoteCopyTarget, attach_missing_votes};
 use crate::report::promote::CopySummary;
 
 /// Copies the images of a release, all verified votes on them including dissents, and then the index.
@@ -82,62 +83,10 @@ async fn copy_platform_image(
         )
         .await?;
     }
-    // This comes after the image: some registries do not list votes on an image that they do not have.
-    let (slots, types) = (context.policy.slots(), accepted_predicate_types(context.policy, destination));
-    let mut existing = context.registry.collect_bundles(destination, child.digest(), &slots, &types).await?;
-    let has_referrers_api = existing.by_api;
-    if exists && existing.bundles.len() < votes.len() {
-        existing.bundles.extend(
-            context
-                .registry
-                .collect_unlisted_bundles(destination, child.digest(), &slots, &types)
-                .await?
-                .bundles,
-        );
-    }
-    let existing: Vec<_> = existing
-        .bundles
-        .iter()
-        .filter_map(|bytes| verify_any_bundle(bytes, context.policy, context.trusts).ok())
-        .collect();
-    let mut copied = Vec::new();
-    let mut uploads = Vec::new();
-    for VerifiedBundle { subject, attestation, bundle_bytes } in votes {
-        // A vote may be attached twice, with different timestamps. A time rule may accept only
-        // one of them, so both are copied.
-        let vote_identity = (attestation.statement_digest_and_signer(), attestation.verified_time_range());
-        if !existing
-            .iter()
-            .any(|other| (other.statement_digest_and_signer(), other.verified_time_range()) == vote_identity)
-            && !copied.contains(&vote_identity)
-        {
-            let slot = select_builder_slot(context, attestation)?;
-            let (predicate_type, time) =
-                (attestation.predicate_type(), attestation.verified_time_range().map(|(first, _)| first));
-            uploads.push(async move {
-                let target =
-                    BundleTarget { repository: destination, subject, slot: &slot, has_referrers_api };
-                attach_bundle(&context.registry, target, bundle_bytes, predicate_type, time).await
-            });
-            copied.push(vote_identity);
-        }
-    }
-    if has_referrers_api {
-        try_join_all(uploads).await?;
-    } else {
-        // Without the referrers API, votes share a tag, so they are attached one by one.
-        for attach in uploads {
-            attach.await?;
-        }
-    }
-    Ok(PlatformCopy { was_missing: !exists, new_votes: copied.len() })
-}
 
-/// The slot in which the policy looks for the votes of a builder.
-fn select_builder_slot(context: &JudgingContext<'_>, attestation: &AnyAttestation) -> Result<Slot, Error> {
-    let builder = context.policy.find_builder(attestation.statement_digest_and_signer().1);
-    match builder.and_then(|builder| builder.slots.first()) {
-        Some(slot) => Ok(slot.clone()),
-        None => slot_for_builder(attestation.builder_name()),
-    }
+    // This comes after the image: some registries do not list votes on an image that they do not have.
+    let target =
+        VoteCopyTarget { repository: destination, image: child.digest(), may_have_unlisted_votes: exists };
+    let attached = attach_missing_votes(context, target, votes).await?;
+    Ok(PlatformCopy { was_missing: !exists, new_votes: attached.iter().flatten().count() })
 }

@@ -14,7 +14,7 @@ use super::judge::JudgedRelease;
 use super::newer_release::{NewerRelease, NewerReleaseSearch, RepositoryTagList};
 use super::tag_write::TagWrite;
 use super::tag_writes::{TagWriteOutcome, TagWriter};
-use super::untag::remove_platform_tags;
+use super::untag::remove_candidate_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::files::journal::Journal;
 use crate::ops::anchor::ensure_release_logged;
@@ -158,7 +158,7 @@ impl PromotionRun<'_> {
         let tags_on_withdrawn_release = self.find_tags_of_withdrawn_images(&state.plan).await;
         let mut report = PromoteReport { tags_on_withdrawn_release, ..state.into_report(None) };
         if report.outcome().is_success() {
-            remove_platform_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
+            remove_candidate_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
                 .await;
         }
         report

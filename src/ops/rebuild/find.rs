@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference, Tag};
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
 use quorate_verify::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
 };
@@ -20,6 +21,7 @@ use crate::ops::attest::fetch_platform_manifest;
 use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::mirror::{GitMirror, GitRef};
+use crate::registry::RawManifest;
 use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
@@ -141,6 +143,30 @@ impl RebuildRun<'_> {
         })
     }
 
+    /// The candidate of a commit. If a clean-up has removed its tag, a version tag names the same index.
+    async fn fetch_candidate_or_release(
+        &self,
+        candidate: &Reference,
+        refs: &[&GitRef],
+    ) -> Result<Option<RawManifest>, Error> {
+        let repository = &candidate.repository;
+        let mut references = vec![candidate.clone()];
+        if let Some(context) = &self.context {
+            let tags = refs
+                .iter()
+                .flat_map(|git_ref| list_version_tags_of_ref(context.policy, repository, &git_ref.name));
+            references.extend(tags.map(|tag| repository.at_tag(tag)));
+        }
+
+        let registry = self.step_registry();
+        for reference in &references {
+            if let Some(image) = registry.fetch_manifest(reference).await? {
+                return Ok(Some(image));
+            }
+        }
+        Ok(None)
+    }
+
     /// The tasks for the refs of one commit. `all_ref_names` has all its refs, also those that are not rebuilt.
     async fn find_commit_tasks(
         &self,
@@ -154,7 +180,7 @@ impl RebuildRun<'_> {
             Some(candidate) => candidate.clone(),
             None => project.repository.at_tag(self.candidate_tag(commit)?),
         };
-        let Some(image) = registry.fetch_manifest(&candidate).await? else {
+        let Some(image) = self.fetch_candidate_or_release(&candidate, refs).await? else {
             // Most branches never get a candidate.
             let tags = refs.iter().filter(|git_ref| git_ref.is_tag());
             let waiting = |tag| {

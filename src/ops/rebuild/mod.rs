@@ -18,7 +18,7 @@ use jiff::SignedDuration;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
-pub(crate) use vote::{SignVoteCallback, VoterSettings};
+pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
 use super::context::JudgingContext;
 use crate::clock;

@@ -4,13 +4,14 @@ use futures_util::future::LocalBoxFuture;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, Repository, Slot};
-use quorate_types::reason::BuildMismatchCode;
+use quorate_types::reason::{BuildMismatchCode, Reason};
 use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
-use quorate_verify::policy::decision::vote::predict_vote_rejection;
+use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::RebuildRun;
 use crate::clock;
 use crate::ops::attest::{AttestRequest, needs_contract_signature};
+use crate::ops::context::JudgingContext;
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::mirror::GitMirror;
 use crate::registry::is_denied;
@@ -63,14 +64,13 @@ impl RebuildRun<'_> {
         build
             .to_predicate()
             .map_err(|why| Error::invalid_request(format!("the vote would be invalid: {why}")))?;
-        let policy = self.context.as_ref().map(|context| context.policy);
-        match policy.and_then(|policy| {
-            predict_vote_rejection(policy, &job.repository, &build, self.voter.key.as_ref())
-        }) {
-            Some((reason, detail)) => Err(Error::invalid_request(format!(
-                "the policy would not count the vote ({reason}): {detail}"
-            ))
-            .hint(format!("`quorate explain {reason}` has the fix"))),
+
+        let Some(JudgingContext { policy, .. }) = self.context else { return Ok(build) };
+        let key = self.voter.key.as_ref();
+        let rejection = predict_vote_rejection(policy, &job.repository, &build, key)
+            .or_else(|| predict_signer_rejection(policy, &key?.clone().into(), clock::now()));
+        match rejection {
+            Some(rejection) => Err(uncounted_vote_error(rejection)),
             None => Ok(build),
         }
     }
@@ -161,4 +161,9 @@ impl RebuildRun<'_> {
              `--attach-to REPOSITORY`"
         ))
     }
+}
+
+pub(crate) fn uncounted_vote_error((reason, detail): (Reason, String)) -> Error {
+    Error::invalid_request(format!("the policy would not count the vote ({reason}): {detail}"))
+        .hint(format!("`quorate explain {reason}` has the fix"))
 }

@@ -240,7 +240,7 @@ impl PromotionRecordOutcome {
 
 impl TagReport {
     /// Whether the tag names the release, or would do so without `--dry-run`.
-    fn points_to_release(&self) -> bool {
+    pub(crate) fn points_to_release(&self) -> bool {
         matches!(self.action, TagAction::Created | TagAction::Moved | TagAction::Unchanged)
     }
 

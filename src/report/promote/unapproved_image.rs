@@ -24,7 +24,7 @@ pub(crate) struct UnapprovedImage {
     release_name: Option<String>,
     /// Why the image is not approved.
     pub(crate) cause: String,
-    repair: Option<&'static str>,
+    repair: Option<String>,
 }
 
 impl UnapprovedImage {
@@ -41,7 +41,7 @@ impl UnapprovedImage {
             digest: verdict.digest,
             release_name: current.higher_version_tag.as_ref().map(ToString::to_string).or(name_in_votes),
             cause: describe_refusal(verdict),
-            repair: suggest_repair(verdict),
+            repair: describe_repair(verdict),
         })
     }
 }
@@ -54,7 +54,7 @@ impl PromoteReport {
         let mut notes = BTreeSet::new();
         for image in moved.filter_map(|tag| tag.unapproved_before.as_ref()) {
             if let Some(name) = &image.release_name {
-                let repair = image.repair.unwrap_or(VOTE_AGAIN);
+                let repair = image.repair.as_deref().unwrap_or(VOTE_AGAIN);
                 notes.insert(format!(
                     "the earlier release {name} is no longer approved ({}); to keep it valid, {repair}",
                     image.cause
@@ -77,7 +77,7 @@ impl PromoteReport {
             }
         }
 
-        let repair = images.iter().find_map(|image| image.repair);
+        let repair = images.iter().find_map(|image| image.repair.as_deref());
         let repair =
             repair.map(|repair| format!("if the tag names an earlier release, {repair}. Otherwise, "));
         // On its own line, the option fits a terminal.
@@ -91,7 +91,7 @@ impl PromoteReport {
     fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage) -> String {
         let advice = format!(
             "to get {name} approved again, {}. To give it up, add the output of `quorate policy withdraw {}` to the policy",
-            image.repair.unwrap_or(VOTE_AGAIN),
+            image.repair.as_deref().unwrap_or(VOTE_AGAIN),
             self.verdict.repository.at_digest(image.digest)
         );
 
@@ -121,4 +121,12 @@ impl TagReport {
     fn is_blocked_by_unapproved_image(&self) -> bool {
         matches!(self.refusal, Some((Reason::TagUnverified, _)))
     }
+}
+
+/// The step that gets a release approved again, with its lines for the policy.
+fn describe_repair(verdict: &Verdict) -> Option<String> {
+    let step = suggest_repair(verdict)?;
+    let lines: Vec<_> =
+        verdict.repairs.iter().flat_map(|repair| &repair.lines).map(|line| format!("`{line}`")).collect();
+    Some(if lines.is_empty() { step.to_owned() } else { format!("{step}: {}", lines.join(", ")) })
 }

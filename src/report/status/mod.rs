@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::RenderReport;
 use super::style::TextStyle;
-use super::verdict::describe_refusal;
+use super::verdict::{describe_refusal, describe_repairs};
 
 /// The media type of `status`'s JSON document.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.status.v1+json";
@@ -74,6 +74,8 @@ pub(crate) struct RowTag {
 pub(crate) struct RefusalSummary {
     pub(crate) reason: Option<Reason>,
     pub(crate) detail: String,
+    /// The lines of a policy that may remove the cause, with their explanation.
+    pub(crate) repairs: String,
 }
 
 /// The effect of a new policy on a row, with the refusal of the policy that does not approve it.
@@ -169,7 +171,11 @@ impl RefusalSummary {
 
         let of_image = verdict.refusals.iter().map(|refusal| refusal.reason);
         let of_votes = verdict.platforms.iter().flat_map(|row| &row.cells).filter_map(|cell| cell.reason);
-        Some(Self { reason: of_image.chain(of_votes).next(), detail: describe_refusal(verdict) })
+        Some(Self {
+            reason: of_image.chain(of_votes).next(),
+            detail: describe_refusal(verdict),
+            repairs: describe_repairs(verdict),
+        })
     }
 }
 

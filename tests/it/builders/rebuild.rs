@@ -92,6 +92,32 @@ fn a_release_is_built_once_after_the_first_vote() {
 }
 
 #[test]
+fn a_release_is_found_by_its_version_tag() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let rebuild = || list_build_statuses(&project.rebuild(&["--commit-prefix", "removed-"]).exits(0));
+    assert_eq!(rebuild(), ["v1.0.0 waiting"]);
+
+    project.edit_policy("quorum = 2", "quorum = 1");
+    project.env.quorate(&["promote", &project.candidate(&commit)]).exits(0);
+    assert_eq!(rebuild(), ["v1.0.0 voted"]);
+}
+
+#[test]
+fn nothing_is_built_for_a_vote_that_cannot_count() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    project.rebuild(&["--transparency", "none"]).exits(2).fails_with("log-missing");
+
+    project.edit_policy("\"Acme\"", "\"Acme\"\nrevoked = { from = 2020-01-01T00:00:00Z }");
+    project.rebuild(&[]).exits(2).fails_with("key-revoked");
+    assert_eq!(count_builds(&project), 0);
+
+    project.edit_policy("2020", "2200");
+    assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(0)), ["v1.0.0 voted"]);
+}
+
+#[test]
 fn a_vote_never_decides_what_is_built() {
     let project = new_project();
     let lies: [(&str, &[&str], &str); 5] = [

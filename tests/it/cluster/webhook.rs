@@ -21,7 +21,7 @@ use tokio::sync::Semaphore;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
-fn block_on(work: impl Future<Output = ()>) {
+pub(crate) fn block_on(work: impl Future<Output = ()>) {
     tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap().block_on(work);
 }
 

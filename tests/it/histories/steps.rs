@@ -235,6 +235,8 @@ pub enum PolicyEdit {
     /// Withdraw the image, and all other images of the commit.
     WithdrawCommit,
     Revoke(&'static str),
+    /// Requires two votes, also of earlier releases.
+    RaiseQuorum,
 }
 
 /// A change by a client with push access, by a clean-up job, or by the registry.
@@ -246,6 +248,8 @@ pub enum RegistryEdit {
     DeleteCandidateTags,
     /// Delete the images of the candidate's platforms, and keep the index.
     DeleteImages,
+    /// Deletes the manifest of a candidate, and so all its tags.
+    DeleteIndex,
     /// Delete the votes and dissents of a builder about the candidate.
     DeleteVotes(&'static str),
     /// Copy a tag to the mirror, without the votes.

@@ -1,6 +1,7 @@
 //! A tag names a release that the policy no longer approves.
 
-use quorate_support::TestEnv;
+use quorate_bed::RegistryOptions;
+use quorate_support::{AMD64, SOURCE, TestEnv};
 
 use super::latest_tag::{move_tag_by_hand, promote, start_env, tag_result, vote, voted_build};
 
@@ -69,4 +70,49 @@ fn the_note_names_the_field_that_keeps_an_earlier_release() {
     let next = voted_build(&env, "refs/tags/v1.0.0", "20");
     promote(&env, &next, &[]).exits(0).notes("platform-extra").notes("`optional`");
     assert_eq!(env.tag_digest("latest"), Some(next.digest));
+}
+
+#[test]
+fn the_candidate_tag_of_the_index_is_only_removed_if_the_release_stays() {
+    for (tag_deletion, tag_deletion_removes_manifest, is_removed) in
+        [(true, false, true), (true, true, false), (false, false, false)]
+    {
+        let env = TestEnv::new(RegistryOptions {
+            tag_deletion,
+            tag_deletion_removes_manifest,
+            ..RegistryOptions::default()
+        });
+        let release = env.approved_release("git-1", "1");
+        promote(&env, &release, &["--tag", "1.0.0,latest", "--untag", "git-1"]).exits(0);
+
+        assert_eq!(env.tag_digest("git-1").is_none(), is_removed);
+        assert_eq!(env.tag_digest(&format!("sha256-{}.probe", &release.digest[7..])), None);
+        env.quorate(&["verify", &env.reference("1.0.0"), &env.reference("latest")]).exits(0);
+    }
+}
+
+#[test]
+fn one_builder_cannot_suggest_a_source_for_the_policy() {
+    let env = TestEnv::start();
+    edit_policy(&env, "quorum", "sources = [\"git+https://github.com/acme/new\"]\nquorum");
+    let release = env.assemble_candidate("git-1", "hello");
+
+    for (builder, is_suggested) in [("github", false), ("garnix", true)] {
+        env.attest(&release, builder, AMD64.1, &["--source-uri", SOURCE]).exits(0);
+        let hint = env.quorate(&["verify", &release.reference]).exits(1).stderr;
+        assert_eq!(hint.contains("sources = ["), is_suggested, "{hint}");
+    }
+}
+
+#[test]
+fn an_offline_bundle_only_restores_the_votes_of_its_release() {
+    let env = TestEnv::start();
+    let [first, second] =
+        ["1", "2"].map(|sequence| env.approved_release(&format!("git-{sequence}"), sequence));
+    env.quorate(&["pack", &first.reference, "--out", "pack.json"]).exits(0);
+
+    env.bed.registry.clear_requests();
+    env.quorate(&["attest", &second.reference, "--bundle", "pack.json"]).exits(2);
+    env.quorate(&["attest", &first.reference, "--bundle", "pack.json", "-o", "json"]).exits(0).json();
+    assert!(env.bed.registry.writes().is_empty());
 }

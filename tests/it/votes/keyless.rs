@@ -17,6 +17,8 @@ use quorate_support::{
 };
 use serde_json::{Value, json};
 
+use crate::promotion::former_release::edit_policy;
+
 /// A test environment with the services for keyless signing.
 struct KeylessEnv {
     env: TestEnv,
@@ -230,6 +232,23 @@ fn three_jobs_release_without_a_key() {
 }
 
 /// Other services can reuse a token for `sigstore`. They cannot reuse a token for a private Fulcio.
+#[test]
+fn a_certificate_that_the_policy_lacks_gets_its_entry() {
+    let keyless = KeylessEnv::new(RegistryOptions::default());
+    let release = keyless.env.assemble_candidate("git-1", "hello");
+    let attest = || {
+        let arguments = both_platform_arguments(&release, "own");
+        let arguments: Vec<&str> =
+            arguments.iter().map(String::as_str).chain(["--identity-token", "env:TOKEN"]).collect();
+        keyless.run(LogVersion::V2, &arguments, &[("TOKEN", &keyless.own_token())]).exits(0).stderr
+    };
+    assert!(!attest().contains("signer-unknown"));
+
+    edit_policy(&keyless.env, "app/.github/workflows/build.yml", "app/.github/workflows/earlier.yml");
+    let san = format!("https://github.com/acme/app/.github/workflows/build.yml@{MAIN_REF}");
+    assert!(attest().contains(&format!("{{ issuer = {GITHUB_ISSUER:?}, san = {san:?} }}")));
+}
+
 #[test]
 fn the_user_chooses_the_audience_of_the_token() {
     let keyless = KeylessEnv::new(RegistryOptions::default());

@@ -4,6 +4,7 @@ pub(crate) mod attest;
 pub(crate) mod certificate_bundles;
 pub(crate) mod hostile_bundles;
 pub(crate) mod keyless;
+mod many_votes;
 mod transparency;
 pub(crate) mod tuf_trusted_root;
 pub(crate) mod vote_repositories;

@@ -13,6 +13,7 @@ permissions: {}
 jobs:
   images:
     if: github.event_name == 'push'
+    # quorate.toml names this commit. Before you update it, add the new one to the builder's `identities`. #if has_pinned_signer
     uses: __images_workflow__
     permissions: { contents: read, packages: write, id-token: write }
     with:

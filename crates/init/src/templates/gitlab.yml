@@ -1,4 +1,4 @@
-# Each commit is built and signed; a git tag `__tag_pattern__` is released if quorate.toml approves it.
+# Each commit is built; a git tag `__tag_pattern__` is also signed, and released if quorate.toml approves it.
 include:
   - __include_kind__: __component__
     inputs:
@@ -12,7 +12,14 @@ include:
       repository: __repository__
       policy: 'quorate.toml'
       adopt: __adopt__
-      promote-if: '$CI_COMMIT_TAG'
+      promote-if: __is_release__
+# An image has room for a limited number of votes, so only the refs of the policy get one.
+quorate:image:
+  rules:
+    - if: __is_release__
+quorate:assemble:
+  rules:
+    - if: __is_release__
 # The build gets the same history as in `quorate rebuild`: one commit, and no other git tags. #if build
 quorate:build: #if build
   variables: { GIT_DEPTH: '1', GIT_FETCH_EXTRA_FLAGS: --prune --quiet --no-tags } #if build

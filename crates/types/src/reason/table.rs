@@ -170,7 +170,7 @@ codes! {
                     index";
             PlatformMissing = "platform-missing",
                 meaning: "The index lacks a platform that the policy requires.",
-                cause: "a build failed or was late",
+                cause: "a build failed or was late, or a new platform is in `platforms` instead of `since`",
                 fix: "assemble again with the images of all platforms";
             PlatformExtra = "platform-extra",
                 meaning: "The index has a platform that is not in the policy.",
@@ -183,7 +183,7 @@ codes! {
             ChildAbsent = "child-absent",
                 meaning: "The registry lacks a manifest or configuration that the index names.",
                 cause: "a clean-up job, or an incomplete copy",
-                fix: "push the image again";
+                fix: "push the image again. A mirror needs all platforms of the index, also for `verify --platform`";
             ChildMalformed = "child-malformed",
                 meaning: "A manifest or configuration is malformed, or differs from its descriptor.",
                 cause: "wrong sizes or types, layers with `urls`, or different numbers of layers and diff IDs",
@@ -195,7 +195,7 @@ codes! {
             Withdrawn = "withdrawn",
                 meaning: "The policy has withdrawn this release.",
                 cause: "its owner found a fault and withdrew the release; the detail has the reason",
-                fix: "use another release",
+                fix: "use another release; if `latest` names this one, `quorate status` prints the command that moves it",
                 see: "policy.md#withdrawn-releases";
             NoRule = "no-rule",
                 meaning: "The policy has no rule for this image.",
@@ -558,7 +558,8 @@ codes! {
                 fix: "push the image again, with all its layers and without `urls`";
             Equivocation = "equivocation",
                 meaning: "This key has signed another result for the same build.",
-                fix: "make the build reproducible on this builder; signing both results would block the release";
+                fix: "make the build reproducible on this builder; signing both results would block the release. If the \
+                      earlier result was a mistake, waive it in the policy, and attest with this policy";
         }
     }
 

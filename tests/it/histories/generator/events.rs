@@ -166,7 +166,12 @@ impl Generator {
     }
 
     fn edit_policy(&mut self, build: Build) {
-        let edits = [PolicyEdit::WithdrawImage, PolicyEdit::WithdrawCommit, PolicyEdit::Revoke(BUILDERS[0])];
+        let edits = [
+            PolicyEdit::WithdrawImage,
+            PolicyEdit::WithdrawCommit,
+            PolicyEdit::Revoke(BUILDERS[0]),
+            PolicyEdit::RaiseQuorum,
+        ];
         let edit = self.random.pick(&edits);
         self.add(build, Action::EditPolicy(edit));
         self.follow_up(build);
@@ -203,8 +208,12 @@ impl Generator {
 
     fn clean_up(&mut self, build: Build) {
         let [voter, ..] = order_builders(build);
-        let edits =
-            [RegistryEdit::DeleteCandidateTags, RegistryEdit::DeleteImages, RegistryEdit::DeleteVotes(voter)];
+        let edits = [
+            RegistryEdit::DeleteCandidateTags,
+            RegistryEdit::DeleteImages,
+            RegistryEdit::DeleteIndex,
+            RegistryEdit::DeleteVotes(voter),
+        ];
         let edit = self.random.pick(&edits);
         self.edit_registry(build, edit);
         self.follow_up(build);

@@ -25,6 +25,7 @@ impl Player<'_> {
                     commit: (edit == PolicyEdit::WithdrawCommit).then_some(build.commit),
                 });
             }
+            PolicyEdit::RaiseQuorum => self.policy.setup.quorum = 2,
             PolicyEdit::Revoke(builder) => drop(self.policy.revoked.insert(builder)),
         }
         self.project.write_policy(&self.policy);
@@ -53,6 +54,13 @@ impl Player<'_> {
             }
             RegistryEdit::DeleteImages => {
                 for digest in platforms {
+                    origin.delete_manifest(digest);
+                }
+                let after = self.read_model();
+                self.forget_incomplete_releases(&after);
+            }
+            RegistryEdit::DeleteIndex => {
+                if let Some(digest) = old.tags.get(&candidate) {
                     origin.delete_manifest(digest);
                 }
                 let after = self.read_model();

@@ -9,6 +9,7 @@ mod platforms;
 pub mod promotion;
 pub(crate) mod release;
 mod release_names;
+pub mod repairs;
 mod selection;
 mod stated_facts;
 pub(crate) mod tally;
@@ -27,6 +28,7 @@ use self::collected_votes::{CollectedVotes, RowInput};
 use self::ownership::derive_version_tags;
 use self::platforms::PlatformRules;
 use self::release::Release;
+use self::repairs::RepairFinder;
 use self::selection::{AwaitedVersion, ReleaseSelector, Selection};
 use self::stated_facts::{JudgedCommits, ReleaseFinder, find_unparsed_git_tag, main_git_ref};
 use self::tally::{GroupOutcome, JudgedGroup, judge_group};
@@ -180,6 +182,8 @@ impl DecisionInput<'_> {
             build_platform_rows(policy, &collected, finder.release_quorum, &platforms, judged, &selector);
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
+        verdict.repairs =
+            RepairFinder { input: self, rule, images: &images, verdict: &verdict }.list_repairs();
         Decision { verdict, awaited }
     }
 
@@ -402,5 +406,6 @@ fn new_verdict(
         ignored: Vec::new(),
         version: None,
         other_dissents: Vec::new(),
+        repairs: Vec::new(),
     }
 }

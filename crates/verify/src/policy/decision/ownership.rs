@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_types::oci::Tag;
+use quorate_types::oci::{Repository, Tag};
 
 use super::candidate::Candidate;
 use crate::attestation::{Attestation, Statement};
@@ -122,6 +122,18 @@ pub(crate) fn list_builder_statements<'a>(
         .map(Attestation::statement)
         .filter(|statement| images.contains(&statement.manifest_digest()))
         .collect()
+}
+
+/// The version tags that a release of this git ref can have.
+pub fn list_version_tags_of_ref(policy: &Policy, repository: &Repository, git_ref: &str) -> BTreeSet<Tag> {
+    let mut tags = BTreeSet::new();
+    for rule in policy.rules_for_repository(repository) {
+        let Some(version) = rule.git_tags.parse_version_name(git_ref) else { continue };
+        for target in rule.targets.iter().map(|target| Some(target.as_str())).chain([None]) {
+            tags.extend(derive_version_tags(rule, target, &version));
+        }
+    }
+    tags
 }
 
 /// The tags that have a whole version in their names.

@@ -7,6 +7,7 @@ use quorate_types::reason::Reason;
 
 pub use super::approval::Approval;
 use super::candidate::Refusal;
+use super::repairs::PolicyRepair;
 use super::vote::VoteGroup;
 use crate::attestation::{BuildContent, CommitHash};
 use crate::policy::model::builder::IndependenceDomains;
@@ -45,6 +46,9 @@ pub struct Verdict {
     /// The dissents about other releases of the image.
     #[doc(hidden)]
     pub other_dissents: Vec<OtherDissent>,
+    /// The changes of the policy that may get an earlier release approved again.
+    #[doc(hidden)]
+    pub repairs: Vec<PolicyRepair>,
 }
 
 /// A builder that disagrees about another release of the image. It does not block the judged release.

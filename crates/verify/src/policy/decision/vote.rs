@@ -285,6 +285,34 @@ where
 
 type VoteCheckResult = Result<(), (Reason, String)>;
 
+/// Why a statement that `signer` signs now would not count, whatever it is about.
+pub fn predict_signer_rejection(
+    policy: &Policy,
+    signer: &Signer,
+    now: Timestamp,
+) -> Option<(Reason, String)> {
+    let Some(credential) = policy.find_builder(signer).and_then(|builder| builder.find_credential(signer))
+    else {
+        let detail = match signer {
+            Signer::Key(_) => "the policy has no builder with this key".to_owned(),
+            Signer::Certificate(identity) => format!(
+                "no builder of the policy matches the certificate. Compare its `require`, or add this entry to its \
+                 `identities`:\n{{ issuer = {:?}, san = {:?} }}",
+                identity.issuer,
+                identity.san.as_str()
+            ),
+        };
+        return Some((Reason::SignerUnknown, detail));
+    };
+
+    if !credential.window.contains_range(now, now) {
+        let detail =
+            "the `from` or `until` of this key or identity excludes the current time; use the current one";
+        return Some((Reason::KeyOutsideWindow, detail.to_owned()));
+    }
+    check_revocation(Some(now), credential).err()
+}
+
 /// Why a statement that is yet to be signed would not count, as far as this can be known. `key` is the key
 /// that will sign it, if there is one.
 pub fn predict_vote_rejection(

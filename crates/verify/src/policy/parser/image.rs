@@ -26,7 +26,7 @@ pub(super) struct RawImageRule {
     #[serde(default)]
     optional: Vec<String>,
     #[serde(default)]
-    since: BTreeMap<String, u64>,
+    since: BTreeMap<String, RawSequence>,
     #[serde(default)]
     single: bool,
     quorum: Option<NonZeroU32>,
@@ -133,6 +133,15 @@ fn parse_platforms(
     Ok(map)
 }
 
+#[derive(Deserialize)]
+#[serde(
+    untagged,
+    expecting = "`since` needs a sequence: the seconds that `git show --no-patch --format=%ct` prints"
+)]
+enum RawSequence {
+    Number(u64),
+}
+
 impl RawImageRule {
     /// `earlier_rules` has the earlier rules of the policy. If several rules are for one repository, only the first
     /// one gets the default tag rules.
@@ -149,7 +158,7 @@ impl RawImageRule {
         let required = parse_platforms(table, "platforms", &self.platforms, &mut seen)?;
         let mut optional = parse_platforms(table, "optional", &self.optional, &mut seen)?;
         let mut since = BTreeMap::new();
-        for (text, sequence) in &self.since {
+        for (text, RawSequence::Number(sequence)) in &self.since {
             let named = parse_platforms(table, "since", std::slice::from_ref(text), &mut seen)?;
             since.extend(named.keys().map(|platform| (platform.clone(), *sequence)));
             optional.extend(named);

@@ -1,0 +1,191 @@
+//! The lines of a policy that keep an earlier release approved. They are advice, and never change a verdict.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_types::oci::Platform;
+use quorate_types::reason::Reason;
+use serde_json::Value;
+
+use super::candidate::PlatformImage;
+use super::vote::VoteGroup;
+use crate::attestation::TransparencyRequirement;
+use crate::policy::model::ImageRule;
+use crate::policy::{DecisionInput, Verdict, VerdictOutcome, Waiver};
+
+/// A change of the policy that would remove a cause of a refusal.
+#[derive(Debug, Clone)]
+pub struct PolicyRepair {
+    /// When the change is right, and where its lines belong.
+    pub advice: String,
+    /// Each line sets one field, and replaces the line that has this field now.
+    pub lines: Vec<String>,
+}
+
+/// An image, and the verdict of one rule on it.
+pub(super) struct RepairFinder<'a> {
+    pub input: &'a DecisionInput<'a>,
+    pub rule: &'a ImageRule,
+    pub images: &'a BTreeMap<Platform, PlatformImage>,
+    pub verdict: &'a Verdict,
+}
+
+impl RepairFinder<'_> {
+    pub(super) fn list_repairs(&self) -> Vec<PolicyRepair> {
+        let repairs = match self.verdict.outcome {
+            VerdictOutcome::Met(_) => return Vec::new(),
+            VerdictOutcome::Dissent | VerdictOutcome::Equivocation => return self.renew_waivers(),
+            VerdictOutcome::Refused => vec![self.postpone_new_platforms(), self.keep_dropped_platforms()],
+            VerdictOutcome::Short => {
+                vec![self.keep_former_sources(), self.keep_former_names(), self.keep_former_key()]
+            }
+        };
+        repairs.into_iter().flatten().collect()
+    }
+
+    fn postpone_new_platforms(&self) -> Option<PolicyRepair> {
+        let sequence = self.sequence_with_quorum(Reason::PlatformMissing)?;
+        let (present, absent): (Vec<_>, Vec<_>) =
+            self.rule.required.keys().partition(|platform| self.images.contains_key(platform));
+
+        let mut since = self.rule.since.clone();
+        since.extend(absent.into_iter().map(|platform| (platform.clone(), 0)));
+        for (platform, first_sequence) in &mut since {
+            if !self.images.contains_key(platform) {
+                *first_sequence = sequence.saturating_add(1).max(*first_sequence);
+            }
+        }
+        if present.is_empty() || since == self.rule.since {
+            return None;
+        }
+
+        let entries: Vec<_> =
+            since.iter().map(|(platform, sequence)| format!("\"{platform}\" = {sequence}")).collect();
+        Some(PolicyRepair {
+            advice: "If the platform was added after this release, set these lines in `[[image]]`".to_owned(),
+            lines: vec![format_list("platforms", present), format!("since = {{ {} }}", entries.join(", "))],
+        })
+    }
+
+    fn keep_dropped_platforms(&self) -> Option<PolicyRepair> {
+        self.sequence_with_quorum(Reason::PlatformExtra)?;
+        let ImageRule { required, optional, since, .. } = self.rule;
+
+        let mut platforms: BTreeSet<_> = optional.keys().chain(self.images.keys()).collect();
+        platforms.retain(|platform| !required.contains_key(platform) && !since.contains_key(platform));
+        Some(PolicyRepair {
+            advice: "If the platform was dropped after this release, set this line in `[[image]]`".to_owned(),
+            lines: vec![format_list("optional", platforms)],
+        })
+    }
+
+    fn keep_former_sources(&self) -> Option<PolicyRepair> {
+        let stated = self.find_shared_values(Reason::SourceNotAllowed, |group| group.source);
+        if stated.is_subset(&self.rule.sources) {
+            return None;
+        }
+        Some(PolicyRepair {
+            advice: "If the git repository was renamed, set this line in `[[image]]`".to_owned(),
+            lines: vec![format_list("sources", self.rule.sources.union(&stated))],
+        })
+    }
+
+    fn keep_former_names(&self) -> Option<PolicyRepair> {
+        let repository = &self.verdict.repository;
+        let mut names = self.find_shared_values(Reason::NameMismatch, |group| Some(group.name));
+        if names.iter().all(|name| self.rule.accepts_statement_name(name, repository)) {
+            return None;
+        }
+
+        names.extend(self.rule.accepted_names().iter().cloned());
+        if self.rule.accepts_statement_name(repository, repository) {
+            names.insert(repository.clone());
+        }
+        Some(PolicyRepair {
+            advice: "If the image was copied or moved, set this line in `[[image]]`".to_owned(),
+            lines: vec![format_list("names", names)],
+        })
+    }
+
+    /// The bundle does not contain the key, and the time of its replacement is not known. So the line has placeholders.
+    fn keep_former_key(&self) -> Option<PolicyRepair> {
+        if !self.has_rejection(Reason::SignerUnknown) {
+            return None;
+        }
+
+        let has_times = self
+            .input
+            .policy
+            .trusts()
+            .values()
+            .any(|trust| trust.transparency != TransparencyRequirement::None);
+        let until = if has_times { ", until = TIME" } else { "" };
+        Some(PolicyRepair {
+            advice:
+                "If a builder's key was replaced, and not stolen, keep it in `[[builder]]`, instead of `key`"
+                    .to_owned(),
+            lines: vec![format!(r#"keys = [{{ key = "OLD.pub"{until} }}, {{ key = "NEW.pub" }}]"#)],
+        })
+    }
+
+    fn renew_waivers(&self) -> Vec<PolicyRepair> {
+        let cells = self.verdict.platforms.iter().flat_map(|row| &row.cells);
+        let statements: BTreeSet<_> = cells.flat_map(|cell| cell.statements.keys()).collect();
+
+        // A statement with a valid waiver is in no cell.
+        let expired =
+            self.input.policy.waivers().iter().filter(|waiver| statements.contains(&waiver.statement));
+        expired
+            .map(|Waiver { statement, until, .. }| PolicyRepair {
+                advice: format!(
+                    "The waiver for {statement} expired at {until}. To renew it, give it a later `until`"
+                ),
+                lines: Vec::new(),
+            })
+            .collect()
+    }
+
+    /// The sequence of the release, if it is refused for this reason, although each of its images has the quorum.
+    fn sequence_with_quorum(&self, reason: Reason) -> Option<u64> {
+        let Verdict { refusals, platforms, group, .. } = self.verdict;
+        let has_quorum = platforms.iter().all(|row| row.digest.is_none() || row.have >= row.need);
+        let is_refused = refusals.iter().any(|refusal| refusal.reason == reason);
+        (has_quorum && is_refused).then_some(group.as_ref()?.sequence)
+    }
+
+    fn has_rejection(&self, reason: Reason) -> bool {
+        let mut cells = self.verdict.platforms.iter().flat_map(|row| &row.cells);
+        cells.any(|cell| cell.reason == Some(reason))
+            || self.verdict.ignored.iter().any(|ignored| ignored.reason == reason)
+    }
+
+    /// If votes are rejected for this reason: the values that a quorum of operators states. One builder must not be able
+    /// to suggest its fork.
+    fn find_shared_values<T: Ord>(
+        &self,
+        reason: Reason,
+        value_of: fn(VoteGroup) -> Option<T>,
+    ) -> BTreeSet<T> {
+        if !self.has_rejection(reason) {
+            return BTreeSet::new();
+        }
+
+        let mut operators: BTreeMap<T, BTreeSet<&str>> = BTreeMap::new();
+        for attestation in &self.input.evidence.attestations {
+            let statement = attestation.statement();
+            if self.images.values().any(|image| image.digest == statement.subject)
+                && let Some(builder) = self.input.policy.find_builder(attestation.signer())
+                && let Some(value) = value_of(VoteGroup::from_statement(statement))
+            {
+                operators.entry(value).or_default().insert(&builder.operator);
+            }
+        }
+        operators.retain(|_, operators| self.verdict.platforms.iter().all(|row| operators.len() >= row.need));
+        operators.into_keys().collect()
+    }
+}
+
+/// A field with a list of strings. A TOML string is written like a JSON string.
+fn format_list(field: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
+    let quoted: Vec<_> = values.into_iter().map(|value| Value::from(value.to_string()).to_string()).collect();
+    format!("{field} = [{}]", quoted.join(", "))
+}

@@ -1,0 +1,66 @@
+//! Restores lost votes from an offline bundle.
+
+use quorate_types::error::Error;
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::oci::{Reference, Repository};
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::BundleRejection;
+use quorate_verify::attestation::bundle::Bundle;
+use quorate_verify::gathered_image::VerifiedBundle;
+
+use super::to_signed_vote_report;
+use crate::ops::context::JudgingContext;
+use crate::ops::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
+use crate::ops::vote_copy::{VoteCopyTarget, attach_missing_votes};
+use crate::report::attest::{AttachedBundleReport, AttestOutcome};
+
+/// Attaches the votes of an offline bundle that builders of the policy signed, unless `vote_repository` has them.
+pub(crate) async fn restore_votes(
+    context: &JudgingContext<'_>,
+    image: &Reference,
+    vote_repository: &Repository,
+    parts: &ImageParts,
+    warn: impl Fn(&str),
+) -> Result<Vec<AttestOutcome>, Error> {
+    let digest = fetch_required_manifest(&context.registry, image).await?.digest;
+    if digest != parts.digest() {
+        let problem = format!("the offline bundle is of {}, but `{image}` names {digest}", parts.digest());
+        return Err(Error::invalid_request(problem).hint("use the offline bundle of this release"));
+    }
+
+    let gathered = verify_image_parts(&image.repository, parts, Vec::new(), context.policy, context.trusts);
+    for BundleRejection { bundle, reason, detail, .. } in &gathered.evidence.rejections {
+        warn(&to_printable_line(&format!("{bundle} is not restored ({reason}): {detail}")));
+    }
+    if gathered.verified_bundles.is_empty() {
+        return Err(Error::refusal("the offline bundle has no vote that the policy verifies")
+            .hint("use a policy with the keys and the trusted root of this release"));
+    }
+
+    let mut outcomes = Vec::new();
+    for child in gathered.candidate.manifest_descriptors() {
+        let votes: Vec<_> =
+            gathered.verified_bundles.iter().filter(|vote| vote.subject.digest == child.digest).collect();
+        let target = VoteCopyTarget {
+            repository: vote_repository,
+            image: child.digest,
+            may_have_unlisted_votes: true,
+        };
+        let places = attach_missing_votes(context, target, &votes).await?;
+        outcomes.extend(votes.into_iter().zip(places).filter_map(|(vote, place)| to_outcome(vote, place)));
+    }
+    Ok(outcomes)
+}
+
+/// `None` for a provenance, which the report of `attest` cannot show.
+fn to_outcome(vote: &VerifiedBundle, place: Option<AttachedBundleReport>) -> Option<AttestOutcome> {
+    let AnyAttestation::Statement(attestation) = &vote.attestation else { return None };
+    let log_index = Bundle::parse(&vote.bundle_bytes).ok()?.log_index();
+
+    let report = to_signed_vote_report(attestation, log_index, place);
+    Some(if report.attached.is_some() {
+        AttestOutcome::Attested(report)
+    } else {
+        AttestOutcome::Already(report)
+    })
+}
