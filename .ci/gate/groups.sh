@@ -61,6 +61,7 @@ run_lints() {
     stage shell check_scripts
     stage fmt cargo fmt --check
     stage clippy with_kept_crates cargo clippy --workspace --all-targets -- -D warnings
+    stage clippy-peers with_kept_crates cargo clippy --test peers -- -D warnings
     stage clippy-contract with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings
     stage fuzz with_kept_crates check_fuzz_targets
     stage doc with_kept_crates env RUSTDOCFLAGS='-D warnings' cargo doc --no-deps --document-private-items

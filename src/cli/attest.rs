@@ -26,8 +26,8 @@ use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::http::service::ServiceClient;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
-    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_builds, attest_under_policy,
-    needs_contract_signature, slot_for_builder,
+    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_under_policy, needs_contract_signature,
+    slot_for_builder,
 };
 use crate::ops::context::JudgingContext;
 use crate::ops::sign::SigningSetup;

@@ -30,7 +30,7 @@ pub(super) struct GlobalArgs {
     /// Print no progress and no notes
     #[arg(short, long, global = true, value_parser = BoolishValueParser::new(), env = "QUORATE_QUIET")]
     pub(super) quiet: bool,
-    /// Print each request to a registry, and each program that is started
+    /// Print each registry request and each started program
     #[arg(short, long, global = true, value_parser = BoolishValueParser::new(), env = "QUORATE_VERBOSE")]
     pub(super) verbose: bool,
     /// When to use colours

@@ -21,7 +21,7 @@ use crate::ops::context::JudgingContext;
 use crate::ops::log_check::RunLogCache;
 use crate::ops::status::{StatusRun, suggest_next_step};
 use crate::registry::Access;
-use crate::report::status::{ApprovalChange, MEDIA_TYPE, ReleaseState, StatusReport};
+use crate::report::status::{ApprovalChange, MEDIA_TYPE, StatusReport};
 use crate::report::style::{format_count, quote_for_shell};
 use crate::{clock, files};
 
@@ -159,7 +159,7 @@ impl StatusArgs {
 /// The error that sets the exit code. A lost approval is more severe than a failed read.
 fn find_error(report: &StatusReport) -> Option<Error> {
     let mut refusals = Vec::new();
-    for row in report.rows().filter(|row| row.state() == ReleaseState::Released) {
+    for row in report.rows().filter(|row| row.has_approved_tag()) {
         if let Some(ApprovalChange::Loses(refusal)) = &row.change {
             refusals.push(refusal);
         }

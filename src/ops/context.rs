@@ -314,7 +314,7 @@ impl<'a> JudgingContext<'a> {
         Ok(collected)
     }
 
-    /// If the verdict lacks votes, adds the bundles that `repositories` have but do not list. Returns whether one was new.
+    /// If the verdict needs them, adds the bundles that `repositories` have but do not list. Returns whether one was new.
     async fn add_unlisted_votes(
         &self,
         location: ImageRepositories<'_>,
@@ -322,7 +322,7 @@ impl<'a> JudgingContext<'a> {
         verdict: &Verdict,
         parts: &mut ImageParts,
     ) -> Result<bool, Error> {
-        if self.vote_tags == VoteTagReading::Always || !unread_votes::lacks_votes(verdict) {
+        if self.vote_tags == VoteTagReading::Always || !needs_unlisted_votes(verdict) {
             return Ok(false);
         }
         let Self { registry, policy, .. } = self;
@@ -394,6 +394,12 @@ impl<'a> JudgingContext<'a> {
         }
         failures.into_iter().min_by_key(|unread| unread.failure.is_outage())
     }
+}
+
+/// Whether votes that the registry does not list yet could approve the image. A disputed image can have another release.
+pub(super) fn needs_unlisted_votes(verdict: &Verdict) -> bool {
+    unread_votes::lacks_votes(verdict)
+        || matches!(verdict.outcome, VerdictOutcome::Dissent | VerdictOutcome::Equivocation)
 }
 
 /// Attached artifacts that cannot be votes, as a verdict lists them.

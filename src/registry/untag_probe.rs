@@ -6,7 +6,7 @@ use quorate_types::oci::{Digest, Reference, Repository, Tag, media_type};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 
-use super::{Access, Registry, RegistryError, UntagResult};
+use super::{Registry, RegistryError};
 
 impl Registry {
     /// Pushes an empty artifact under a tag, and removes this tag. The tag is derived from `index`, so that the promotions of

@@ -11,11 +11,10 @@ use std::path::PathBuf;
 
 use futures_util::future::{join, join_all, try_join, try_join_all};
 use quorate_types::error::Error;
-use quorate_types::limits::MAX_ATTESTATIONS;
 use quorate_types::oci::{Descriptor, Reference, Repository, Slot, Tag};
 use quorate_verify::anchor::release::hash_image_leaf;
 use quorate_verify::attestation::{
-    AcceptedSigner, Attestation, BuildPredicate, PublicKey, SigstoreTrust, Statement, StatementClaim,
+    AcceptedSigner, Attestation, BuildPredicate, PublicKey, Statement, StatementClaim,
 };
 use quorate_verify::policy::decision::vote::predict_signer_rejection;
 use quorate_verify::policy::{AgreementLevel, Policy};

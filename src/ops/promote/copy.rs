@@ -7,15 +7,11 @@ use quorate_image::ImageStore;
 use quorate_types::error::Error;
 #[cfg(feature = "anchor-evm")]
 use quorate_types::oci::Descriptor;
-use quorate_types::oci::{Manifest, Repository, Slot};
+use quorate_types::oci::{Manifest, Repository};
 
 use crate::image::images;
-use crate::ops::attest::slot_for_builder;
 use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::{
-    AnyAttestation, GatheredImage, VerifiedBundle, accepted_predicate_types, verify_any_bundle,
-};
-use crate::ops::sign::{BundleTarget, attach_bundle};
+use crate::ops::image_parts::{GatheredImage, VerifiedBundle};
 use crate::ops::vote_copy::{VoteCopyTarget, attach_missing_votes};
 use crate::report::promote::CopySummary;
 

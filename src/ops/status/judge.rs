@@ -10,13 +10,12 @@ use quorate_verify::policy::decision::ownership::list_version_tags_to_read;
 use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::{DecisionInput, ReleaseExpectations, Verdict, VerdictPurpose};
-use quorate_verify::unread_votes::lacks_votes;
 
 use super::StatusRun;
 use super::keep::complete_keep_list;
 use super::tags::{ListedTag, RepositoryTags, TaggedImage};
 use crate::clock;
-use crate::ops::context::{JudgedImage, JudgingContext};
+use crate::ops::context::{JudgedImage, JudgingContext, needs_unlisted_votes};
 use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
 use crate::registry::{RawManifest, Registry};
@@ -151,7 +150,9 @@ impl<'a> FetchedImage<'a> {
         let mut verdict = context.decide(&by_digest.gathered, &expected);
 
         // The tag can name another release than the digest, whose votes are unlisted or unread.
-        if by_digest.unread_origin.is_some() || lacks_votes(&verdict) && !lacks_votes(&by_digest.verdict) {
+        if by_digest.unread_origin.is_some()
+            || needs_unlisted_votes(&verdict) && !needs_unlisted_votes(&by_digest.verdict)
+        {
             let location = self.tags.repository.into();
             verdict = context
                 .judge_parts(location, &mut self.parts.clone(), &self.skipped, BTreeMap::new(), &expected)

@@ -20,7 +20,7 @@ use self::tags::{ListedTag, RepositoryTags, TaggedImage};
 use super::context::JudgingContext;
 use super::log_check::RunLogCache;
 use crate::progress;
-use crate::report::status::{LeftOut, ReleaseRow, ReleaseState, RepositoryStatus, RowTag};
+use crate::report::status::{LeftOut, ReleaseRow, RepositoryStatus, RowTag};
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.
 const MAX_CONCURRENT_IMAGES: usize = 32;
@@ -77,8 +77,16 @@ impl StatusRun<'_> {
             row.release_tags().next().is_some()
                 || row.digest.is_none_or(|digest| !platform_images.contains(&digest))
         });
-        for row in status.rows.iter_mut().filter(|row| row.state() == ReleaseState::Ready) {
-            next_step::predict_promotion(row, &tags, &targets);
+
+        for rows in status.rows.chunk_by_mut(|one, next| one.digest == next.digest) {
+            // If releases share an index, `latest` can name a new version before its promotion.
+            let is_shared = rows.len() > 1;
+            for row in rows
+                .iter_mut()
+                .filter(|row| row.candidate_tag().is_some() && (is_shared || !row.has_approved_tag()))
+            {
+                next_step::predict_promotion(row, &tags, &targets);
+            }
         }
 
         // Without a time, a candidate is most likely new.

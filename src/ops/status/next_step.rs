@@ -10,6 +10,7 @@ use quorate_verify::policy::plan::moves::{
 use quorate_verify::policy::{Approval, Refusal, TagKind};
 
 use super::tags::RepositoryTags;
+use crate::report::status::PromotionEffect;
 use crate::report::status::{ReleaseRow, ReleaseState, RepositoryStatus};
 
 /// Applies the tag rules to an approved candidate. `targets` has the release tags whose images were read.
@@ -21,7 +22,7 @@ pub(super) fn predict_promotion(
     let Ok(verdict) = &row.verdict else { return };
     let Some(approval) = verdict.approval() else { return };
 
-    let mut has_effect = false;
+    let mut effect = PromotionEffect::Nothing;
     for tag in approval.release_tags() {
         let Some(kind) = approval.permitted_tag_kind(&tag) else { continue };
         let target = match tags.digests.get(&tag) {
@@ -32,16 +33,19 @@ pub(super) fn predict_promotion(
 
         match plan_tag_move(approval, &tag, kind, &target, ExpectedTagTarget::Any, &MoveAllowances::default())
         {
-            Err((reason @ Reason::TagImmutable, detail)) => {
+            Err((reason @ Reason::TagImmutable, detail)) if !row.has_approved_tag() => {
                 row.verdict = Ok(verdict.clone().with_refusal(Refusal { reason, detail }));
                 return;
             }
+            Ok(TagMove::Create) if kind == TagKind::Immutable => effect = PromotionEffect::CreatesVersionTag,
             // Only `promote` finds out whether a tag may leave an unapproved image.
-            Ok(TagMove::Create | TagMove::Replace) | Err((Reason::TagUnverified, _)) => has_effect = true,
+            Ok(TagMove::Create | TagMove::Replace) | Err((Reason::TagUnverified, _)) => {
+                effect = effect.max(PromotionEffect::MovesTags);
+            }
             Ok(_) | Err(_) => {}
         }
     }
-    row.gets_no_tag = !has_effect;
+    row.promotion = Some(effect);
 }
 
 /// The most urgent command for these repositories, without the options for the policy.
@@ -51,7 +55,10 @@ pub(crate) fn suggest_next_step(repositories: &[RepositoryStatus]) -> Option<Str
 }
 
 fn promote_ready_candidate(status: &RepositoryStatus) -> Option<String> {
-    let row = status.rows.iter().find(|row| row.state() == ReleaseState::Ready && !row.gets_no_tag)?;
+    let row = status
+        .rows
+        .iter()
+        .find(|row| row.state() == ReleaseState::Ready && row.promotion != Some(PromotionEffect::Nothing))?;
     Some(format!("quorate promote {}:{}", status.repository, row.candidate_tag()?))
 }
 

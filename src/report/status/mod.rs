@@ -55,8 +55,8 @@ pub(crate) struct ReleaseRow {
     /// The sequence of the votes, or else the commit time in the index.
     pub(crate) sequence: Option<u64>,
     pub(crate) tags: Vec<RowTag>,
-    /// Whether the candidate is approved, but a promotion would move no tag.
-    pub(crate) gets_no_tag: bool,
+    /// What a promotion of the approved candidate would do, if the row may still need one.
+    pub(crate) promotion: Option<PromotionEffect>,
     pub(crate) change: Option<ApprovalChange>,
     pub(crate) keep: KeepList,
 }
@@ -67,6 +67,13 @@ pub(crate) struct RowTag {
     pub(crate) kind: Option<TagKind>,
     /// Why the image is not approved under this tag.
     pub(crate) refusal: Option<RefusalSummary>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PromotionEffect {
+    Nothing,
+    MovesTags,
+    CreatesVersionTag,
 }
 
 /// Why a verdict is no approval.
@@ -118,7 +125,7 @@ impl ReleaseRow {
     pub(crate) fn new(digest: Option<Digest>, verdict: Result<Verdict, Error>, tags: Vec<RowTag>) -> Self {
         let group = verdict.as_ref().ok().and_then(|verdict| verdict.group.as_ref());
         let sequence = group.map(|group| group.sequence);
-        Self { digest, verdict, sequence, tags, gets_no_tag: false, change: None, keep: KeepList::default() }
+        Self { digest, verdict, sequence, tags, promotion: None, change: None, keep: KeepList::default() }
     }
 
     pub(crate) fn state(&self) -> ReleaseState {
@@ -126,9 +133,10 @@ impl ReleaseRow {
         let is_withdrawn = verdict.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn);
 
         match verdict.outcome {
-            VerdictOutcome::Met(_) if self.release_tags().any(|tag| tag.refusal.is_none()) => {
-                ReleaseState::Released
+            VerdictOutcome::Met(_) if self.promotion == Some(PromotionEffect::CreatesVersionTag) => {
+                ReleaseState::Ready
             }
+            VerdictOutcome::Met(_) if self.has_approved_tag() => ReleaseState::Released,
             VerdictOutcome::Met(_) => ReleaseState::Ready,
             VerdictOutcome::Short => ReleaseState::Waiting,
             VerdictOutcome::Dissent | VerdictOutcome::Equivocation => ReleaseState::Disputed,
@@ -149,6 +157,10 @@ impl ReleaseRow {
         self.tags.iter().filter(|tag| tag.kind.is_some())
     }
 
+    pub(crate) fn has_approved_tag(&self) -> bool {
+        self.verdict.is_ok() && self.release_tags().any(|tag| tag.refusal.is_none())
+    }
+
     pub(crate) fn candidate_tag(&self) -> Option<&Tag> {
         self.tags.iter().find(|tag| tag.kind.is_none()).map(|tag| &tag.name)
     }
@@ -157,7 +169,12 @@ impl ReleaseRow {
     fn detail(&self) -> Option<String> {
         match &self.verdict {
             Err(error) => Some(error.to_string_with_causes()),
-            Ok(_) if self.gets_no_tag => Some("no tag of the policy would move to it".to_owned()),
+            Ok(_)
+                if self.state() == ReleaseState::Ready
+                    && self.promotion == Some(PromotionEffect::Nothing) =>
+            {
+                Some("no tag of the policy would move to it".to_owned())
+            }
             Ok(verdict) => RefusalSummary::of(verdict).map(|refusal| refusal.detail),
         }
     }

@@ -110,6 +110,7 @@ permissions: {}
 jobs:
   images:
     if: github.event_name == 'push'
+    # quorate.toml names this commit. Before you update it, add the new one to the builder's `identities`.
     uses: OWNER/quorate/.github/workflows/images.yml@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
     permissions: { contents: read, packages: write, id-token: write }
     with:
@@ -117,6 +118,8 @@ jobs:
       image-name: 'my-app'
       namespace: 'acme'
       builder: 'github'
+      # Public logs would keep the name of a private repository. To accept this, add `transparency: rekor`.
+      only-public-source: true
   release:
     needs: images
     if: success() || github.event_name == 'workflow_dispatch'
@@ -165,7 +168,7 @@ fn gitlab_gets_a_file_to_include() {
     let run = checkout.run(&[&words[..], &["--job-image", "registry.example/nix:1"]].concat()).exits(0);
     assert!(run.stderr.contains("1. add `include: .gitlab/release-images.yml` to .gitlab-ci.yml"));
     let expected = "\
-# Each commit is built and signed; a git tag `v*` is released if quorate.toml approves it.
+# Each commit is built; a git tag `v*` is also signed, and released if quorate.toml approves it.
 include:
   - component: $CI_SERVER_FQDN/OWNER/quorate/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
     inputs:
@@ -175,7 +178,11 @@ include:
       builder: 'gitlab'
       repository: 'registry.gitlab.com/acme/tools/app'
       policy: 'quorate.toml'
-      promote-if: '$CI_COMMIT_TAG'
+      promote-if: '$CI_COMMIT_TAG =~ /^v.*$/'
+# An image has room for a limited number of votes, so only the refs of the policy get one.
+quorate:image:
+  rules:
+    - if: '$CI_COMMIT_TAG =~ /^v.*$/'
 ";
     let jobs = checkout.read(".gitlab/release-images.yml");
     assert!(jobs.starts_with(expected) && jobs.contains("\nquorate:move-latest:\n"), "{jobs}");
@@ -280,7 +287,9 @@ fn jobs_use_only_existing_inputs() {
                 };
                 called = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap();
             }
-            if let Some((name, _)) = line.split_once(": '").filter(|_| !line.contains("QUORATE_")) {
+            if let Some((name, _)) =
+                line.split_once(": '").filter(|_| !line.contains("QUORATE_") && !line.contains("- if:"))
+            {
                 assert!(called.contains(&format!(" {}:\n", name.trim())), "{jobs}: {line}");
                 given += 1;
             }

@@ -24,7 +24,7 @@ fn a_tag_is_resolved_once_and_named() {
     env.attest_all(&release, &TWO_BUILDERS);
     let run = env.quorate(&["verify", &release.reference]).exits(0);
     let headline = run.stdout.lines().next().unwrap();
-    assert!(run.stdout.contains(&format!("\n  {}\n", release.digest)), "{}", run.stdout);
+    assert_eq!(run.stdout.matches(&release.digest).count(), 1, "{}", run.stdout);
     assert_eq!(headline, format!("✓ approved  {}", by_digest(&env, &release)));
     let document = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
     assert_eq!((&document["tag"], &document["notes"]), (&"git-1".into(), &serde_json::json!([])));

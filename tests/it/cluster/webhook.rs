@@ -21,8 +21,8 @@ use tokio::sync::Semaphore;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
-pub(crate) fn block_on(work: impl Future<Output = ()>) {
-    tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap().block_on(work);
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap().block_on(work)
 }
 
 const CLUSTER: &str = "version = 1\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n[[exempt]]\n\

@@ -159,3 +159,34 @@ fn each_tag_moves_to_a_newer_release_with_its_own_approval() {
     let setup = Setup { tag_rules: TagRules::Environments, quorum: 2, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps });
 }
+
+#[test]
+fn a_dissent_about_one_commit_does_not_hide_the_unlisted_votes_for_another() {
+    let approved = build_of(0, "refs/tags/v1.0.0", 'A');
+    let disputed = build_of(1, "refs/tags/v2.0.0", 'A');
+    let vote = Action::Vote { builder: BUILDERS[0], stated: approved, tool: Tool::Quorate };
+    let check = Action::Check {
+        checker: Checker::Node,
+        place: RepositoryRole::Origin,
+        tag: disputed.commit.candidate_tag(),
+    };
+
+    let mut steps = run_jobs(approved, []);
+    steps.push(Step { fault: Some(Fault::LateListing), ..Step::new(approved, vote) });
+    steps.extend(run_jobs(disputed, [vote_by(1, disputed), Action::Dissent { builder: BUILDERS[0] }, check]));
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps });
+}
+
+/// The index under `latest` is approved as the hotfix, because they share an image. On this tie, the promoted index wins.
+#[test]
+fn a_promotion_judges_the_image_under_a_tag_before_its_own_writes() {
+    let disputed = build_of(0, "refs/tags/v2.0.0", 'A');
+    let hotfix = Build { has_optional_platforms: true, ..build_of(1, "refs/tags/v1.4.10", 'A') };
+
+    let mut steps = run_jobs(
+        disputed,
+        [vote_by(0, disputed), promote_candidate(disputed), Action::Dissent { builder: BUILDERS[2] }],
+    );
+    steps.extend(run_jobs(hotfix, [vote_by(0, hotfix), promote_candidate(hotfix)]));
+    assert_keeps_all_promises(&History { setup: Setup { platforms: &PLATFORMS, ..simple_setup() }, steps });
+}

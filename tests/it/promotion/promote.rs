@@ -197,7 +197,8 @@ fn tags_of_single_images_are_removed_after_the_promotion() {
     let env = TestEnv::new(RegistryOptions { tag_deletion: true, ..Default::default() });
     let release = env.assemble_candidate("git-1", "hello");
     let names = ["git-1-amd64", "git-1-arm64"];
-    let with = ["--tag", "latest", "--untag", "git-1-amd64,git-1-arm64,git-1,gone"];
+    env.push("git-0", "amd64", "another image");
+    let with = ["--tag", "latest", "--untag", "git-1-amd64,git-1-arm64,git-0,gone"];
     env.attest_all(&release, &["github"]);
     promote(&env, &release, &with).exits(1);
     assert!(list_writes(&env).is_empty(), "nothing is removed for a release that is refused");
@@ -210,20 +211,20 @@ fn tags_of_single_images_are_removed_after_the_promotion() {
             .collect()
     };
     let planned = promote(&env, &release, &[&with[..], &["--dry-run"]].concat()).exits(0).json();
-    let only = "only what names a single image of the release";
-    let expected = ["git-1 kept", "git-1-amd64 planned", "git-1-arm64 planned", "gone absent"];
+    let only = "only tags of this release are removed";
+    let expected = ["git-0 kept", "git-1-amd64 planned", "git-1-arm64 planned", "gone absent"];
     assert_eq!(untagged(&planned), expected, "{only}");
     assert!(list_writes(&env).is_empty());
 
     // A later error is reported, and the release stays promoted.
     env.bed.registry.add_fault(Fault::status(403).method("DELETE").path("git-1-arm64"));
     let report = promote(&env, &release, &with).exits(3).fails_with("registry-denied").json();
-    assert_eq!(untagged(&report), ["git-1 kept", "git-1-amd64 removed", "gone absent"]);
+    assert_eq!(untagged(&report), ["git-0 kept", "git-1-amd64 removed", "gone absent"]);
     assert_eq!(tag_result(&report, "latest")["action"], "created");
     env.bed.registry.clear_faults();
 
     let report = promote(&env, &release, &with).exits(0).json();
-    let expected = ["git-1 kept", "git-1-amd64 absent", "git-1-arm64 removed", "gone absent"];
+    let expected = ["git-0 kept", "git-1-amd64 absent", "git-1-arm64 removed", "gone absent"];
     assert_eq!(untagged(&report), expected, "{only}");
     for (name, image) in names.iter().zip(&release.images) {
         assert_eq!(env.tag_digest(name), None);

@@ -7,7 +7,7 @@ use quorate_bed::{RegistryOptions, client, image};
 use quorate_support::webhook_client::{WebhookClient, pod_with_image};
 use quorate_support::{AMD64, TestEnv};
 use quorate_types::oci::media_type;
-use quorate_verify::attestation::predicate::DISSENT_V1;
+use quorate_verify::attestation::predicate::{BUILD_V1, DISSENT_V1};
 use serde_json::{Value, json};
 
 use crate::cluster::webhook::block_on;
@@ -18,6 +18,13 @@ fn start_without_referrers() -> TestEnv {
 
 #[test]
 fn deleted_votes_free_their_place_but_a_deleted_dissent_stays_listed() {
+    assert_eq!(vote_after_deletions(BUILD_V1), (0, 3));
+    // This registry accepts no list with an absent entry.
+    assert_eq!(vote_after_deletions(DISSENT_V1), (3, 200));
+}
+
+/// Votes for an image with 198 deleted statements, of which one has this type. Returns the exit code and the length of the list.
+fn vote_after_deletions(predicate_type: &str) -> (i32, usize) {
     let env = start_without_referrers();
     let release = env.approved_release("git-1", "1");
     let tag = release.images[0].manifest_digest.replace(':', "-");
@@ -44,7 +51,7 @@ fn deleted_votes_free_their_place_but_a_deleted_dissent_stays_listed() {
         entries.push(entry);
         deleted.push(digest);
     }
-    entries[199]["annotations"]["dev.sigstore.bundle.predicateType"] = json!(DISSENT_V1);
+    entries[199]["annotations"]["dev.sigstore.bundle.predicateType"] = json!(predicate_type);
     assert_eq!(
         client::put_manifest(&env.host(), "acme/app", &tag, media_type::INDEX, list.to_string().as_bytes())
             .unwrap(),
@@ -54,9 +61,9 @@ fn deleted_votes_free_their_place_but_a_deleted_dissent_stays_listed() {
         client::send(&env.host(), "DELETE", &format!("/v2/acme/app/manifests/{digest}"), &[], b"").unwrap();
     }
 
-    env.attest(&release, "github", AMD64.1, &["--sequence", "2"]).exits(0);
-    assert_eq!(read_list()["manifests"].as_array().unwrap().len(), 4);
+    let code = env.attest(&release, "github", AMD64.1, &["--sequence", "2"]).code;
     env.quorate(&["verify", &release.reference]).exits(0);
+    (code, read_list()["manifests"].as_array().unwrap().len())
 }
 
 #[test]

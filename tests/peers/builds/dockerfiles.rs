@@ -214,7 +214,7 @@ fn apply_fix(project: &ForgeProject, fix: &Value, step: &str) {
     let find_line = |start: &str| dockerfile.lines().find(|old| old.starts_with(start)).expect(start);
     match fix["action"].as_str().unwrap() {
         "append-to-step" => {
-            project.edit("Dockerfile", find_line(step), &format!("{} {line}", find_line(step)))
+            project.edit("Dockerfile", find_line(step), &format!("{} {line}", find_line(step)));
         }
         "add-before-step" => project.edit("Dockerfile", step, &format!("{line}\n{step}")),
         "replace-from" => project.edit("Dockerfile", find_line("FROM "), line),

@@ -18,13 +18,13 @@ pub(crate) const COPY: &str = "cp image.tar \"$RESULT\"";
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials = vec![
         peers.trial("rebuild::a_flake_is_built_and_not_taken_from_a_cache", [Peer::Nix, Peer::Bwrap], |_| {
-            rebuild_flake()
+            rebuild_flake();
         }),
         peers.trial("rebuild::an_unstable_flake_signs_nothing", [Peer::Nix, Peer::Bwrap], |_| {
-            unstable_flake()
+            unstable_flake();
         }),
         peers.trial("rebuild::a_dissent_repeats_each_own_derivation", [Peer::Nix, Peer::Bwrap], |_| {
-            repeated_steps()
+            repeated_steps();
         }),
         peers.trial(
             "rebuild::an_unstable_step_signs_nothing_and_is_retried",
@@ -38,7 +38,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         ),
         peers.trial("rebuild::a_flake_cannot_fetch_the_key", [Peer::Nix, Peer::Bwrap], |_| fetched_key()),
         peers.trial("rebuild::a_streamed_image_is_printed_in_the_sandbox", [Peer::Nix, Peer::Bwrap], |_| {
-            rebuild_streamed_image()
+            rebuild_streamed_image();
         }),
     ];
     for account in TestAccount::ALL {
@@ -214,7 +214,7 @@ fn with_nix(project: &UpstreamProject, mut command: Command) -> ProgramOutput {
         if name == "NIX_CONFIG" {
             let machine = project.env.path("machine");
             value += "sandbox = true\nsandbox-paths = /bin /usr /lib /lib64? ";
-            value += &format!("/machine={}?\n", machine.display());
+            value = format!("{value}/machine={}?\n", machine.display());
         }
         command.env(name, value);
     }

@@ -86,10 +86,12 @@ impl ImageBuildTool<'_> {
     }
 }
 
+type SandboxTest = fn(TestAccount, ImageBuildTool<'_>);
+
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials = Vec::new();
     for account in TestAccount::WITH_IDS {
-        let tests: [(&str, fn(TestAccount, ImageBuildTool<'_>)); 2] =
+        let tests: [(&str, SandboxTest); 2] =
             [("an_image_with_owners_gets_its_vote", owners), ("a_run_step_reads_no_secret", run_step)];
         for (name, test) in tests {
             let name = |tool| format!("rebuild_sandbox::{tool}::{name}");

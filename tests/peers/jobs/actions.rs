@@ -73,20 +73,20 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         .map(|(name, test)| peers.trial(&format!("actions::{name}"), [Peer::Act], move |[act]| test(act)))
         .collect();
     trials.push(peers.trial("actions::a_build_is_handed_over_as_it_is", [Peer::Bash], |[bash]| {
-        hand_over_store_paths(bash)
+        hand_over_store_paths(bash);
     }));
     let needs = [Peer::Act, Peer::Nix];
     trials.push(peers.trial("actions::images_are_found", needs, |[act, nix]| find_images_in_flake(act, nix)));
     trials.push(peers.trial("actions::a_job_of_forgejo", needs, |[act, nix]| release_on_forgejo(act, nix)));
     trials.push(peers.trial("actions::what_one_run_built_is_there_for_the_next", needs, |[act, nix]| {
-        cache_build_once(act, nix)
+        cache_build_once(act, nix);
     }));
     trials.push(
         peers.trial("actions::zizmor_finds_nothing", [Peer::Zizmor], |[zizmor]| check_with_zizmor(zizmor)),
     );
     let needs = [Peer::Node, Peer::WorkflowParser];
     trials.push(peers.trial("actions::github_takes_all_workflows", needs, |[node, modules]| {
-        check_with_workflow_parser(node, modules)
+        check_with_workflow_parser(node, modules);
     }));
     let needs = [Peer::CheckJsonschema];
     trials.push(

@@ -77,7 +77,7 @@ impl Gitea {
     /// Creates an access token with scopes that are separated by commas, for a user whose password is [`PASSWORD`].
     pub(crate) fn create_token(&self, user: &str, scope: &str) -> String {
         let login = format!("Basic {}", STANDARD.encode(format!("{user}:{PASSWORD}")));
-        let request = json!({ "name": scope, "scopes": Vec::from_iter(scope.split(',')) });
+        let request = json!({ "name": scope, "scopes": scope.split(',').collect::<Vec<_>>() });
         let token = self.send(&login, "POST", &format!("users/{user}/tokens"), &request);
         serde_json::from_slice::<Value>(&token).unwrap()["sha1"].as_str().unwrap().to_owned()
     }

@@ -50,10 +50,10 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             },
         ),
         peers.trial("witnesses_cosign_no_fork", needs, |peers| {
-            refuse_forked_log(WitnessFixture::start(peers))
+            refuse_forked_log(WitnessFixture::start(peers));
         }),
         peers.trial("witnesses_that_are_down_are_missed", needs, |peers| {
-            survive_witness_outage(WitnessFixture::start(peers))
+            survive_witness_outage(WitnessFixture::start(peers));
         }),
     ]
 }

@@ -47,7 +47,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         "the_content_of_layers_compressed_by_skopeo_is_checked",
         needs,
         |[registry, skopeo]| {
-            content_is_checked(&RealRegistry::start_distribution(registry, &RegistryAccess::Open), skopeo)
+            content_is_checked(&RealRegistry::start_distribution(registry, &RegistryAccess::Open), skopeo);
         },
     ));
     trials

@@ -2,8 +2,16 @@
 
 use std::ffi::OsString;
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
+use libtest_mimic::Trial;
+use quorate_bed::image::minimal_elf;
+use quorate_support::peers::project::run_successfully;
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
+use quorate_support::peers::services::SigstoreServices;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{quorate_program, run_git};
 use serde_json::json;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {

@@ -44,7 +44,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let of = |(keyless, rekor, table)| {
         let name = format!("mutated_bundles_are_refused_where_sigstore_python_refuses::{table}");
         peers.trial(&name, [Peer::PythonSigstore], move |[python]| {
-            compare_on_mutants(python, keyless, rekor, table)
+            compare_on_mutants(python, keyless, rekor, table);
         })
     };
     BUNDLE_KINDS.map(of).into()

@@ -10,7 +10,7 @@ use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, TestEnv};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![peers.trial("the_program_of_the_manual_votes_through_openssl", [Peer::Openssl], |_| {
-        vote_through_openssl()
+        vote_through_openssl();
     })]
 }
 

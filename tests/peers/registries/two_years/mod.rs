@@ -3,6 +3,10 @@
 mod project;
 
 use jiff::Timestamp;
+use libtest_mimic::Trial;
+use quorate_support::build_image;
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
 use self::project::{Build, Project};

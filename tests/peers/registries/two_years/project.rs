@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use quorate_bed::client;
+use quorate_bed::image::Image;
+use quorate_support::{ProgramOutput, SOURCE, TestEnv};
 use serde_json::Value;
 
 pub(super) struct Project {
