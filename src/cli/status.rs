@@ -159,18 +159,20 @@ impl StatusArgs {
 /// The error that sets the exit code. A lost approval is more severe than a failed read.
 fn find_error(report: &StatusReport) -> Option<Error> {
     let mut refusals = Vec::new();
-    for row in report.rows().filter(|row| row.has_approved_tag()) {
+    let mut refused_releases = 0;
+    for row in report.rows() {
         if let Some(ApprovalChange::Loses(refusal)) = &row.change {
             refusals.push(refusal);
+            refused_releases += usize::from(row.has_approved_tag());
         }
     }
 
-    if !refusals.is_empty() {
+    if refused_releases > 0 {
         let error = Error::refusal(format!(
             "the new policy refuses {}",
-            format_count(refusals.len(), "released image")
+            format_count(refused_releases, "released image")
         ));
-        // The lines for the newest release also keep the earlier ones.
+        // The lines for the newest row also keep the earlier ones.
         return Some(match refusals.iter().find(|refusal| !refusal.repairs.is_empty()) {
             Some(refusal) => error.hint(format!("check whether these releases may end. {}", refusal.repairs)),
             None => error.hint("check whether these releases may end. If not, get their missing votes first"),

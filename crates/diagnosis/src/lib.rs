@@ -5,7 +5,8 @@
 //! history, fields                  the build steps, and the differences between two configurations
 //! listing                          the entries of a layer, in batches of bounded size
 //! content                          what the rules need to know about one file
-//! timeless, go_build, packages     readers of file formats
+//! timeless, go_build               readers of file formats
+//! package_records, packages        the installed packages, and those that changed
 //! layers, entries, lower_layers    the cause of each entry that differs
 //! groups, fix                      the result
 //! dockerfile, drift                inputs that will change between two builds

@@ -43,12 +43,14 @@ impl StatusRun<'_> {
     pub(crate) async fn read_repository(&self, repository: &Repository) -> RepositoryStatus {
         let mut status = RepositoryStatus {
             repository: repository.clone(),
+            exists: true,
             rows: Vec::new(),
             left_out: LeftOut::default(),
             error: None,
         };
         let tags = match self.read_tags(repository).await {
-            Ok(tags) => tags,
+            Ok(Some(tags)) => tags,
+            Ok(None) => return RepositoryStatus { exists: false, ..status },
             Err(error) => return RepositoryStatus { error: Some(error), ..status },
         };
 

@@ -79,13 +79,14 @@ impl ListedTag {
 }
 
 impl StatusRun<'_> {
-    /// Lists and resolves the tags. Only their digests show which candidates have been released.
+    /// Lists and resolves the tags. Only their digests show which candidates have been released. `None` if the
+    /// repository does not exist.
     pub(super) async fn read_tags<'r>(
         &self,
         repository: &'r Repository,
-    ) -> Result<RepositoryTags<'r>, Error> {
+    ) -> Result<Option<RepositoryTags<'r>>, Error> {
         let registry = &self.context.registry;
-        let listed = registry.list_tags(repository).await?.unwrap_or_default();
+        let Some(listed) = registry.list_tags(repository).await? else { return Ok(None) };
 
         let mut rules = self.context.policy.rules_for_repository(repository);
         if rules.is_empty()
@@ -136,7 +137,7 @@ impl StatusRun<'_> {
                 Err(error) => tags.unreadable.push((tag, error.into())),
             }
         }
-        Ok(tags)
+        Ok(Some(tags))
     }
 }
 

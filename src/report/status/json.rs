@@ -25,7 +25,7 @@ json_types! {
 
     struct RepositoryStatusJson<'a> {
         repository: String,
-        /// Whether nothing was left out, and all lists in `keep` are complete.
+        /// Whether the registry knows the repository, nothing was left out, and all lists in `keep` are complete.
         complete: bool,
         left_out: LeftOutJson,
         error: Option<ErrorJson>,
@@ -92,7 +92,7 @@ pub(super) fn render_status_json(report: &StatusReport) -> Value {
 
 fn to_repository_json(status: &RepositoryStatus) -> RepositoryStatusJson<'_> {
     let LeftOut { releases, candidates, tags } = status.left_out;
-    let has_all_rows = status.error.is_none() && status.left_out == LeftOut::default();
+    let has_all_rows = status.exists && status.error.is_none() && status.left_out == LeftOut::default();
 
     RepositoryStatusJson {
         repository: status.repository.to_string(),

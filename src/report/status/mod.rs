@@ -32,6 +32,8 @@ pub(crate) struct StatusReport {
 
 pub(crate) struct RepositoryStatus {
     pub(crate) repository: Repository,
+    /// Some registries also deny this if the login may not read the repository.
+    pub(crate) exists: bool,
     /// The newest row comes first.
     pub(crate) rows: Vec<ReleaseRow>,
     pub(crate) left_out: LeftOut,

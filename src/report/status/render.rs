@@ -173,6 +173,11 @@ fn describe_repository(report: &StatusReport, status: &RepositoryStatus) -> Vec<
     let mut lines = Vec::new();
     if let Some(error) = &status.error {
         lines.push(format!("✗ unreadable: {}", error.to_string_with_causes()));
+    } else if !status.exists {
+        lines.push(
+            "the registry has no such repository; if it has releases, check its name and the login"
+                .to_owned(),
+        );
     } else if status.rows.is_empty() {
         lines.push("no releases and no candidates".to_owned());
     } else if report.new_policy.is_some() {

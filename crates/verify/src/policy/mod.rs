@@ -20,8 +20,10 @@
 //!    │
 //! Verdict              `met` contains an Approval, which permits tags to move (verdict, approval)
 //!    │
-//! TagPlan              what a promotion does with each tag                    (promotion, moves, plan)
+//! TagPlan              what a promotion does with each tag                    (plan)
 //! ```
+//!
+//! The files from `collected_votes` to `approval` are in the folder `decision`.
 
 pub mod consent;
 pub mod decision;

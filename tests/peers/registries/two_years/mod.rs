@@ -122,7 +122,7 @@ fn dissent(project: &Project, build: &Build, key: &str) -> String {
     project.env.write("other.tar", build_image("amd64", "other").docker_archive());
     project
         .run(&format!(
-            "attest {candidate} --key {key}.key --result other.tar --record-dissent {}",
+            "attest {candidate} --builder {key} --key {key}.key --result other.tar --record-dissent {}",
             build.origin
         ))
         .exits(0);

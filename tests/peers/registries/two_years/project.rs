@@ -119,8 +119,9 @@ impl Project {
     }
 
     pub(super) fn vote(&self, build: &Build, key: &str) -> ProgramOutput {
+        let builder = key.trim_end_matches("-2");
         self.run(&format!(
-            "attest {} --key {key}.key {} {}",
+            "attest {} --builder {builder} --key {key}.key {} {}",
             self.candidate(build),
             build.origin,
             build.results

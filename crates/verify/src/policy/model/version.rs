@@ -50,6 +50,7 @@ impl ReleaseVersion {
 
     /// The version at the end of a name such as `web-v1.4.0`, and where it begins. If there are several
     /// candidates, the one with the most numbers: `1.4.0` in `s3-proxy-1.4.0`, not `3`.
+    #[doc(hidden)]
     pub fn find_in_name(name: &str) -> Option<(usize, Self)> {
         let starts = name.char_indices().filter(|(at, c)| {
             let before = name[..*at].chars().next_back();
