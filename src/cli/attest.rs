@@ -27,10 +27,10 @@ use crate::http::service::ServiceClient;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
     AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_under_policy, needs_contract_signature,
-    slot_for_builder,
 };
 use crate::ops::context::JudgingContext;
 use crate::ops::sign::SigningSetup;
+use crate::ops::sign::slot_for_builder;
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, AttestOutcome};
 use crate::sigstore::signer::KeySource;

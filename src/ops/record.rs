@@ -13,8 +13,8 @@ use quorate_verify::attestation::{
 };
 use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
-use super::attest::slot_for_builder;
 use super::context::JudgingContext;
+use super::sign::slot_for_builder;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
 use crate::clock;
 #[doc(hidden)]

@@ -378,3 +378,15 @@ pub(super) async fn warn_of_legacy_signatures(
     });
     try_join_all(tags).await.map(drop)
 }
+
+/// The slot that is named after a builder.
+///
+/// # Errors
+/// If the name is not a valid slot.
+pub fn slot_for_builder(builder: &str) -> Result<Slot, Error> {
+    Slot::from_builder_name(builder).map_err(|error| {
+        Error::invalid_request(format!("the builder's name `{builder}` cannot be a slot"))
+            .caused_by(error)
+            .hint("name the slot that the policy has for the builder: `--slot SLOT`")
+    })
+}

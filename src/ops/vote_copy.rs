@@ -7,11 +7,13 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Slot};
 use quorate_verify::gathered_image::VerifiedBundle;
 
-use super::attest::slot_for_builder;
 use super::context::JudgingContext;
 use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_any_bundle};
+use super::sign::slot_for_builder;
 use super::sign::{BundleTarget, attach_bundle};
 use crate::report::attest::AttachedBundleReport;
+use jiff::Timestamp;
+use quorate_verify::attestation::Signer;
 
 /// The image of one platform, and the repository that gets its votes.
 #[derive(Clone, Copy)]
@@ -19,6 +21,22 @@ pub(super) struct VoteCopyTarget<'a> {
     pub(super) repository: &'a Repository,
     pub(super) image: Digest,
     pub(super) may_have_unlisted_votes: bool,
+}
+
+/// The facts in which two copies of a vote agree.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct VoteIdentity {
+    statement: Digest,
+    signer: Signer,
+    /// A statement may be attached twice, with different times. A time rule may accept only one of them.
+    times: Option<(Timestamp, Timestamp)>,
+}
+
+impl VoteIdentity {
+    fn of(vote: &AnyAttestation) -> Self {
+        let (statement, signer) = vote.statement_digest_and_signer();
+        Self { statement, signer: signer.clone(), times: vote.verified_time_range() }
+    }
 }
 
 /// Returns the place of each vote, or `None` if the repository had it already.
@@ -32,25 +50,24 @@ pub(super) async fn attach_missing_votes(
     let slots = policy.slots();
     let types = accepted_predicate_types(policy, repository);
 
-    let mut collected = registry.collect_bundles(repository, image, &slots, &types).await?;
-    if may_have_unlisted_votes && collected.bundles.len() < votes.len() {
-        collected
-            .bundles
-            .extend(registry.collect_unlisted_bundles(repository, image, &slots, &types).await?.bundles);
-    }
-    let has_referrers_api = collected.by_api;
-    let existing: Vec<_> =
-        collected.bundles.iter().filter_map(|bytes| verify_any_bundle(bytes, policy, trusts).ok()).collect();
+    let identify_all = |bundles: &[Vec<u8>]| -> BTreeSet<VoteIdentity> {
+        let verified = bundles.iter().filter_map(|bytes| verify_any_bundle(bytes, policy, trusts).ok());
+        verified.map(|vote| VoteIdentity::of(&vote)).collect()
+    };
+    let listed = registry.collect_bundles(repository, image, &slots, &types).await?;
+    let has_referrers_api = listed.by_api;
+    let mut known = identify_all(&listed.bundles);
 
-    // A vote may be attached twice, with different timestamps. A time rule may accept only one of them, so both are copied.
-    let mut known: BTreeSet<_> = existing
-        .iter()
-        .map(|vote| (vote.statement_digest_and_signer(), vote.verified_time_range()))
-        .collect();
+    let has_all = votes.iter().all(|vote| known.contains(&VoteIdentity::of(&vote.attestation)));
+    if may_have_unlisted_votes && !has_all {
+        let unlisted = registry.collect_unlisted_bundles(repository, image, &slots, &types).await?;
+        known.extend(identify_all(&unlisted.bundles));
+    }
+
     let mut uploads = Vec::new();
     for VerifiedBundle { subject, attestation, bundle_bytes } in votes {
         let times = attestation.verified_time_range();
-        let is_missing = known.insert((attestation.statement_digest_and_signer(), times));
+        let is_missing = known.insert(VoteIdentity::of(attestation));
         uploads.push(Box::pin(async move {
             if !is_missing {
                 return Ok(None);

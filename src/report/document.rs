@@ -13,6 +13,7 @@ use super::style::{ReportHeadline, ResultTone, format_commit, text_columns};
 use super::verdict::{
     VerifiedImage, find_missing_votes, format_vote_count, to_refusal_error, verdict_headline,
 };
+use quorate_types::oci::Repository;
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
 pub(super) struct VerdictDocument<'a> {
@@ -73,6 +74,11 @@ pub(super) struct BuildDisagreement {
 
 impl<'a> VerdictDocument<'a> {
     pub(super) fn from_verdict(verdict: &Verdict) -> Self {
+        Self::for_image_in(&verdict.repository, verdict)
+    }
+
+    /// The document for an image whose builders vote in `repository`.
+    pub(super) fn for_image_in(repository: &Repository, verdict: &Verdict) -> Self {
         let rows_lacking_votes =
             verdict.platforms.iter().filter(|row| find_missing_votes(verdict, row).is_some());
         Self {
@@ -87,7 +93,7 @@ impl<'a> VerdictDocument<'a> {
             votes: build_vote_table(verdict),
             remarks: collect_vote_remarks(verdict),
             attest_commands: rows_lacking_votes
-                .map(|row| suggest_attest_commands(verdict, row))
+                .map(|row| suggest_attest_commands(repository, verdict, row))
                 .filter(|all| !all.is_empty())
                 .collect(),
             splits: &[],
@@ -271,7 +277,7 @@ fn list_differing_results(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String,
 }
 
 /// The command for each builder that can still vote for a platform, with a line end wherever a terminal needs one.
-fn suggest_attest_commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
+fn suggest_attest_commands(repository: &Repository, verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
     let (Some(system), Some(digest)) = (row.system, row.digest) else { return Vec::new() };
     // Users copy the command: only names that a shell does not interpret.
     let is_shell_safe =
@@ -298,7 +304,7 @@ fn suggest_attest_commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> 
             Some("--result ./result".to_owned()),
         ];
         // The shell joins both lines to one word, so the digest stays whole.
-        let mut command = format!("quorate attest {}@\\\n{digest}", verdict.repository);
+        let mut command = format!("quorate attest {repository}@\\\n{digest}");
         let mut line = String::new();
         for option in options.into_iter().flatten() {
             if line.is_empty() || line.len() + option.len() + 3 > text_columns() {

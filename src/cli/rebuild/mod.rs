@@ -32,12 +32,13 @@ use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::http::service::ServiceClient;
-use crate::ops::attest::{self, slot_for_builder};
+use crate::ops::attest;
 use crate::ops::context::JudgingContext;
 use crate::ops::rebuild::{
     RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, uncounted_vote_error,
 };
 use crate::ops::sign::SigningSetup;
+use crate::ops::sign::slot_for_builder;
 use crate::process::hide_open_files_from_children;
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;

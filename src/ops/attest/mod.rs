@@ -215,18 +215,6 @@ pub(crate) fn needs_contract_signature(
         && policy.is_some_and(|policy| !policy.contracts_for(repository).is_empty())
 }
 
-/// The slot that is named after a builder.
-///
-/// # Errors
-/// If the name is not a valid slot.
-pub fn slot_for_builder(builder: &str) -> Result<Slot, Error> {
-    Slot::from_builder_name(builder).map_err(|error| {
-        Error::invalid_request(format!("the builder's name `{builder}` cannot be a slot"))
-            .caused_by(error)
-            .hint("name the slot that the policy has for the builder: `--slot SLOT`")
-    })
-}
-
 impl PreparedVote {
     /// Before this signer makes a new statement, searches for votes that the registry does not list,
     /// and warns of older signatures.

@@ -12,9 +12,10 @@ use quorate_verify::policy::{AgreementLevel, Policy};
 use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::room::count_platforms;
-use super::{PreparedVote, slot_for_builder, to_signed_vote_report};
+use super::{PreparedVote, to_signed_vote_report};
 use crate::image::layer_cache::LayerCache;
 use crate::ops::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
+use crate::ops::sign::slot_for_builder;
 use crate::registry::Registry;
 use crate::report::attest::AttestOutcome;
 

@@ -20,8 +20,10 @@ use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::promote::copy;
 use crate::ops::requirements::refuse_quorum_below_policy;
 use crate::registry::RawManifest;
+use crate::registry::RegistryError;
 use crate::report::promote::PromoteReport;
 use crate::report::verdict::VerdictNoteCode;
+use quorate_verify::unread_votes::lacks_votes;
 
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {
@@ -37,8 +39,7 @@ impl PromotionRun<'_> {
         journal: &mut Journal,
     ) -> Result<JudgedRelease, PromotionEarlyEnd> {
         let (source, destination) = (&self.request.image.repository, self.request.destination());
-        let location = ImageRepositories { stored_in: source, judged_as: destination };
-        let judged = self.release_context().fetch_and_judge(location, image.clone(), &self.expected).await?;
+        let judged = self.judge_at_source(image).await?;
         let version_tags = self.read_version_tags(&judged.gathered).await?;
         let mut judged = self.decide_with_version_tags(judged, &version_tags)?;
 
@@ -68,6 +69,7 @@ impl PromotionRun<'_> {
         let JudgedImage { gathered, verdict, .. } = judged;
         let are_tags_named = !self.request.tags.is_empty();
         let report = PromoteReport {
+            source: source.clone(),
             are_tags_named,
             copied,
             attachments,
@@ -79,6 +81,29 @@ impl PromotionRun<'_> {
         };
         let image = Arc::new(ApprovedImage { approval, candidate: gathered.candidate });
         Ok(JudgedRelease { image, evidence: gathered.evidence, report })
+    }
+
+    /// If the source has lost votes, an earlier copy at the destination may still have them.
+    async fn judge_at_source(&self, image: &RawManifest) -> Result<JudgedImage, Error> {
+        let source = &self.request.image.repository;
+        let destination = self.request.destination();
+        let location = ImageRepositories { stored_in: source, judged_as: destination };
+
+        let mut context = self.release_context();
+        let judged = context.fetch_and_judge(location, image.clone(), &self.expected).await?;
+        if source == destination || !lacks_votes(&judged.verdict) {
+            return Ok(judged);
+        }
+
+        match context.registry.has_manifest(&destination.at_digest(image.digest)).await {
+            Ok(true) => {}
+            // Many registries deny access to a repository that does not exist yet.
+            Ok(false) | Err(RegistryError::Denied { .. }) => return Ok(judged),
+            Err(error) => return Err(error.into()),
+        }
+        let repositories = [context.evidence_from, std::slice::from_ref(destination)].concat();
+        context.evidence_from = &repositories;
+        Box::pin(context.fetch_and_judge(location, image.clone(), &self.expected)).await
     }
 
     /// The context in which the promoted image is judged.

@@ -40,6 +40,8 @@ pub struct PromoteReport {
     pub verdict: Verdict,
     /// The tags, in the order of the request.
     pub tags: Vec<TagReport>,
+    /// The repository of the request. With `--to`, the verdict names the destination.
+    pub(crate) source: Repository,
     /// Whether the caller named the tags.
     pub(crate) are_tags_named: bool,
     /// Whether this was a dry run.
@@ -254,6 +256,7 @@ impl PromoteReport {
     /// A report without tags.
     pub fn new(verdict: Verdict, dry_run: bool) -> Self {
         Self {
+            source: verdict.repository.clone(),
             verdict,
             tags: Vec::new(),
             are_tags_named: false,

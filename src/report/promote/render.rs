@@ -52,7 +52,7 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
     for UntagReport { tag, removal } in &report.untagged {
         let line = match removal {
             TagRemoval::Done => "removed".to_owned(),
-            TagRemoval::Planned => "would be removed".to_owned(),
+            TagRemoval::Planned => "would be removed, if the registry can remove only a tag".to_owned(),
             TagRemoval::Absent => "does not exist".to_owned(),
             TagRemoval::Kept(why) => format!("not removed: {}", shorten_digests(&to_printable_line(why))),
         };
@@ -185,7 +185,10 @@ impl PromoteReport {
 
     /// The verdict under the headline of the promotion.
     fn to_document(&self) -> VerdictDocument<'_> {
-        VerdictDocument { headline: self.headline(), ..VerdictDocument::from_verdict(&self.verdict) }
+        VerdictDocument {
+            headline: self.headline(),
+            ..VerdictDocument::for_image_in(&self.source, &self.verdict)
+        }
     }
 
     /// The action on each tag, and the images that it names.

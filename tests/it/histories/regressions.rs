@@ -190,3 +190,25 @@ fn a_promotion_judges_the_image_under_a_tag_before_its_own_writes() {
     steps.extend(run_jobs(hotfix, [vote_by(0, hotfix), promote_candidate(hotfix)]));
     assert_keeps_all_promises(&History { setup: Setup { platforms: &PLATFORMS, ..simple_setup() }, steps });
 }
+
+#[test]
+fn a_copy_can_be_repeated_after_the_source_has_lost_a_vote() {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let copy =
+        Action::Promote(Promotion { target: RepositoryRole::Mirror, ..Promotion::of_candidate(build) });
+    let loss = Action::EditRegistry(RegistryEdit::DeleteVotes(BUILDERS[0]));
+
+    let steps = run_jobs(build, [vote_by(0, build), copy.clone(), loss, copy]);
+    assert_keeps_all_promises(&History { setup: Setup { has_second_name: true, ..simple_setup() }, steps });
+}
+
+#[test]
+fn no_success_leaves_a_tag_on_a_release_that_has_lost_a_platform() {
+    let newer = Build { has_optional_platforms: true, ..build_of(0, "refs/tags/v1.5.1", 'A') };
+    let hotfix = build_of(1, "refs/tags/v1.4.3", 'A');
+    let loss = Action::EditRegistry(RegistryEdit::DeleteImages);
+
+    let mut steps = run_jobs(newer, [vote_by(0, newer), promote_candidate(newer), loss]);
+    steps.extend(run_jobs(hotfix, [vote_by(0, hotfix), promote_candidate(hotfix)]));
+    assert_keeps_all_promises(&History { setup: Setup { platforms: &PLATFORMS, ..simple_setup() }, steps });
+}

@@ -483,16 +483,17 @@ fn delete_manifest(env: &TestEnv, image: &image::Image) {
 
 /// Clean-up jobs delete images without a tag of their own, and so those in the index that `latest` names.
 #[test]
-fn a_release_whose_images_were_deleted_holds_none_up() {
+fn a_release_whose_images_were_deleted_stops_no_newer_release() {
     let env = start_env(LINE_RULES);
     let old = approved_release(&env, "refs/tags/v1.5.0", "10");
     promote(&env, &old, &[]).exits(0);
     // The image that is left tells which release it is.
     delete_manifest(&env, &old.images[0]);
     let fix = approved_release(&env, "refs/tags/v1.4.3", "20");
-    let report = promote(&env, &fix, &[]).exits(0).json();
-    let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.3 created", "latest skipped tag-not-newest"];
-    assert_eq!(tag_results(&report), stays);
+    let refused = promote(&env, &fix, &[]).exits(1).fails_with("push its deleted images again").json();
+    assert_eq!(refused["tags"][3]["reason"], "tag-unverified");
+    let report = promote(&env, &fix, &["--tag", "1.4,1.4.3"]).exits(0).json();
+    assert_eq!(tag_results(&report), ["1.4 created", "1.4.3 created"]);
     let new = approved_release(&env, "refs/tags/v1.5.1", "30");
     let report = promote(&env, &new, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.5 moved", "1.5.1 created", "latest moved"]);

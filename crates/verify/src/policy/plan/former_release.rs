@@ -55,7 +55,8 @@ pub(super) fn find_former_release(
 
 /// The step that gets an earlier release approved again. `None` if the verdict shows no cause but missing votes.
 pub fn suggest_repair(verdict: &Verdict) -> Option<&'static str> {
-    const REPAIRS: [(Reason, &str); 7] = [
+    const REPAIRS: [(Reason, &str); 8] = [
+        (Reason::ChildAbsent, "push its deleted images again, and have the builders attest them"),
         (Reason::PlatformMissing, "move the new platform from `platforms` to `since` in the policy"),
         (Reason::PlatformExtra, "list the dropped platform in `optional` in the policy"),
         (Reason::SourceNotAllowed, "keep the former git repository in `sources` in the policy"),

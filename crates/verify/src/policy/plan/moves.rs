@@ -108,7 +108,7 @@ impl TagMove {
 
 impl CurrentTagTarget {
     /// What `tag` names, and the verdict on it. If the registry has deleted some images of a release, the others
-    /// show which release it is.
+    /// show which release it was.
     #[doc(hidden)]
     pub fn judge_tagged_image(
         policy: &Policy,
@@ -126,10 +126,8 @@ impl CurrentTagTarget {
         } else if deleted_count == candidate.manifest_descriptors().len() {
             Self::Deleted { digest: verdict.digest }
         } else {
-            Self::from_verdict(
-                &decide(policy, &candidate.ignoring_deleted_children(), evidence, now, &expected),
-                tag,
-            )
+            let remainder = decide(policy, &candidate.ignoring_deleted_children(), evidence, now, &expected);
+            Self::from_verdict(&remainder, tag).into_former()
         };
 
         if matches!(found, Self::Other { .. })

@@ -19,8 +19,10 @@ const VERSION_RULES: &str = r#"tag = [
     { name = "latest", rule = "newest", refs = ["refs/tags/v*"] },
 ]"#;
 
-/// The possible numbers of votes and dissents for a commit. The first six have at most one dissent.
+/// The possible numbers of votes and dissents for a commit.
 const COUNTS: [(usize, usize); 9] = [(1, 0), (2, 0), (3, 0), (0, 1), (1, 1), (2, 1), (0, 2), (1, 2), (0, 3)];
+/// One entry of [`COUNTS`] for each state of a release: waiting, approved, disputed without a vote, and with a quorum.
+const COUNTS_OF_STATES: [(usize, usize); 4] = [(1, 0), (2, 0), (0, 1), (2, 1)];
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum RefKind {
@@ -321,11 +323,15 @@ impl Rules {
 }
 
 fn check_all_worlds(worlds: &[Vec<Commit>]) {
-    for rules in [false, true].map(Rules::new) {
-        for world in worlds {
-            rules.check_world(world);
+    std::thread::scope(|scope| {
+        for rules in [false, true].map(Rules::new) {
+            scope.spawn(move || {
+                for world in worlds {
+                    rules.check_world(world);
+                }
+            });
         }
-    }
+    });
 }
 
 #[test]
@@ -337,8 +343,8 @@ fn the_rules_hold_for_two_commits() {
 
 #[test]
 #[ignore = "slow"]
-fn slow_the_rules_hold_for_three_commits_with_up_to_one_dissent_each() {
-    let worlds = list_worlds("abc", &COUNTS[..6]);
-    assert_eq!(worlds.len(), 19 * 19 * 19);
+fn slow_the_rules_hold_for_three_commits_in_each_state() {
+    let worlds = list_worlds("abc", &COUNTS_OF_STATES);
+    assert_eq!(worlds.len(), 13 * 13 * 13);
     check_all_worlds(&worlds);
 }
