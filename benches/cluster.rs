@@ -1,4 +1,5 @@
-//! What a cluster waits for when it asks the webhook: `cargo bench --bench cluster`.
+//! What a cluster waits for when it asks the webhook: `cargo bench --bench cluster`. With `-- start`, only the
+//! start of a replica is measured.
 //!
 //! The API server of a cluster takes part if the file that `QUORATE_BED` names says where it is, as for the
 //! tests in `tests/peers`. Times are of one run, those with and without the webhook one after the other.
@@ -26,6 +27,7 @@ use quorate_bed::{Fault, round_trip_depth};
 use quorate_support::TestEnv;
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::peers::{self, api_server};
+use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::{WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_replica::WebhookReplica;
 use serde_json::{Value, json};
@@ -38,7 +40,7 @@ const REVIEWS: u32 = 20_000;
 const PODS: usize = 500;
 const IMAGES: u32 = 10_000;
 /// Images in the Kubernetes API when a replica starts.
-const KEPT_IMAGES: u32 = 5_000;
+const KEPT_IMAGES: u32 = 10_000;
 
 fn main() {
     // `cargo test --all-targets` runs benchmarks too, without this.
@@ -46,6 +48,26 @@ fn main() {
         return;
     }
     quorate::init().unwrap();
+    let is_only_start = std::env::args().any(|argument| argument == "start");
+    if !is_only_start {
+        measure_reviews();
+    }
+
+    let found = peers::Peers::discover();
+    let [Some(etcd), Some(server), Some(kubectl)] =
+        api_server::API_SERVER_PEERS.map(|peer| found.path_of(peer))
+    else {
+        println!("Absent: the API server of a cluster.");
+        return;
+    };
+    if !is_only_start {
+        measure_through_api_server([etcd, server, kubectl]);
+        println!();
+    }
+    measure_start([etcd, server, kubectl]);
+}
+
+fn measure_reviews() {
     println!("| asked about | | |\n|---|---|---|");
     let env = TestEnv::start();
     let good = env.assemble_candidate("git-1", "1");
@@ -56,15 +78,6 @@ fn main() {
     drop(env);
     measure_many_images();
     println!();
-    let found = peers::Peers::discover();
-    match api_server::API_SERVER_PEERS.map(|peer| found.path_of(peer)) {
-        [Some(etcd), Some(server), Some(kubectl)] => {
-            measure_through_api_server([etcd, server, kubectl]);
-            println!();
-            measure_start([etcd, server, kubectl]);
-        }
-        _ => println!("Absent: the API server of a cluster."),
-    }
 }
 
 fn review_body(image: &str) -> String {
@@ -207,7 +220,7 @@ fn measure_through_api_server(peers: [&Path; 3]) {
 
 /// Starts a replica without votes, after another replica has written many images to the Kubernetes API.
 fn measure_start(peers: [&Path; 3]) {
-    println!("| a new replica | until it listens | memory |\n|---|---|---|");
+    println!("| a new replica | time | memory |\n|---|---|---|");
     let cluster = api_server::ApiServer::start(peers);
     let env = TestEnv::start();
     VoteStore::install(&cluster, &env);
@@ -225,7 +238,7 @@ fn measure_start(peers: [&Path; 3]) {
         );
         replica
     };
-    let first = start("first", "with an empty store");
+    let first = start("first", "listens, with an empty store");
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let images: Vec<String> = runtime.block_on(async {
         let registry = Registry::new(RegistryClientOptions {
@@ -249,15 +262,43 @@ fn measure_start(peers: [&Path; 3]) {
     let deadline = Instant::now() + Duration::from_secs(1_200);
     while count_entries() < images.len() {
         assert!(Instant::now() < deadline, "the store is incomplete");
-        std::thread::sleep(Duration::from_secs(5));
+        std::thread::sleep(Duration::from_secs(30));
     }
     drop(first);
     let files = fs::read_dir(env.path("first")).unwrap().map(|file| file.unwrap().metadata().unwrap().len());
     let size = files.sum::<u64>() >> 20;
 
     env.bed.registry.add_fault(Fault::status(503));
-    let second =
-        start("second", &format!("with {KEPT_IMAGES} images of 2 platforms × 2 votes, {size} MiB in all"));
-    assert_eq!(second.metric("quorate_kept_images"), u64::from(KEPT_IMAGES));
+    let begun = Instant::now();
+    let second = start(
+        "second",
+        &format!("listens, with {KEPT_IMAGES} images of 2 platforms × 2 votes, {size} MiB in all"),
+    );
+    let print_time = |row: &str| {
+        println!(
+            "| {row} | {} ms | {} MiB |",
+            begun.elapsed().as_millis(),
+            second.client.process.memory_mib()
+        );
+    };
+    assert_eq!(second.answer(&images[0]), "met");
+    print_time("has approved a kept image, while the registry is down");
+    poll_until("all images", || second.metric("quorate_kept_images") == u64::from(KEPT_IMAGES));
+    print_time("has imported all images");
+
     assert!(images.iter().step_by(500).all(|image| second.answer(image) == "met"));
+    env.bed.registry.clear_faults();
+    measure_known_image(&second, &images[1]);
+}
+
+/// The time inside a replica, from its own histogram.
+fn measure_known_image(replica: &WebhookReplica, image: &str) {
+    let count_fast_answers = || replica.metric("quorate_admission_duration_seconds_bucket{le=\"0.001\"}");
+    poll_until("the end of the outage", || replica.validate(image)["warnings"].is_null());
+
+    let before = count_fast_answers();
+    for _ in 0..REVIEWS {
+        assert_eq!(replica.answer(image), "met");
+    }
+    println!("| answers for a known image | {} of {REVIEWS} within 1 ms | |", count_fast_answers() - before);
 }

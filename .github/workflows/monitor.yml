@@ -13,6 +13,10 @@ on:
         description: The files in which operators record their own signatures, separated by commas
         type: string
         default: ""
+      repository:
+        description: The repositories of the policy's rules with `/*`, separated by commas
+        type: string
+        default: ""
       trusted-root:
         description: A Sigstore trusted root file to use instead of the public Sigstore instance
         type: string
@@ -74,6 +78,7 @@ jobs:
           GITHUB_TOKEN: ${{ github.token }}
           POLICY: ${{ inputs.policy }}
           RECORD: ${{ inputs.record }}
+          REPOSITORY: ${{ inputs.repository }}
           TRUSTED_ROOT: ${{ inputs.trusted-root }}
           TIMEOUT: ${{ inputs.timeout }}
           LOGIN: ${{ secrets.REGISTRY_PASSWORD && format('{0}:{1}', secrets.REGISTRY_USERNAME, secrets.REGISTRY_PASSWORD) }}
@@ -83,6 +88,7 @@ jobs:
           "--policy=$POLICY"
           "--timeout=$TIMEOUT"
           ${RECORD:+"--record=$RECORD"}
+          ${REPOSITORY:+"--repository=$REPOSITORY"}
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
           ${LOGIN:+--creds-env=LOGIN}
       # The state is also saved if a finding fails the job.

@@ -20,7 +20,9 @@ use quorate_verify::policy::ContractRule;
 use quorate_verify::policy::Verdict;
 
 use super::log_cache::{ClusterLogSource, ReleaseLogCache};
+use super::refresh::UsedImages;
 use super::rules::AdmissionRules;
+use super::vote_cache::READ_TIMEOUT;
 use super::vote_cache::{ImageVotes, ReadCompleteness, RulesGeneration, VoteCache};
 use super::vote_import::{SharedVotes, import_replica_votes};
 use super::vote_store::VoteFolder;
@@ -53,6 +55,7 @@ impl ImageDecision {
 pub struct AdmissionGuard {
     generation: RwLock<Arc<RulesGeneration>>,
     pub(super) votes: Arc<VoteCache>,
+    pub(super) used_images: UsedImages,
     logs: ReleaseLogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
@@ -65,6 +68,7 @@ impl AdmissionGuard {
         Arc::new(Self {
             generation: RwLock::new(RulesGeneration::new(rules)),
             votes: VoteCache::new(registry, folder),
+            used_images: UsedImages::default(),
             logs: ReleaseLogCache::default(),
             #[cfg(feature = "anchor-evm")]
             counted_by_contract: Mutex::default(),
@@ -183,14 +187,61 @@ impl AdmissionGuard {
             Ok(found) => found,
             Err(error) => return ImageDecision::from_error(&error),
         };
-        let (decision, reason) = match self.judge_with_logs(generation, request, &votes).await {
+        let (decision, reason) = match self.judge_and_keep_tag(generation, request, &votes).await {
             Err(error) => answer_from_error(&error),
             Ok(verdict) => {
                 let is_origin_unread = votes.image.completeness == ReadCompleteness::WithoutOrigin;
                 admission.decide_by_verdict(&verdict, describe_verdict(&verdict, is_origin_unread))
             }
         };
+        if decision.is_allowed() {
+            self.used_images.record_admission(requested_name);
+        }
         ImageDecision { decision, reason, uses_kept_votes: votes.uses_kept_votes }
+    }
+
+    /// Reads the votes on an image again, and the digest of its tag.
+    pub(super) async fn refresh_image(&self, name: &ImageName) -> Result<(), Error> {
+        let generation = self.generation();
+        if !generation.rules.needs_votes(&name.reference.repository) {
+            return Ok(());
+        }
+
+        let image = self.votes.refresh_votes(&generation, name).await?;
+        if name.resolved_tag().is_some() {
+            let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
+            let request = ImageAdmissionRequest {
+                image: &name.reference,
+                requested_name: name,
+                namespace: "",
+                deadline,
+            };
+            self.judge_and_keep_tag(&generation, request, &ImageVotes { image, uses_kept_votes: false })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// The verdict on an image. If the registry has resolved a tag, its digest is kept for an outage.
+    async fn judge_and_keep_tag(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+        votes: &ImageVotes,
+    ) -> Result<Verdict, Error> {
+        let verdict = self.judge_with_logs(generation, request, votes).await?;
+
+        // In an outage, a kept tag replaces the check of the release logs.
+        let rules = &generation.rules;
+        let logs_allow_tag =
+            verdict.approval().is_some() || !rules.policy.requires_log_or_contract(&verdict.repository);
+        if let Some(tag) = request.requested_name.resolved_tag()
+            && logs_allow_tag
+            && !votes.uses_kept_votes
+        {
+            self.votes.keep_tag_digest(rules, tag, &votes.image).await;
+        }
+        Ok(verdict)
     }
 
     /// The verdict on an image, with the checks of the release logs.
@@ -227,11 +278,7 @@ impl AdmissionGuard {
         let Ok(checked) = tokio::time::timeout_at(deadline, check).await else {
             return Err(Error::undecided(too_late));
         };
-        let verdict = checked?.verdict;
-        if let Some(tag) = tag.filter(|_| !uses_kept_votes && verdict.approval().is_some()) {
-            self.votes.keep_tag_digest(&requested_name.reference, tag, image).await;
-        }
-        Ok(verdict)
+        Ok(checked?.verdict)
     }
 }
 

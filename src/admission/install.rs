@@ -13,6 +13,7 @@ use url::Url;
 use super::certificate::certificate_expiry;
 use super::read_option_file;
 use crate::kubernetes::check_namespace_name;
+use crate::ops::monitor::require_searchable_rules;
 use crate::registry::{Registry, RegistryClientOptions};
 use crate::{clock, files};
 
@@ -38,6 +39,8 @@ pub(crate) struct WebhookInstallRequest<'a> {
     pub(crate) excluded_namespaces: Vec<String>,
     pub(crate) port: u16,
     pub(crate) has_monitor: bool,
+    /// The repositories that the monitor searches for rules with `/*`.
+    pub(crate) monitored_repositories: &'a [Repository],
     pub(crate) has_audit: bool,
     pub(crate) refuses_only_pods: bool,
     /// Further certificate authorities of registries.
@@ -47,10 +50,10 @@ pub(crate) struct WebhookInstallRequest<'a> {
     pub(crate) token_realms: &'a [String],
 }
 
-/// An installation, and a reason why it may fail later.
+/// An installation, and the reasons why it may fail later.
 pub(crate) struct WebhookInstallPlan {
     pub(crate) installation: WebhookInstallation,
-    pub(crate) warning: Option<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Reads the files of a request, and returns the settings of the installation.
@@ -73,13 +76,22 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         request.server_options()?,
     ];
     let state = format!("{}/state.json", WebhookInstallation::MONITOR_FOLDER);
-    let monitor = [to_strings(["monitor"]), common_options.clone(), to_strings(["--state", &state])];
+    let repositories = request
+        .monitored_repositories
+        .iter()
+        .flat_map(|name| to_strings(["--repository", &name.to_string()]));
+    let monitor = [
+        to_strings(["monitor"]),
+        common_options.clone(),
+        to_strings(["--state", &state]),
+        repositories.collect(),
+    ];
     let unchecked = list_unchecked_namespaces(request.namespace, &request.excluded_namespaces).join(",");
     let audit = [
         to_strings(["audit"]),
         common_options,
         cluster_option,
-        to_strings(["--events", "--leave-out", &unchecked]),
+        to_strings(["--events", "--vote-store", request.namespace, "--leave-out", &unchecked]),
     ];
     let installation = WebhookInstallation {
         image: request.image.clone(),
@@ -93,8 +105,16 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         monitor_arguments: request.has_monitor.then(|| monitor.concat()),
         audit_arguments: request.has_audit.then(|| audit.concat()),
     };
-    let warning = cluster.and_then(|cluster| describe_refusal_by_nodes(request.image, &policy, &cluster));
-    Ok(WebhookInstallPlan { installation, warning })
+
+    let mut warnings = Vec::from_iter(
+        cluster.and_then(|cluster| describe_refusal_by_nodes(request.image, &policy, &cluster)),
+    );
+    if request.has_monitor
+        && let Err(error) = require_searchable_rules(&policy, request.monitored_repositories)
+    {
+        warnings.push(format!("{error}: {}", error.hint_text().unwrap_or_default()));
+    }
+    Ok(WebhookInstallPlan { installation, warnings })
 }
 
 /// The warning that new nodes would not pull the image of the webhook.

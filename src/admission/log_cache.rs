@@ -6,8 +6,6 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use quorate_cluster::ClusterSettings;
-use quorate_cluster::file::DEFAULT_STALE_PERIOD;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Reference, Tag};
 use quorate_verify::anchor::ReleaseLog;
@@ -150,15 +148,9 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             ));
         }
         let registry = self.votes.registry().with_deadline(READ_TIMEOUT);
-        let stale = self
-            .generation
-            .rules
-            .cluster
-            .as_ref()
-            .map_or(DEFAULT_STALE_PERIOD, ClusterSettings::stale_period);
         let limits = LogCacheLimits {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
-            max_age_in_outage: stale.unsigned_abs(),
+            max_age_in_outage: self.generation.rules.stale_period(),
             // Afterwards there is time to read the proofs that are attached to the image.
             timeout: self.deadline.saturating_duration_since(tokio::time::Instant::now()) / 2,
         };

@@ -1,13 +1,14 @@
 //! The HTTP handlers of the admission webhook, and the code that it shares with nodes.
 
 pub(crate) mod admit;
-mod api_store;
+pub(crate) mod api_store;
 pub(crate) mod certificate;
 pub(crate) mod containerd;
 pub(crate) mod install;
 mod kept_proofs;
 mod log_cache;
 pub(crate) mod metrics;
+mod refresh;
 pub(crate) mod reload;
 pub(crate) mod replicas;
 mod reviews;
@@ -180,6 +181,9 @@ impl AdmissionWebhook {
         let ready = self.is_ready.load(Ordering::Relaxed);
         match (&request.method, request.path.as_str()) {
             (&Method::GET, "/healthz") => ServerResponse::text(StatusCode::OK, "ok"),
+            (&Method::GET, "/readyz") if self.guard.votes.is_behind_other_replicas() => {
+                ServerResponse::text(StatusCode::SERVICE_UNAVAILABLE, "reading the kept votes")
+            }
             (&Method::GET, "/readyz") if ready => ServerResponse::text(StatusCode::OK, "ok"),
             (&Method::GET, "/readyz") => {
                 ServerResponse::text(StatusCode::SERVICE_UNAVAILABLE, "shutting down")

@@ -9,10 +9,7 @@ use hyper::StatusCode;
 use quorate_cluster::review::{
     AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
 };
-use quorate_cluster::{
-    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImageUse, Workload,
-    find_image_coverage,
-};
+use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, Workload};
 use serde_json::json;
 
 use super::AdmissionWebhook;
@@ -196,16 +193,7 @@ fn images_to_pin(request: &AdmissionRequest, rules: &AdmissionRules) -> Option<W
 /// The images of a Pod that need votes, and that `/mutate` has not pinned.
 fn list_unpinned_tags(request: &AdmissionRequest, rules: &AdmissionRules) -> Vec<String> {
     let needs_votes = |image_use: &ImageUse| {
-        image_use.image.as_ref().is_ok_and(|image| {
-            let standing = find_image_coverage(
-                &rules.policy,
-                rules.cluster.as_ref(),
-                &image.repository,
-                None,
-                clock::now(),
-            );
-            matches!(standing, ImageCoverage::Judged)
-        })
+        image_use.image.as_ref().is_ok_and(|image| rules.needs_votes(&image.repository))
     };
     let tags = images_to_pin(request, rules).into_iter().flat_map(|pod| pod.uses);
     tags.filter(needs_votes).map(|image_use| image_use.written).collect()

@@ -1,9 +1,15 @@
 //! The settings of a cluster, which the webhook and nodes share.
 
+use crate::clock;
+use jiff::Timestamp;
 use quorate_cluster::ClusterSettings;
+use quorate_cluster::ImageCoverage;
+use quorate_cluster::file::DEFAULT_STALE_PERIOD;
+use quorate_cluster::find_image_coverage;
 use quorate_types::oci::Repository;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
+use std::time::Duration;
 
 /// The settings by which a cluster judges images.
 #[derive(Debug)]
@@ -16,4 +22,38 @@ pub struct AdmissionRules {
     pub trusts: NamedTrusts,
     /// Repositories in which votes are read, too.
     pub evidence_from: Vec<Repository>,
+}
+
+/// How many refresh periods fit into `stale`.
+const REFRESHES_PER_STALE_PERIOD: u32 = 24;
+const MIN_REFRESH_PERIOD: Duration = Duration::from_secs(1);
+const MAX_REFRESH_PERIOD: Duration = Duration::from_secs(60 * 60);
+
+impl AdmissionRules {
+    /// Whether the policy judges the images of a repository. No other repository is ever contacted.
+    pub(super) fn needs_votes(&self, repository: &Repository) -> bool {
+        let coverage =
+            find_image_coverage(&self.policy, self.cluster.as_ref(), repository, None, clock::now());
+        matches!(coverage, ImageCoverage::Judged)
+    }
+
+    /// The longest outage of a registry that kept votes bridge.
+    pub(super) fn stale_period(&self) -> Duration {
+        self.cluster.as_ref().map_or(DEFAULT_STALE_PERIOD, ClusterSettings::stale_period).unsigned_abs()
+    }
+
+    /// The votes and tags of running images are read again within this time.
+    pub(super) fn refresh_period(&self) -> Duration {
+        (self.stale_period() / REFRESHES_PER_STALE_PERIOD).clamp(MIN_REFRESH_PERIOD, MAX_REFRESH_PERIOD)
+    }
+
+    /// Whether the result of a read may be used during an outage. The outage may have begun one refresh period later.
+    pub(super) fn is_usable_in_outage(&self, read_at: Timestamp) -> bool {
+        clock::elapsed_since(read_at) <= self.stale_period().saturating_add(self.refresh_period())
+    }
+
+    /// Whether a kept time is so recent that a later one is not worth a write.
+    pub(super) fn is_recent(&self, read_at: Timestamp) -> bool {
+        clock::elapsed_since(read_at) < self.refresh_period() / 12
+    }
 }

@@ -9,13 +9,14 @@ use futures_util::FutureExt as _;
 use futures_util::future::join;
 use quorate_types::error::Error;
 use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 
 use super::admit::AdmissionGuard;
 use super::api_store::{KubernetesVoteStore, VoteStoreSync};
+use super::refresh::{ImageRefresher, follow_running_images};
 use super::reload::{ServerCertificateFiles, WebhookReloader};
 use super::rules_loader::{AdmissionRulesLoader, AdmissionRulesSource};
 use super::server::{HttpServer, RequestHandler, ServerIdentity};
+use super::tuf_archive::TufCacheArchive;
 use super::twins::ReplicaSync;
 use super::vote_store::VoteFolder;
 use super::{AdmissionWebhook, ReviewLogger};
@@ -61,7 +62,7 @@ pub(crate) async fn serve_webhook(
     let certificate = certificate_files.read()?;
     let identity = Arc::new(ServerIdentity::new(&certificate.chain, &certificate.key)?);
     let store = match request.vote_store_namespace {
-        Some(namespace) => Some(KubernetesVoteStore::new(namespace, identity.clone()).await?),
+        Some(namespace) => Some(Arc::new(KubernetesVoteStore::new(namespace, identity.clone()).await?)),
         None => None,
     };
 
@@ -82,20 +83,20 @@ pub(crate) async fn serve_webhook(
     let webhook = AdmissionWebhook::with_refusal_scope(guard, log, request.refuses_only_pods);
     webhook.metrics.set_certificate_expiry(certificate.expiry_unix_time());
 
-    let store_task = match store {
-        Some(store) => {
-            let sync = VoteStoreSync::new(store, webhook.clone(), rules_loader.tuf_archive.subscribe());
-            Some(VoteStoreSyncHandle::start(sync, printer).await)
-        }
-        None => None,
+    let replicas = request
+        .replicas_address
+        .map(|name| ReplicaSync::new(name, webhook.guard.clone(), identity.clone(), webhook.instance_id))
+        .transpose()?;
+    let keeper = VoteKeeper {
+        webhook: webhook.clone(),
+        store,
+        replicas,
+        roots: rules_loader.tuf_archive.subscribe(),
+        printer,
     };
-    if let Some(name) = request.replicas_address {
-        start_replica_sync(
-            ReplicaSync::new(name, webhook.guard.clone(), identity.clone(), webhook.instance_id)?,
-            printer,
-        )
-        .await?;
-    }
+    keeper.announce_first_import().await;
+    let (keeper_running, keeper_ended) = oneshot::channel::<()>();
+    let keeper_task = tokio::spawn(keeper.run(keeper_ended.map(drop)));
 
     let servers = WebhookServers::listen(&request, &identity, printer).await?;
     interrupt.hold();
@@ -111,9 +112,9 @@ pub(crate) async fn serve_webhook(
         () = servers.serve(&webhook, interrupt) => {}
         never = reloader.run() => match never {},
     }
-    if let Some(task) = store_task {
-        task.finish().await;
-    }
+
+    drop(keeper_running);
+    let _ = tokio::time::timeout(LAST_WRITES_TIMEOUT, keeper_task).await;
     Ok(())
 }
 
@@ -126,39 +127,58 @@ impl WebhookServeRequest<'_> {
     }
 }
 
-/// Copies the votes of the other replicas once, and then in the background.
-async fn start_replica_sync(mut sync: ReplicaSync, printer: Printer) -> Result<(), Error> {
-    printer.print_message(&match sync.copy_votes().await? {
-        0 => "no votes copied: no other replica answered, or none has votes".to_owned(),
-        images => format!("copied the votes for {images} images from other replicas"),
-    });
-    tokio::spawn(sync.copy_votes_forever());
-    Ok(())
+/// The background work on kept votes: imports, shares and refreshes them.
+struct VoteKeeper {
+    webhook: Arc<AdmissionWebhook>,
+    store: Option<Arc<KubernetesVoteStore>>,
+    replicas: Option<ReplicaSync>,
+    roots: tokio::sync::watch::Receiver<TufCacheArchive>,
+    printer: Printer,
 }
 
-/// The task that shares votes through the Kubernetes API.
-struct VoteStoreSyncHandle {
-    task: JoinHandle<()>,
-    /// The task ends when this is dropped.
-    stop_on_drop: oneshot::Sender<()>,
-}
-
-impl VoteStoreSyncHandle {
-    /// Imports the stored votes, and continues in the background. The webhook also starts if the API fails.
-    async fn start(mut sync: VoteStoreSync, printer: Printer) -> Self {
-        match sync.import_at_startup().await {
-            Ok(images) => {
-                printer.print_message(&format!("read the votes for {images} images from the Kubernetes API"));
-            }
-            Err(error) => printer.print_error(&error),
-        }
-        let (stop_on_drop, ended) = oneshot::channel();
-        Self { task: tokio::spawn(sync.run(ended.map(|_| ()))), stop_on_drop }
+impl VoteKeeper {
+    /// Must be called before the first request.
+    async fn announce_first_import(&self) {
+        let has_other_replicas = match &self.replicas {
+            Some(replicas) => !replicas.resolve_addresses().await.is_empty(),
+            None => false,
+        };
+        self.webhook.guard.votes.begin_first_import(self.store.clone(), has_other_replicas);
     }
 
-    async fn finish(self) {
-        drop(self.stop_on_drop);
-        let _ = tokio::time::timeout(LAST_WRITES_TIMEOUT, self.task).await;
+    /// Returns when the Kubernetes API has the last votes, after `shutdown`. A failed import does not stop the webhook.
+    async fn run(self, shutdown: impl Future<Output = ()>) {
+        let Self { webhook, store, replicas, roots, printer } = self;
+        let guard = webhook.guard.clone();
+
+        let mut store_sync = store.clone().map(|store| VoteStoreSync::new(store, webhook, roots));
+        if let Some(sync) = &mut store_sync {
+            match sync.import_at_startup().await {
+                Ok(images) => printer
+                    .print_message(&format!("read the votes for {images} images from the Kubernetes API")),
+                Err(error) => printer.print_error(&error),
+            }
+        }
+        if let Some(mut replicas) = replicas {
+            match replicas.copy_votes().await {
+                Ok(0) => {
+                    printer.print_message("no votes copied: no other replica answered, or none has votes");
+                }
+                Ok(images) => printer
+                    .print_message(&format!("copied the votes for {images} images from other replicas")),
+                Err(error) => printer.print_error(&error),
+            }
+            tokio::spawn(replicas.copy_votes_forever());
+        }
+        guard.votes.end_first_import();
+
+        if let Some(store) = store {
+            tokio::spawn(follow_running_images(guard.clone(), store));
+        }
+        tokio::spawn(ImageRefresher::run(guard));
+        if let Some(sync) = store_sync {
+            sync.run(shutdown).await;
+        }
     }
 }
 

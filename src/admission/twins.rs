@@ -121,6 +121,11 @@ impl ReplicaSync {
         })
     }
 
+    /// The addresses of the replicas that are ready.
+    pub(super) async fn resolve_addresses(&self) -> BTreeSet<SocketAddr> {
+        resolve_replica_addresses(&self.service_address, Instant::now() + COPY_INTERVAL).await
+    }
+
     /// Copies new votes until the future is dropped.
     pub(super) async fn copy_votes_forever(mut self) {
         loop {
@@ -137,7 +142,7 @@ impl ReplicaSync {
         if !Arc::ptr_eq(&key, &self.client.replica_key) {
             self.client = ReplicaClient::new(key)?;
         }
-        let listed = resolve_replica_addresses(&self.service_address, Instant::now() + COPY_INTERVAL).await;
+        let listed = self.resolve_addresses().await;
         let mut replicas = std::mem::take(&mut self.replicas);
         replicas.retain(|address, twin| twin.has_answered || listed.contains(address));
         for address in listed {

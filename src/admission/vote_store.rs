@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES, MAX_HEADER_BYTES};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, TagOrDigest};
@@ -21,8 +21,6 @@ const VOTES_SUFFIX: &str = ".kept";
 const DISSENT_SUFFIX: &str = ".dissent";
 /// The total size of all files. When it is exceeded, the least recently used images are removed.
 pub(super) const MAX_FOLDER_BYTES: usize = 256 << 20;
-/// A file is only rewritten for a new time if that is later by more than this.
-const TIME_UPDATE_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 
 /// A folder of stored votes.
 #[derive(Debug)]
@@ -253,6 +251,14 @@ impl VoteFolder {
         self.lock_index().tags.get(tag).copied()
     }
 
+    /// When a registry last returned the digest of a tag, or all votes on a digest.
+    pub(super) fn last_read(&self, image: &Reference) -> Option<Timestamp> {
+        match image.target {
+            TagOrDigest::Tag(_) => self.find_tag_digest(image).map(|(_, time)| time),
+            TagOrDigest::Digest(_) => self.file_summary(image).map(|summary| summary.last_complete_read),
+        }
+    }
+
     /// Adds votes to the stored votes on the same image.
     pub(crate) fn add_votes(&self, new: NewVotes) -> Result<VoteFileRevision, Error> {
         let NewVotes { kept: new, bundles_to_remove, has_dissent, origin } = new;
@@ -349,13 +355,12 @@ impl VoteFolder {
     }
 }
 
-/// Whether `kept` has votes, proofs or tags that `other` lacks, or a time that is late enough to be written.
+/// Whether `kept` has votes, proofs or tags that `other` lacks, or a later time.
 pub(super) fn has_newer_content(kept: &KeptVotes, other: &KeptVotes) -> bool {
-    let is_later = |now: Timestamp, before: Timestamp| now.duration_since(before) > TIME_UPDATE_INTERVAL;
     let other_time = |tag| other.about.tags.get(tag);
     has_new_parts(kept, other)
-        || is_later(kept.about.answered, other.about.answered)
-        || kept.about.tags.iter().any(|(tag, at)| other_time(tag).is_none_or(|before| is_later(*at, *before)))
+        || kept.about.answered > other.about.answered
+        || kept.about.tags.iter().any(|(tag, at)| other_time(tag).is_none_or(|before| at > before))
 }
 
 fn has_new_parts(kept: &KeptVotes, other: &KeptVotes) -> bool {

@@ -1,5 +1,6 @@
 //! `quorate audit`.
 
+use crate::ops::context::JudgingContext;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -23,10 +24,12 @@ use super::policy_args::ApprovalArgs;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
+use crate::admission::api_store::audit_dissents::store_audit_dissents;
 use crate::files::manifests;
 use crate::files::manifests::KubernetesManifestFile;
+use crate::kubernetes::pods::NamespaceFilter;
 use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
-use crate::ops::audit::cluster_pods::{ClusterPods, NamespaceFilter};
+use crate::ops::audit::cluster_pods::ClusterPods;
 use crate::ops::audit::{AuditRules, audit_workloads};
 use crate::ops::verify::{VerifyRequest, VerifySource};
 use crate::registry::Access;
@@ -89,13 +92,21 @@ struct PodSelectionArgs {
     /// Write an Event for each Pod with an image that is refused or has no rule
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_EVENTS", conflicts_with = "exempt")]
     events: bool,
+
+    /// Pass dissents to the webhook that keeps its votes in this namespace
+    #[arg(long, value_name = "NAMESPACE", env = "QUORATE_AUDIT_VOTE_STORE", conflicts_with = "exempt")]
+    vote_store: Option<String>,
 }
 
 impl PodSelectionArgs {
     async fn list_pods(&self) -> Result<ClusterPods, Error> {
         let [selected, left_out] =
             [&self.namespace, &self.leave_out].map(|names| BTreeSet::from_iter(flatten_lists(names)));
-        selected.iter().chain(&left_out).try_for_each(|name| check_namespace_name(name))?;
+        selected
+            .iter()
+            .chain(&left_out)
+            .chain(&self.vote_store)
+            .try_for_each(|name| check_namespace_name(name))?;
         let login =
             KubernetesLogin::from_kubeconfig_or_pod(self.kubeconfig.as_deref(), self.context.as_deref())
                 .await
@@ -155,12 +166,18 @@ impl CliCommand for AuditArgs {
                 CommandOutput::success(exemptions).with_notes(report::describe_unchecked_kinds(&unchecked))
             );
         }
-        let audit = self.judge_workloads(session, &policy, cluster.as_ref(), workloads).await?;
+        let audit =
+            self.judge_workloads(session, &policy, cluster.as_ref(), workloads, pods.as_ref()).await?;
         let audit = AuditResult { unchecked, ..audit };
         let (error, mut notes) = (to_audit_error(&audit), Vec::new());
         if audit.images.is_empty() {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
             notes.push(format!("no object {what}"));
+        }
+        for namespace in flatten_lists(&self.pods.namespace) {
+            if pods.as_ref().is_some_and(|pods| !pods.has_pod_in(&namespace)) {
+                notes.push(format!("no Pod runs in the namespace `{namespace}`: check its name"));
+            }
         }
         notes.extend(explain_old_replica_sets(&audit));
         if let Some(pods) = pods.filter(|_| self.pods.events) {
@@ -255,6 +272,7 @@ impl AuditArgs {
         policy: &Policy,
         cluster: Option<&ClusterSettings>,
         workloads: Vec<Workload>,
+        pods: Option<&ClusterPods>,
     ) -> Result<AuditResult, Error> {
         let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
@@ -283,7 +301,17 @@ impl AuditArgs {
             })
         };
         let rules = AuditRules { policy, cluster, trusts: &trusts };
-        Ok(Box::pin(audit_workloads(&registry, rules, workloads, build_request)).await)
+        let audit = Box::pin(audit_workloads(&registry, rules, workloads, build_request)).await;
+
+        if let Some(pods) = pods
+            && let Some(namespace) = &self.pods.vote_store
+        {
+            let context = JudgingContext::new(&registry, policy, &trusts, &evidence_from);
+            for failure in store_audit_dissents(&context, &pods.client, namespace, &audit).await {
+                session.warn(&failure);
+            }
+        }
+        Ok(audit)
     }
 }
 

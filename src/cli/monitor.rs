@@ -28,6 +28,7 @@ use super::value_parsers::{
 };
 use crate::files;
 use crate::http::service::ServiceClient;
+use crate::ops::monitor::require_searchable_rules;
 use crate::ops::monitor::{MonitorRequest, monitor_logs};
 use crate::report::monitor::{self as report, MonitorReport};
 
@@ -146,6 +147,15 @@ impl MonitorArgs {
             first: self.first,
             progress: Some(self.state.clone()),
         };
+        let unread_hint = match require_searchable_rules(&policy, &request.places) {
+            Ok(()) => "run the command again: it continues with the missing entries",
+            Err(error) if request.state.is_none() => return Err(error),
+            Err(error) => {
+                session.warn(&format!("{error}: add `--repository`"));
+                "name the repositories of each rule with `/*`: add `--repository`"
+            }
+        };
+
         let (mut state, round) = monitor_logs(&registry, &policy, &trusts, &evidence_from, &request).await;
         let notified =
             self.notify_new_findings(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
@@ -158,7 +168,7 @@ impl MonitorArgs {
         };
         let metrics_written = self.service.write_metrics(&metrics);
         // Findings are the first error, also if a notification failed.
-        let mut errors = to_monitor_error(&round)
+        let mut errors = to_monitor_error(&round, unread_hint)
             .into_iter()
             .chain([notified, state_saved, metrics_written].into_iter().filter_map(Result::err));
         let error = errors.next();
@@ -213,7 +223,7 @@ impl MonitorArgs {
 }
 
 /// The error for findings and for logs that could not be read.
-fn to_monitor_error(round: &MonitorReport) -> Option<Error> {
+fn to_monitor_error(round: &MonitorReport, unread_hint: &str) -> Option<Error> {
     let totals = round.describe_totals();
     if round.count_findings() > 0 {
         return Some(Error::refusal(totals).hint("`quorate explain CODE` has the fix of each finding"));
@@ -226,9 +236,7 @@ fn to_monitor_error(round: &MonitorReport) -> Option<Error> {
             ),
         );
     }
-    (round.count_unread() > 0).then(|| {
-        Error::undecided(totals).hint("run the command again: it continues with the missing entries")
-    })
+    (round.count_unread() > 0).then(|| Error::undecided(totals).hint(unread_hint))
 }
 
 fn read_text_file(path: &Path) -> Result<String, Error> {

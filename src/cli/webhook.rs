@@ -75,7 +75,7 @@ struct WebhookServeArgs {
     /// DNS name and port of the other replicas, to copy their cached votes
     #[arg(long, value_name = "HOST:PORT", env = "QUORATE_TWINS")]
     twins: Option<String>,
-    /// Share cached votes and trusted roots through the Kubernetes API, in this namespace
+    /// Share cached votes and trusted roots in this namespace of the Kubernetes API, and refresh the images of all Pods
     #[arg(long, value_name = "NAMESPACE", env = "QUORATE_VOTE_STORE")]
     vote_store: Option<String>,
     /// In the mode `enforce`, only warn about Deployments and other objects that create Pods
@@ -132,6 +132,10 @@ struct WebhookManifestsArgs {
     /// Add a `CronJob` that runs `quorate monitor` every ten minutes
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_WITH_MONITOR")]
     monitor: bool,
+
+    /// Repository that `--monitor` searches, if the policy only has a path with `/*`. May be repeated
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_MONITOR_REPOSITORY", requires = "monitor")]
+    repository: Vec<SeparatedList<Repository>>,
     /// Add a `CronJob` that checks the running Pods every ten minutes, and reports refused images as Events
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_WITH_AUDIT")]
     audit: bool,
@@ -207,7 +211,7 @@ impl WebhookManifestsArgs {
     fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         refuse_unused_options(session)?;
         check_evidence_from(&flatten_lists(&self.evidence_from))?;
-        let WebhookInstallPlan { installation, warning } = plan_webhook_install(WebhookInstallRequest {
+        let WebhookInstallPlan { installation, warnings } = plan_webhook_install(WebhookInstallRequest {
             image: &self.image,
             policy: &self.policy,
             cluster: self.cluster.as_deref(),
@@ -219,6 +223,7 @@ impl WebhookManifestsArgs {
             excluded_namespaces: flatten_lists(&self.leave_out),
             port: self.port,
             has_monitor: self.monitor,
+            monitored_repositories: &flatten_lists(&self.repository),
             has_audit: self.audit,
             refuses_only_pods: self.refuse_only_pods,
             ca_file: session.options.ca_file.as_deref(),
@@ -226,7 +231,7 @@ impl WebhookManifestsArgs {
             tls_hosts: &flatten_lists(&session.options.tls),
             token_realms: &flatten_lists(&session.options.token_realm),
         })?;
-        if let Some(warning) = warning {
+        for warning in warnings {
             session.warn(&warning);
         }
         Ok(CommandOutput::success(ManifestsReport(installation.kubernetes_objects())))

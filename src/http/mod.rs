@@ -12,7 +12,7 @@ pub(crate) mod address;
 mod body;
 mod certificates;
 mod client;
-mod deadline;
+pub(crate) mod deadline;
 pub(crate) mod plain_http;
 mod pool;
 pub(crate) mod retry;

@@ -3,9 +3,11 @@
 mod exec_plugin;
 mod kubeconfig;
 mod login;
+pub(crate) mod pods;
 mod watch;
 
 use std::time::Duration;
+use std::time::SystemTime;
 
 use jiff::Timestamp;
 use login::KubernetesProxy;
@@ -18,6 +20,10 @@ use serde_json::{Value, json};
 use url::Url;
 pub(crate) use watch::{WatchEvent, WatchStream};
 
+use crate::http::deadline::Deadline;
+use crate::http::retry::{
+    Backoff, FailedAttempt, RetryAdvice, RetryPolicy, is_transient_status, parse_retry_after,
+};
 use crate::http::{self, BodyError};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -269,18 +275,46 @@ pub(crate) fn check_namespace_name(name: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Sends a request. A status other than 2xx is an error.
+/// Sends a request, with retries. A status other than 2xx is an error.
+///
+/// Writes are safe to repeat: each names its object, and a change names the version that it replaces.
 async fn send_request(request: RequestBuilder) -> Result<Response, KubernetesError> {
-    let response = request.send().await?;
+    let mut backoff = Backoff::new(RetryPolicy::SERVICE, Deadline::after(REQUEST_TIMEOUT));
+    while let Some(copy) = request.try_clone() {
+        let FailedAttempt { error, retry } = match send_attempt(copy).await {
+            Ok(response) => return Ok(response),
+            Err(failed) => failed,
+        };
+        if !backoff.wait_for_retry(retry).await {
+            return Err(error);
+        }
+    }
+
+    // An invalid request cannot be copied.
+    send_attempt(request).await.map_err(|failed| failed.error)
+}
+
+async fn send_attempt(request: RequestBuilder) -> Result<Response, FailedAttempt<KubernetesError>> {
+    let response = request
+        .send()
+        .await
+        .map_err(|error| FailedAttempt { error: error.into(), retry: RetryAdvice::Soon })?;
     let status = response.status();
     if status.is_success() {
         return Ok(response);
     }
+
+    let retry = if is_transient_status(status) {
+        parse_retry_after(response.headers(), SystemTime::now()).map_or(RetryAdvice::Soon, RetryAdvice::After)
+    } else {
+        RetryAdvice::Never
+    };
     let body = read_body(response).await.unwrap_or_default();
-    let reason = || status.canonical_reason().unwrap_or_default().to_owned();
-    let message =
-        serde_json::from_slice::<KubernetesStatus>(&body).map_or_else(|_| reason(), |body| body.message);
-    Err(KubernetesError::Refused { status: status.as_u16(), message })
+    let message = match serde_json::from_slice::<KubernetesStatus>(&body) {
+        Ok(body) => body.message,
+        Err(_) => status.canonical_reason().unwrap_or_default().to_owned(),
+    };
+    Err(FailedAttempt { error: KubernetesError::Refused { status: status.as_u16(), message }, retry })
 }
 
 async fn fetch_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, KubernetesError> {

@@ -1,5 +1,6 @@
 //! The steps for every new statement: sign, timestamp, log, verify, and attach to the image.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -328,6 +329,19 @@ pub(super) struct BundleTarget<'a> {
     pub(super) has_referrers_api: bool,
 }
 
+/// The annotations of the manifest of a bundle.
+pub(crate) fn annotate_bundle(predicate_type: &str, time: Option<Timestamp>) -> BTreeMap<String, String> {
+    let mut annotations = BTreeMap::from([
+        ("dev.sigstore.bundle.content".to_owned(), "dsse-envelope".to_owned()),
+        ("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned()),
+    ]);
+    if let Some(time) = time {
+        let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+        annotations.insert("org.opencontainers.image.created".to_owned(), time);
+    }
+    annotations
+}
+
 /// Attaches a bundle to its image.
 pub(super) async fn attach_bundle(
     registry: &Registry,
@@ -336,18 +350,9 @@ pub(super) async fn attach_bundle(
     predicate_type: &str,
     time: Option<Timestamp>,
 ) -> Result<AttachedBundleReport, Error> {
-    let annotations = [
-        ("dev.sigstore.bundle.content".to_owned(), "dsse-envelope".to_owned()),
-        ("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned()),
-    ]
-    .into_iter()
-    .chain(time.map(|time| {
-        let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
-        ("org.opencontainers.image.created".to_owned(), time)
-    }));
-    let attached = registry
-        .attach_bundle(has_referrers_api, repository, subject, slot, bundle, annotations.collect())
-        .await?;
+    let annotations = annotate_bundle(predicate_type, time);
+    let attached =
+        registry.attach_bundle(has_referrers_api, repository, subject, slot, bundle, annotations).await?;
     Ok(AttachedBundleReport {
         manifest: attached.manifest,
         place: match attached.place {

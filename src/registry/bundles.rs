@@ -97,10 +97,7 @@ impl Registry {
         if bundle.len() as u64 > MAX_BUNDLE_BYTES {
             return Err(RegistryError::TooLarge { what: "the bundle".to_owned(), limit: MAX_BUNDLE_BYTES });
         }
-        let mut layer = Descriptor::from_content(media_type::BUNDLE, bundle);
-        layer.data = Some(bundle.to_vec());
-        let manifest = Manifest::new_referrer(media_type::BUNDLE, layer, subject, annotations)
-            .map_err(|error| RegistryError::Setup(error.to_string()))?;
+        let manifest = build_bundle_manifest(subject, bundle, annotations)?;
         self.announce_access(repository, Access::Push)?;
         try_join(self.upload_blob(repository, bundle.to_vec()), self.push_blob(repository, b"{}".to_vec()))
             .await?;
@@ -398,6 +395,18 @@ impl Registry {
             Err(error) => Err(error),
         }
     }
+}
+
+/// The manifest with which a bundle is attached to `subject`.
+pub(crate) fn build_bundle_manifest(
+    subject: &Descriptor,
+    bundle: &[u8],
+    annotations: BTreeMap<String, String>,
+) -> Result<Manifest, RegistryError> {
+    let layer =
+        Descriptor { data: Some(bundle.to_vec()), ..Descriptor::from_content(media_type::BUNDLE, bundle) };
+    Manifest::new_referrer(media_type::BUNDLE, layer, subject, annotations)
+        .map_err(|error| RegistryError::Setup(error.to_string()))
 }
 
 /// A manifest that may contain a bundle.

@@ -41,7 +41,7 @@ pub(super) struct FetchedManifest {
     pub(super) bytes: Vec<u8>,
     pub(super) digest: Digest,
     pub(super) content_type: Option<String>,
-    request_line: RequestLine,
+    pub(super) request_line: RequestLine,
 }
 
 impl FetchedManifest {
@@ -151,6 +151,9 @@ impl Registry {
         if let Some(cached) = self.find_cached_manifest(reference, limit).await? {
             return Ok(Some(cached));
         }
+        if let Some(known) = Box::pin(self.find_known_manifest(reference, limit)).await? {
+            return Ok(Some(known));
+        }
         self.download_manifest(reference, limit, bypass_caches).await
     }
 
@@ -197,6 +200,7 @@ impl Registry {
             digest: found,
             request_line,
         };
+        self.remember_manifest(&fetched);
         self.cache_manifest(reference, &fetched);
         Ok(Some(fetched))
     }

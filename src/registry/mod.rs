@@ -4,7 +4,8 @@
 //! manifest, blob, presence, upload, tags, referrers   requests of the distribution specification
 //! bundles, relay                       bundles, attached and collected; blobs, copied between registries
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
-//! downloads, retention                 content that a run downloads once; manifests that outlive their tags
+//! downloads, known_manifests           content that a run, or a service, downloads once
+//! retention                            manifests that outlive their tags
 //!        │ RegistryRequest
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
 //!   ├─ concurrency                       how many requests run at a time
@@ -23,6 +24,7 @@ mod concurrency;
 mod downloads;
 mod error;
 mod host;
+mod known_manifests;
 mod late_tags;
 mod manifest;
 mod pages;
@@ -50,12 +52,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+pub(crate) use bundles::build_bundle_manifest;
 pub use bundles::{BundleAttachment, BundleLocation, CollectedBundles, SkippedManifest};
 pub(crate) use concurrency::MAX_BLOBS_IN_PROGRESS;
 use concurrency::RequestQueue;
 pub use error::{ErrorResponse, RegistryError, RequestLine};
 pub use host::Access;
 use host::RegistryHost;
+pub(crate) use known_manifests::KnownManifests;
 pub use manifest::{HeldManifests, RawManifest};
 pub(crate) use presence::ManifestHead;
 use quorate_types::limits::MAX_BYTES_IN_MEMORY;
@@ -114,6 +118,7 @@ pub struct Registry {
     shared: Arc<SharedRegistryState>,
     held_bytes: Arc<HeldBytes>,
     downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
+    known_manifests: Option<KnownManifests>,
 }
 
 /// Counts the bytes that were returned to the caller, who may hold all of them.
@@ -168,7 +173,13 @@ impl Registry {
             body_memory: memory,
             transfers: RequestQueue::for_transfers(),
         });
-        Self { http, shared, held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY), downloads: None }
+        Self {
+            http,
+            shared,
+            held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
+            downloads: None,
+            known_manifests: None,
+        }
     }
 
     /// A client with its own deadline and memory limit. It shares connections and tokens with this client.

@@ -186,6 +186,10 @@ impl AuditResult {
 
     /// The result in words.
     pub fn describe_totals(&self) -> String {
+        if self.images.is_empty() {
+            return "0 images".to_owned();
+        }
+
         let mut totals: Vec<(&str, usize)> = Vec::new();
         for image in &self.images {
             let (_, word, _) = answer_symbol_word_color(image.answer);

@@ -1,4 +1,5 @@
 # With these defaults, the chart installs the objects that `quorate webhook manifests` prints, except for the Namespace.
+# It needs Helm 3.17 or later.
 # Values that hold the content of a file are easiest to set with `--set-file`.
 
 # The image of quorate, by digest, such as ghcr.io/acme/quorate@sha256:… Required.
@@ -74,13 +75,15 @@ env: []
 audit:
   enabled: false
   schedule: "*/10 * * * *"
-  # The namespaces to check. Default: all that are not left out.
+  # The namespaces to check. Required with `namespaceSelector`. Default: all that are not left out.
   namespaces: []
 
 # A CronJob that runs `quorate monitor`.
 monitor:
   enabled: false
   schedule: "*/10 * * * *"
+  # The repositories of the rules with `/*`, as in `--repository`. Such a rule needs them.
+  repositories: []
   # The storage class of its state. Default: the default class of the cluster.
   storageClassName: ""
 

@@ -1,6 +1,6 @@
 //! Requests of the API server (`AdmissionReview`, `admission.k8s.io/v1`) and their responses.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::document::DocumentNode;
 use crate::object::parse_workload;
-use crate::{AdmissionDecision, EnforcementMode, ImageUse, Workload};
+use crate::{AdmissionDecision, EnforcementMode, ImageRole, ImageUse, Workload};
 
 /// The API version and kind of requests and responses.
 const API_VERSION_AND_KIND: (&str, &str) = ("admission.k8s.io/v1", "AdmissionReview");
@@ -19,6 +19,8 @@ const API_VERSION_AND_KIND: (&str, &str) = ("admission.k8s.io/v1", "AdmissionRev
 const MAX_WARNING_CHARS: usize = 250;
 /// The maximum number of images with a warning. It keeps the total length below the limit of the API server.
 const MAX_WARNINGS: usize = 12;
+/// The workloads whose running Pods stay if the template changes.
+const KINDS_THAT_KEEP_PODS: [&str; 4] = ["CronJob", "Job", "ReplicaSet", "ReplicationController"];
 
 /// An admission request of the API server.
 #[derive(Debug)]
@@ -38,10 +40,15 @@ pub struct AdmissionRequest {
 pub enum AdmissionEffect {
     /// A node starts the images.
     StartsContainers,
-    /// A controller creates Pods from the template, and may delete running Pods first.
+    /// A controller creates Pods from the template, and deletes none for it.
     CreatesPods {
         /// The images of the previous template, as they are written.
         old_images: HashSet<String>,
+    },
+    /// A controller replaces running Pods, and may delete them first.
+    ReplacesPods {
+        /// The image of each container and volume in the previous template.
+        old_images: HashMap<(ImageRole, String), String>,
     },
     /// Nothing starts or stops: the object is scaled to zero, or is the mirror of a static Pod.
     Harmless,
@@ -56,12 +63,19 @@ impl AdmissionEffect {
 
     /// Whether the mode `enforce` refuses the object because of an image that may not run.
     fn is_refused_for(&self, DecidedImage { one: image_use, answer, .. }: &DecidedImage<'_>) -> bool {
+        // Another webhook may replace such an image in the Pod, as Istio does with `auto`.
+        let may_be_placeholder = *answer == AdmissionDecision::Uncovered || image_use.image.is_err();
+
         match self {
             Self::StartsContainers => true,
             Self::CreatesPods { old_images } => {
-                // Another webhook may replace such an image in the Pod, as Istio does with `auto`.
-                let may_be_placeholder = *answer == AdmissionDecision::Uncovered || image_use.image.is_err();
                 !may_be_placeholder && !old_images.contains(&image_use.written)
+            }
+            Self::ReplacesPods { old_images } => {
+                let is_one_word = !image_use.written.contains(['/', ':', '@']);
+                let old_image = old_images.get(&(image_use.role, image_use.name.clone()));
+                let replaces_image = old_image.is_some_and(|old| *old != image_use.written);
+                !may_be_placeholder || !is_one_word || replaces_image
             }
             Self::Harmless => false,
         }
@@ -122,10 +136,19 @@ struct RawUserInfo {
     username: String,
 }
 
-/// A request with its whole object. Only few requests need more than [`DocumentNode`] has.
-#[derive(Deserialize)]
-struct RawRequestWithObject {
+/// The whole objects of a request. Only few requests need more than [`DocumentNode`] has.
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct WholeObjects {
     object: Value,
+    old_object: Value,
+}
+
+impl WholeObjects {
+    fn parse(review: &[u8]) -> Self {
+        let review = serde_json::from_slice::<RawAdmissionReview<Self>>(review).ok();
+        review.and_then(|review| review.request).unwrap_or_default()
+    }
 }
 
 impl AdmissionRequest {
@@ -141,35 +164,39 @@ impl AdmissionRequest {
             )))));
         }
         let request: RawAdmissionRequest = request.ok_or(AdmissionReviewError::Empty)?;
+
+        let effect = determine_effect(&request, bytes);
         let subject = match request.operation.as_str() {
-            "CREATE" => select_images_to_check(&request.object, None),
-            "UPDATE" => select_images_to_check(&request.object, Some(&request.old_object)),
+            "CREATE" => select_images_to_check(&request.object, None, &effect),
+            "UPDATE" => select_images_to_check(&request.object, Some(&request.old_object), &effect),
             _ => AdmissionSubject::Nothing("the operation starts no container"),
-        };
-        let effect = match &subject {
-            AdmissionSubject::Nothing(_) => AdmissionEffect::Harmless,
-            AdmissionSubject::Images(workload) => determine_effect(&workload.kind, &request, bytes),
         };
         Ok(Self { uid: request.uid, namespace: request.namespace, subject, effect })
     }
 }
 
-/// The effect of a request about an object of this `kind`. `review` is the whole text of the request.
-fn determine_effect(kind: &str, request: &RawAdmissionRequest, review: &[u8]) -> AdmissionEffect {
-    let read_object = || {
-        let review = serde_json::from_slice::<RawAdmissionReview<RawRequestWithObject>>(review).ok();
-        review.and_then(|review| review.request).map(|request| request.object).unwrap_or_default()
-    };
+/// The effect of a request. `review` is its whole text.
+fn determine_effect(request: &RawAdmissionRequest, review: &[u8]) -> AdmissionEffect {
+    let kind = request.object.get("kind").as_text().unwrap_or_default();
     if kind == "Pod" {
         let node = request.user_info.username.strip_prefix("system:node:");
-        let is_mirror = node.is_some_and(|node| is_mirror_pod(&read_object(), node));
+        let is_mirror = node.is_some_and(|node| is_mirror_pod(&WholeObjects::parse(review).object, node));
         return if is_mirror { AdmissionEffect::Harmless } else { AdmissionEffect::StartsContainers };
     }
-    if read_object().pointer("/spec/replicas").is_some_and(|replicas| replicas == 0) {
+
+    let WholeObjects { object, old_object } = WholeObjects::parse(review);
+    if object.pointer("/spec/replicas").is_some_and(|replicas| replicas == 0) {
         return AdmissionEffect::Harmless;
     }
+
     let old_uses = workload_from_object(&request.old_object).into_iter().flat_map(|old| old.uses);
-    AdmissionEffect::CreatesPods { old_images: old_uses.map(|image_use| image_use.written).collect() }
+    let changes_template = request.operation == "UPDATE"
+        && object.pointer("/spec/template") != old_object.pointer("/spec/template");
+    if changes_template && !KINDS_THAT_KEEP_PODS.contains(&kind) {
+        let old_images = old_uses.map(|old| ((old.role, old.name), old.written)).collect();
+        return AdmissionEffect::ReplacesPods { old_images };
+    }
+    AdmissionEffect::CreatesPods { old_images: old_uses.map(|old| old.written).collect() }
 }
 
 /// Whether a Pod only shows a static Pod of `node` in the API. No kubelet starts a Pod with this annotation.
@@ -182,7 +209,11 @@ fn workload_from_object(object: &DocumentNode) -> Option<Workload> {
     parse_workload(object.get("kind").as_text().unwrap_or_default(), object)
 }
 
-fn select_images_to_check(object: &DocumentNode, old: Option<&DocumentNode>) -> AdmissionSubject {
+fn select_images_to_check(
+    object: &DocumentNode,
+    old: Option<&DocumentNode>,
+    effect: &AdmissionEffect,
+) -> AdmissionSubject {
     // Only for updates: a client can set `deletionTimestamp` in a new object.
     if old.is_some() && !matches!(object.get_path(&["metadata", "deletionTimestamp"]), DocumentNode::Null) {
         return AdmissionSubject::Nothing("the object is being deleted");
@@ -190,6 +221,10 @@ fn select_images_to_check(object: &DocumentNode, old: Option<&DocumentNode>) -> 
     let Some(mut workload) = workload_from_object(object) else {
         return AdmissionSubject::Nothing("the object uses no image");
     };
+    if matches!(effect, AdmissionEffect::ReplacesPods { .. }) {
+        return AdmissionSubject::Images(workload);
+    }
+
     let old_workload = old.and_then(workload_from_object);
     let old_uses = old_workload.iter().flat_map(|old_uses| &old_uses.uses);
     let old_uses: HashSet<_> = old_uses
@@ -366,7 +401,6 @@ mod tests {
     use quorate_types::error::ErrorKind;
 
     use super::*;
-    use crate::ImageRole;
 
     const POD_EFFECT: &AdmissionEffect = &AdmissionEffect::StartsContainers;
 
@@ -452,13 +486,13 @@ mod tests {
     }
 
     #[test]
-    fn a_template_is_refused_for_a_new_image_with_a_rule() {
+    fn a_template_is_refused_if_its_pods_could_not_return() {
         let old = stateful_set(1, &[("a", "good:1"), ("b", "bad:1")]);
         let update = |replicas, containers: &[(&str, &str)]| {
             validate_enforcing(&review_json("UPDATE", &stateful_set(replicas, containers), &old))
         };
         let refusal = "bad:2: why\nnext: `quorate verify bad:2` shows the votes".to_owned();
-        assert_eq!(update(1, &[("a", "bad:2"), ("b", "bad:1"), ("c", "auto")]), (Some(refusal.clone()), 0));
+        assert_eq!(update(1, &[("a", "bad:2"), ("b", "good:1"), ("c", "auto")]), (Some(refusal.clone()), 0));
         assert!(update(1, &[("a", "down:2")]).0.is_some());
         assert!(update(1, &[("a", "misspelled:2")]).0.is_some());
         let created = review_json("CREATE", &stateful_set(1, &[("a", "bad:2")]), &Value::Null);
@@ -466,9 +500,41 @@ mod tests {
 
         assert_eq!(update(1, &[("a", "good:2")]), (None, 0));
         assert_eq!(update(3, &[("a", "good:1"), ("b", "bad:1")]), (None, 0));
-        assert_eq!(update(1, &[("a", "good:2"), ("renamed", "bad:1")]), (None, 1));
+
         assert_eq!(update(0, &[("a", "bad:2")]), (None, 1));
-        assert_eq!(update(1, &[("a", "auto"), ("b", " "), ("c", "${IMAGE}")]), (None, 3));
+        assert_eq!(update(1, &[("c", "auto"), ("d", " "), ("e", "${IMAGE}")]), (None, 3));
+
+        assert!(update(1, &[("a", "good:2"), ("b", "bad:1")]).0.is_some());
+        assert!(update(1, &[("a", "auto")]).0.is_some());
+        assert!(update(1, &[("c", "auto:1")]).0.is_some());
+    }
+
+    #[test]
+    fn a_restart_is_refused_if_its_pods_could_not_return() {
+        for (kind, replicas, image, is_refused) in [
+            ("StatefulSet", 1, "bad:1", true),
+            ("Deployment", 1, "down:1", true),
+            ("DaemonSet", 1, "auto:1", true),
+            ("StatefulSet", 1, "good:1", false),
+            ("StatefulSet", 0, "bad:1", false),
+            ("Deployment", 1, "auto", false),
+            ("ReplicaSet", 1, "bad:1", false),
+        ] {
+            let mut old = stateful_set(replicas, &[("a", image)]);
+            old["kind"] = kind.into();
+
+            let mut new = old.clone();
+            new["metadata"]["labels"]["team"] = "blue".into();
+            assert_eq!(validate_enforcing(&review_json("UPDATE", &new, &old)), (None, 0));
+
+            new["spec"]["template"]["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] =
+                "now".into();
+            assert_eq!(
+                validate_enforcing(&review_json("UPDATE", &new, &old)).0.is_some(),
+                is_refused,
+                "{kind} {image}"
+            );
+        }
     }
 
     #[test]

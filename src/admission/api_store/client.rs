@@ -1,5 +1,9 @@
 //! Reads and writes single entries of the store.
 
+use crate::admission::rules::AdmissionRules;
+use crate::admission::vote_store::VoteFolder;
+use crate::admission::vote_store::hash_reference;
+use quorate_types::oci::Reference;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +11,9 @@ use std::time::Duration;
 use quorate_types::error::Error;
 use tokio::time::timeout;
 
+use super::entry::image_entry_name;
 use super::entry::{TRUSTED_ROOTS_ENTRY, VoteStoreObject};
+use super::import::import_entry_into;
 use crate::admission::server::ServerIdentity;
 use crate::admission::tuf_archive::TufCacheArchive;
 use crate::kubernetes::{KubernetesClient, KubernetesError, KubernetesLogin, ResourceCollection};
@@ -51,16 +57,20 @@ pub(super) async fn with_request_timeout<T>(
     Ok(result?)
 }
 
+pub(super) fn entries_in(namespace: &str) -> ResourceCollection {
+    ResourceCollection::new("apis/quorate.dev/v1", Some(namespace), "cacheentries")
+}
+
 /// The entries of one namespace.
 pub(crate) struct KubernetesVoteStore {
-    pub(super) client: KubernetesClient,
+    pub(in crate::admission) client: KubernetesClient,
     pub(super) entries: ResourceCollection,
     pub(super) identity: Arc<ServerIdentity>,
 }
 
 impl KubernetesVoteStore {
     pub(crate) async fn new(namespace: &str, identity: Arc<ServerIdentity>) -> Result<Self, Error> {
-        let entries = ResourceCollection::new("apis/quorate.dev/v1", Some(namespace), "cacheentries");
+        let entries = entries_in(namespace);
         Ok(Self {
             client: KubernetesClient::new(KubernetesLogin::from_environment().await?)?,
             entries,
@@ -75,6 +85,21 @@ impl KubernetesVoteStore {
             Error::undecided(format!("cannot copy the trusted roots to `{}`", cache.display()))
                 .caused_by(error)
         })
+    }
+
+    /// Adds the entry of one image to the folder, if there is one.
+    pub(in crate::admission) async fn import_image(
+        &self,
+        image: &Reference,
+        folder: &VoteFolder,
+        rules: &AdmissionRules,
+    ) -> Result<(), Error> {
+        let entry = self
+            .fetch_entry(&image_entry_name(hash_reference(image)))
+            .await
+            .map_err(ApiStoreError::into_log_error)?;
+        let Some(entry) = entry else { return Ok(()) };
+        import_entry_into(folder, rules, &entry, &self.identity.current_key()).result
     }
 
     /// The TUF repositories in an entry. There are none unless a replica wrote it.

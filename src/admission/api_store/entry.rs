@@ -68,24 +68,34 @@ impl VoteStoreObject {
         has_dissent: bool,
         key: &ReplicaKey,
     ) -> Result<Self, Error> {
+        let mut entry = Self::unsigned(name, subject, content, has_dissent)?;
+        entry.spec.certificate = STANDARD.encode(key.certificate_der());
+        entry.spec.signature = STANDARD.encode(key.sign(entry.signed_message().as_bytes())?);
+        Ok(entry)
+    }
+
+    /// Creates an entry from which replicas only take a verified dissent.
+    pub(super) fn unsigned(
+        name: &str,
+        subject: String,
+        content: &[u8],
+        has_dissent: bool,
+    ) -> Result<Self, Error> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
         let data = encoder.write_all(content).and_then(|()| encoder.finish());
         let data = data.map_err(|error| Error::undecided("cannot compress an entry").caused_by(error))?;
-        let (data, certificate) = (STANDARD.encode(data), STANDARD.encode(key.certificate_der()));
-        let mut entry = Self {
+
+        Ok(Self {
             api_version: "quorate.dev/v1".to_owned(),
             kind: "CacheEntry".to_owned(),
             metadata: ObjectMetadata { name: name.to_owned(), ..ObjectMetadata::default() },
             spec: CacheEntrySpec {
                 subject,
                 dissent: has_dissent,
-                data,
-                certificate,
-                signature: String::new(),
+                data: STANDARD.encode(data),
+                ..CacheEntrySpec::default()
             },
-        };
-        entry.spec.signature = STANDARD.encode(key.sign(entry.signed_message().as_bytes())?);
-        Ok(entry)
+        })
     }
 
     /// Whether a replica of this webhook wrote the entry as it is.

@@ -12,8 +12,10 @@
 //! Votes prove themselves, but the times and tags in an entry do not. So replicas sign their entries, and take only
 //! verified dissents from other entries.
 
+pub(crate) mod audit_dissents;
 mod client;
 mod entry;
+mod import;
 mod retention;
 
 use std::collections::{HashMap, HashSet};
@@ -25,7 +27,6 @@ use client::{ApiStoreError, with_request_timeout};
 use entry::{MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key};
 use jiff::{SignedDuration, Timestamp};
 use quorate_cluster::ClusterSettings;
-use quorate_cluster::kept::KeptVotes;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference};
 use retention::{RetentionFacts, RetentionLimits, select_retained_entries};
@@ -33,11 +34,12 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use self::import::{EntryImport, import_entry_into};
 use super::AdmissionWebhook;
 use super::server::ReplicaKey;
 use super::tuf_archive::TufCacheArchive;
-use super::vote_import::{SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size};
-use super::vote_store::{self, VoteFolder, has_newer_content, hash_reference};
+use super::vote_import::{SharedVotes, reduce_votes_to_size};
+use super::vote_store::{self, VoteFolder, has_newer_content};
 use crate::clock;
 use crate::kubernetes::{KubernetesError, WatchEvent, WatchStream};
 
@@ -55,7 +57,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(200);
 const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause after a failed request.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
-/// How often the first list is tried before the webhook starts without it. A new account gets its rights late.
+/// How often the first list is tried before the webhook decides without it. A new account gets its rights late.
 const STARTUP_ATTEMPTS: usize = 3;
 
 /// An image's entry, as this replica last saw it.
@@ -76,7 +78,7 @@ enum VoteStoreTask {
 
 /// Keeps the folder of a replica and the store equal.
 pub(super) struct VoteStoreSync {
-    store: KubernetesVoteStore,
+    store: Arc<KubernetesVoteStore>,
     webhook: Arc<AdmissionWebhook>,
     /// The TUF repositories that this replica has loaded.
     roots: watch::Receiver<TufCacheArchive>,
@@ -93,7 +95,7 @@ pub(super) struct VoteStoreSync {
 
 impl VoteStoreSync {
     pub(super) fn new(
-        store: KubernetesVoteStore,
+        store: Arc<KubernetesVoteStore>,
         webhook: Arc<AdmissionWebhook>,
         roots: watch::Receiver<TufCacheArchive>,
     ) -> Self {
@@ -115,7 +117,7 @@ impl VoteStoreSync {
         &self.webhook.guard.votes.folder
     }
 
-    /// Imports all entries before the first request, and returns the number of images.
+    /// Imports all entries, and returns the number of images.
     pub(super) async fn import_at_startup(&mut self) -> Result<usize, Error> {
         let mut result = self.import_all_entries().await;
         for _ in 1..STARTUP_ATTEMPTS {
@@ -265,26 +267,22 @@ impl VoteStoreSync {
 
     /// Adds the votes of an entry to the folder. Returns them if a replica wrote the entry.
     fn import_entry(&mut self, key: Digest, entry: &VoteStoreObject) -> Result<Option<SharedVotes>, Error> {
-        let content = entry.decode_content().unwrap_or_default();
-        let kept = KeptVotes::parse(&content).ok().filter(|kept| hash_reference(&kept.about.image()) == key);
-        let (rules, has_dissent) = (self.webhook.guard.rules(), entry.claims_dissent());
-        let (authentic, imported) = block_in_place(|| match kept {
-            Some(kept) if entry.is_authentic(&self.replica_key) => {
-                let votes = SharedVotes { kept, has_dissent };
-                (Some(votes.clone()), import_replica_votes(self.folder(), &rules, votes))
-            }
-            Some(kept) if has_dissent => (None, import_foreign_dissent(self.folder(), &rules, &kept)),
-            _ => (None, Ok(())),
-        });
+        let EntryImport { authentic, content_bytes, result: imported } =
+            import_entry_into(self.folder(), &self.webhook.guard.rules(), entry, &self.replica_key);
+
         let retention = if let Some(votes) = &authentic {
-            RetentionFacts { has_dissent, last_used: votes.kept.about.answered, bytes: content.len() }
+            RetentionFacts {
+                has_dissent: votes.has_dissent,
+                last_used: votes.kept.about.answered,
+                bytes: content_bytes,
+            }
         } else {
             // A foreign dissent whose import failed is verified, and must not be deleted.
             let last_used = entry.metadata.creation_timestamp.unwrap_or(Timestamp::UNIX_EPOCH);
             RetentionFacts {
                 has_dissent: imported.is_err(),
                 last_used,
-                bytes: content.len().max(entry.data_bytes()),
+                bytes: content_bytes.max(entry.data_bytes()),
             }
         };
         let resource_version = entry.metadata.resource_version.clone();

@@ -1,3 +1,11 @@
+use crate::admission::votes_to_keep::VoteSelection;
+use crate::admission::votes_to_keep::select_votes_to_keep;
+use crate::ops::context::JudgingContext;
+use crate::ops::image_parts::fetch_required_manifest;
+use futures_util::future::join_all;
+use jiff::SignedDuration;
+use quorate_cluster::kept::MAX_ENTRY_BYTES;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use quorate_bed::image::Image;
@@ -270,14 +278,14 @@ async fn a_flood_of_requests_is_no_outage() {
         Approved
     );
     let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1]));
-    let _others =
-        cache.read_permits.acquire_many(u32::try_from(MAX_CONCURRENT_READS).unwrap()).await.unwrap();
+    let queue = cache.queue_for(&fixture.image.repository);
+    let _others = join_all((0..read_queue::MAX_CONCURRENT_READS).map(|_| queue.wait_for_turn(""))).await;
     let now = tokio::time::Instant::now;
     let error =
         cache.get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", now()).await.err().unwrap();
     assert!(error.to_string().contains("too many images"), "{error}");
     // If the others wait for a registry, it may be down for this image, too.
-    let _slow = SlowReadGuard::new(&cache.slow_reads);
+    let _slow = queue.count_slow_read();
     assert!(
         cache
             .get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", now())
@@ -405,4 +413,60 @@ async fn a_dissent_is_shared_although_another_builder_fills_the_file() {
         reduced.to_bytes().unwrap().len() <= 100 << 10 && reduced.about.answered == Timestamp::UNIX_EPOCH
     );
     assert!([kept, reduced].iter().all(|kept| kept.parts.bundles.contains_key(&Digest::of(&dissent))));
+}
+
+#[tokio::test]
+async fn a_full_queue_of_one_registry_delays_no_other() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let hanging = cache.queue_for(&"hanging.test/app".parse().unwrap());
+    let _reads = join_all((0..read_queue::MAX_CONCURRENT_READS).map(|_| hanging.wait_for_turn(""))).await;
+
+    assert_eq!(fixture.decide(&cache, &fixture.generation_with(&[0, 1])).await.unwrap(), Approved);
+}
+
+#[tokio::test]
+async fn a_new_replica_approves_nothing_before_it_has_the_kept_dissents() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let rules = fixture.generation_with(&[0, 1, 2]);
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
+
+    cache.begin_first_import(None, true);
+    let early = cache
+        .get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", tokio::time::Instant::now())
+        .await;
+    assert!(early.is_err() && cache.is_behind_other_replicas());
+
+    let import = async {
+        let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1)]).await;
+        import_replica_votes(&cache.folder, &rules.rules, disputed).unwrap();
+        cache.end_first_import();
+    };
+    let (answer, ()) = tokio::join!(fixture.decide(&cache, &rules), import);
+    assert_eq!(answer.unwrap(), Refused);
+}
+
+#[tokio::test]
+async fn a_tag_that_moves_back_keeps_its_latest_digest() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let rules = fixture.generation_with(&[0, 1]);
+    let tag: Tag = "latest".parse().unwrap();
+    let by_tag = fixture.image.repository.at_tag(tag.clone());
+    let first = cache.refresh_votes(&rules, &by_tag.clone().into()).await.unwrap();
+
+    let child = Descriptor { platform: Some("linux/amd64".parse().unwrap()), ..fixture.child.clone() };
+    let index = ImageIndex::assemble(vec![child], [("a".to_owned(), "b".to_owned())].into()).unwrap();
+    client::put_manifest(&fixture.registry.host(), "app", "latest", media_type::INDEX, index.bytes())
+        .unwrap();
+    let second = cache.refresh_votes(&rules, &by_tag.clone().into()).await.unwrap();
+
+    for image in [&first, &second, &first] {
+        cache.keep_tag_digest(&rules.rules, &tag, image).await;
+        assert_eq!(
+            fixture.open_cache().find_kept_tag_digest(&rules, &by_tag),
+            Some(image.candidate.digest())
+        );
+    }
 }

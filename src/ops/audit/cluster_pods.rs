@@ -1,6 +1,6 @@
 //! For `audit`: lists the Pods of a cluster, and reports their refused images as Events.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt as _};
 use quorate_cluster::Workload;
@@ -8,45 +8,31 @@ use quorate_cluster::listed_pod::{ListedPod, PodEvent};
 use quorate_types::error::Error;
 
 use crate::clock;
+use crate::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
 use crate::kubernetes::{KubernetesClient, KubernetesError, ResourceCollection};
 use crate::report::audit::AuditResult;
 use crate::report::style::format_count;
 
-/// The number of Pods in one response, as in `kubectl`.
-const PODS_PER_PAGE: usize = 500;
-/// The most Pods that are read. Kubernetes supports clusters up to this size.
-const MAX_PODS: usize = 150_000;
 /// The most Events that one run writes.
 const MAX_EVENTS: usize = 1_000;
 /// How many Events are written concurrently.
 const MAX_CONCURRENT_EVENTS: usize = 8;
 
-/// The namespaces whose Pods are checked.
-pub(crate) struct NamespaceFilter {
-    /// If empty, all namespaces are selected.
-    pub(crate) selected: BTreeSet<String>,
-    pub(crate) left_out: BTreeSet<String>,
-}
-
 /// The Pods of a cluster that have not finished.
 pub(crate) struct ClusterPods {
-    client: KubernetesClient,
+    pub(crate) client: KubernetesClient,
     pods: Vec<ListedPod>,
 }
 
 impl ClusterPods {
     pub(crate) async fn list(client: KubernetesClient, filter: &NamespaceFilter) -> Result<Self, Error> {
-        let finished = ["status.phase!=Succeeded", "status.phase!=Failed"].map(str::to_owned);
-        let left_out = filter.left_out.iter().map(|name| format!("metadata.namespace!={name}"));
-        let selector = finished.into_iter().chain(left_out).collect::<Vec<_>>().join(",");
-        let all_namespaces = filter.selected.is_empty().then_some(None);
         let mut pods = Vec::new();
-        for namespace in filter.selected.iter().map(|name| Some(name.as_str())).chain(all_namespaces) {
-            let collection =
-                ResourceCollection::new("api/v1", namespace, "pods").with_field_selector(&selector);
-            fetch_pod_pages(&client, &collection, &mut pods).await?;
-        }
+        visit_unfinished_pods(&client, filter, |pod| pods.push(pod)).await?;
         Ok(Self { client, pods })
+    }
+
+    pub(crate) fn has_pod_in(&self, namespace: &str) -> bool {
+        self.pods.iter().any(|pod| pod.workload.namespace.as_deref() == Some(namespace))
     }
 
     pub(crate) fn workloads(&self) -> Vec<Workload> {
@@ -92,36 +78,4 @@ impl ClusterPods {
         // Containers of one Pod with the same image share an Event.
         events.collect::<BTreeMap<_, _>>().into_values().rev().collect()
     }
-}
-
-async fn fetch_pod_pages(
-    client: &KubernetesClient,
-    collection: &ResourceCollection,
-    pods: &mut Vec<ListedPod>,
-) -> Result<(), Error> {
-    let mut continue_token = None;
-    loop {
-        let page = client.list_page(collection, PODS_PER_PAGE, continue_token.as_deref()).await;
-        let page = page.map_err(|error| explain_failed_list(client, error))?;
-        pods.extend(page.items);
-        if pods.len() > MAX_PODS {
-            return Err(Error::invalid_request(format!("the cluster has more than {MAX_PODS} Pods"))
-                .hint("check one namespace at a time, with `--namespace`"));
-        }
-        continue_token = page.continue_token;
-        if continue_token.is_none() {
-            return Ok(());
-        }
-    }
-}
-
-fn explain_failed_list(client: &KubernetesClient, error: KubernetesError) -> Error {
-    let hint = match error.status() {
-        Some(401) => "log in to the cluster again, or select another login with `--context`",
-        Some(403) => {
-            "get the right to list Pods, or name the namespaces that you can read with `--namespace`"
-        }
-        _ => "check that `kubectl get pods -A` works, and try again",
-    };
-    Error::undecided(format!("cannot list the Pods of {}", client.origin())).caused_by(error).hint(hint)
 }

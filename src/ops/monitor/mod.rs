@@ -4,6 +4,8 @@
 mod log_search;
 mod signatures;
 
+pub(crate) use signatures::require_searchable_rules;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -51,6 +51,7 @@ pub(super) async fn remove_corroborated_signatures(
     if !has_missing(signatures) {
         return errors;
     }
+    let unsearchable = require_searchable_rules(context.policy, repositories);
     let policy_repositories =
         context.policy.image_rules().iter().filter_map(|rule| rule.repository().parse().ok());
     let repositories: BTreeSet<Repository> =
@@ -74,14 +75,7 @@ pub(super) async fn remove_corroborated_signatures(
             read_errors.extend(searched.err());
         }
     }
-    for rule in context.policy.image_rules() {
-        if !repositories.iter().any(|repository| rule.pattern().covers(repository)) {
-            read_errors.push(
-                Error::undecided(format!("the repositories below `{}` cannot be listed", rule.repository()))
-                    .hint("name them with `--repository`"),
-            );
-        }
-    }
+    read_errors.extend(unsearchable.err());
     // Errors do not matter if every signature was found.
     if has_missing(signatures) {
         errors.append(&mut read_errors);
@@ -92,6 +86,23 @@ pub(super) async fn remove_corroborated_signatures(
         missing.for_each(|open| open.looked = Some(now));
     }
     errors
+}
+
+/// Fails if no repository is known for a rule with `/*`. Any signature could then belong to one of its images.
+pub(crate) fn require_searchable_rules(policy: &Policy, named: &[Repository]) -> Result<(), Error> {
+    let rules = policy.image_rules();
+    let exact: Vec<Repository> = rules.iter().filter_map(|rule| rule.repository().parse().ok()).collect();
+
+    for rule in rules {
+        if !exact.iter().chain(named).any(|repository| rule.pattern().covers(repository)) {
+            let message = format!(
+                "`monitor` cannot find a stolen key, because the repositories below `{}` cannot be listed",
+                rule.repository()
+            );
+            return Err(Error::invalid_request(message).hint("name each of them with `--repository`"));
+        }
+    }
+    Ok(())
 }
 
 /// Searches the images of a repository until no signature is missing. Adds errors to `read_errors` and goes on.

@@ -17,11 +17,28 @@
 {{- if and .Values.authority .Values.certManager.enabled -}}
   {{- fail "cert-manager provides the authority. Remove `authority` or `certManager.enabled`" -}}
 {{- end -}}
+{{- if not (or .Values.authority .Values.certManager.enabled (include "quorate.hasOwnCertificate" .)) -}}
+  {{- fail "the API server could not verify the webhook. Add `--set-file authority=webhook/ca.crt`, or set `certManager.enabled`" -}}
+{{- end -}}
+{{- $selector := .Values.namespaceSelector -}}
+{{- if and .Values.audit.enabled (or $selector.matchLabels $selector.matchExpressions) (not .Values.audit.namespaces) -}}
+  {{- fail "the audit job would fail for Pods outside `namespaceSelector`. List its namespaces in `audit.namespaces`" -}}
+{{- end -}}
 {{- if ne (empty .Values.tufUrl) (empty .Values.tufRoot) -}}
   {{- fail "`tufUrl` and `tufRoot` only work together. Set both" -}}
 {{- end -}}
 {{- if and .Values.tufUrl .Values.trustedRoot -}}
   {{- fail "`tufUrl` and `trustedRoot` both name a trusted root. Remove one" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Not empty if cert-manager has a Certificate from outside the chart. `helm template` cannot look it up. */}}
+{{- define "quorate.hasOwnCertificate" -}}
+{{- if .Capabilities.APIVersions.Has "cert-manager.io/v1" -}}
+  {{- $isOffline := empty (lookup "v1" "Namespace" "" "kube-system") -}}
+  {{- $certificate := lookup "cert-manager.io/v1" "Certificate" .Release.Namespace "quorate-webhook" -}}
+  {{- $isOfChart := eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $certificate) .Release.Name -}}
+  {{- if or $isOffline (and $certificate (not $isOfChart)) }}true{{ end -}}
 {{- end -}}
 {{- end -}}
 

@@ -37,4 +37,22 @@ spec:
           annotations:
             summary: The webhook cannot keep votes in the Kubernetes API.
             description: New votes are lost if all replicas are deleted. The log of the webhook has the error.
+        - alert: QuorateIsDown
+          expr: absent(quorate_rules_current)
+          for: 5m
+          labels: { severity: critical }
+          annotations:
+            summary: Prometheus reaches no replica of the webhook.
+            description: With `enforce`, no Pod can start. Otherwise, Pods start without a check.
+        # The metrics are from kube-state-metrics.
+        {{- $jobs := printf "{namespace=%q, cronjob=~\"quorate-(audit|monitor)\"}" .Release.Namespace }}
+        - alert: QuorateJobFails
+          expr: >-
+            kube_cronjob_status_last_schedule_time{{ $jobs }} unless
+            kube_cronjob_status_last_successful_time >= kube_cronjob_status_last_schedule_time
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: The last run of `audit` or `monitor` has not succeeded.
+            description: A running image is refused, the monitor has a finding, or a service is down. Read the log of the Job.
 {{- end }}

@@ -33,6 +33,29 @@ subjects:
     name: quorate-audit
     namespace: {{ quote .Release.Namespace }}
 ---
+# The job passes dissents to the webhook.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "quorate.metadata" (list $ "quorate-audit") | nindent 2 }}
+rules:
+  - apiGroups: [quorate.dev]
+    resources: [cacheentries]
+    verbs: [get, create, update]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "quorate.metadata" (list $ "quorate-audit") | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: quorate-audit
+subjects:
+  - kind: ServiceAccount
+    name: quorate-audit
+    namespace: {{ quote .Release.Namespace }}
+---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -67,6 +90,8 @@ spec:
                 - /etc/quorate/cluster.toml
                 {{- end }}
                 - --events
+                - --vote-store
+                - {{ quote .Release.Namespace }}
                 - --leave-out
                 - {{ include "quorate.uncheckedNamespaces" . | fromJsonArray | join "," | quote }}
                 {{- range .Values.audit.namespaces }}

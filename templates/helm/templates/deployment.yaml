@@ -9,8 +9,8 @@ spec:
       app.kubernetes.io/name: quorate
   template:
     metadata:
-      {{- /* The webhook reads `caFile` only at startup, so a change must replace the Pods. */}}
-      {{- $annotations := dict }}
+      {{- /* Changed files replace the Pods. New Pods cannot start with an invalid file, so the old ones stay. */}}
+      {{- $annotations := dict "quorate.dev/files" (include "quorate.files" . | sha256sum | print "sha256:") }}
       {{- with .Values.caFile }}
       {{- $_ := set $annotations "quorate.dev/ca-file" (print "sha256:" (sha256sum .)) }}
       {{- end }}

@@ -58,3 +58,30 @@ subjects:
   - kind: ServiceAccount
     name: quorate
     namespace: {{ quote .Release.Namespace }}
+---
+# The webhook refreshes the votes on running images.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: quorate
+  labels:
+    app.kubernetes.io/name: quorate
+rules:
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: quorate
+  labels:
+    app.kubernetes.io/name: quorate
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: quorate
+subjects:
+  - kind: ServiceAccount
+    name: quorate
+    namespace: {{ quote .Release.Namespace }}

@@ -46,6 +46,60 @@ fn running_replicas_copy_new_votes_and_dissents() {
     assert_eq!(second.metric("quorate_kept_votes_used_total"), 3);
 }
 
+#[test]
+fn a_refresh_downloads_no_kept_manifest_and_finds_a_dissent() {
+    let env = start_env();
+    env.write("cluster.toml", format!("{CLUSTER}stale = \"24s\"\n"));
+    let release = env.approved_release("git-1", "1");
+    let replica = WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    assert_eq!(replica.answer(&release.reference), "met");
+
+    let registry = &env.bed.registry;
+    registry.clear_requests();
+    let list_refreshes = || -> Vec<usize> {
+        let requests = registry.requests().into_iter().enumerate();
+        requests
+            .filter(|(_, request)| request.path.ends_with("/git-1"))
+            .map(|(position, _)| position)
+            .collect()
+    };
+    poll_until("three refreshes", || list_refreshes().len() >= 3);
+    assert_eq!(list_refreshes()[2] - list_refreshes()[1], 12, "the manual states the requests of a refresh");
+    assert!(
+        !registry
+            .requests()
+            .iter()
+            .any(|request| request.method == "GET" && request.path.contains("/manifests/"))
+    );
+
+    env.attest(&release, "basement", AMD64.1, &["--nar-hash", &NAR_HASH.replace("pQpa", "aaaa")]).exits(0);
+    poll_until("the kept dissent", || {
+        fs::read_dir(env.path("only"))
+            .unwrap()
+            .any(|file| file.unwrap().path().extension() == Some("dissent".as_ref()))
+    });
+    assert_eq!(replica.answer(&release.reference), "refused");
+}
+
+#[test]
+fn each_admitted_tag_survives_an_outage_until_stale_ends() {
+    let env = start_env();
+    let release = env.approved_release("git-1", "1");
+    env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
+    let tags = [release.reference, env.reference("latest")];
+    let start = || WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    let ask = |replica: WebhookReplica| tags.each_ref().map(|tag| replica.answer(tag));
+    assert_eq!(ask(start()), ["met", "met"]);
+
+    env.bed.registry.add_fault(Fault::status(503));
+    assert_eq!(ask(start()), ["met", "met"]);
+
+    env.write("cluster.toml", format!("{CLUSTER}stale = \"1s\"\n"));
+    let replica = start();
+    poll_until("the end of `stale`", || replica.answer(&tags[1]) == "undecided");
+    assert!(replica.validate(&tags[1])["status"]["message"].as_str().unwrap().contains("a higher `stale`"));
+}
+
 /// The command of a replica that gets its trusted root from `tuf`.
 fn command_with_tuf(env: &TestEnv, name: &str, tuf: &Tuf) -> Command {
     env.write("tuf-root.json", tuf.first_root());

@@ -754,3 +754,12 @@ fn the_output_of_a_failed_attest_is_a_record() {
     env.write("signed.json", failed);
     monitor(&env, &["--record", "signed.json"]).exits(0);
 }
+
+#[test]
+fn the_first_run_needs_the_repositories_of_a_wildcard_rule() {
+    let env = TestEnv::start();
+    env.write("quorate.toml", env.policy_text(2).replace("/acme/app\"", "/acme/*\""));
+
+    env.quorate(&["monitor", "--state=state.json", "--first"]).exits(2).mentions("`--repository`");
+    assert!(!env.path("state.json").exists());
+}

@@ -168,7 +168,9 @@ fn manage_with_helm(cluster: &Cluster) {
     cluster.wait_for_warning();
 
     cluster.env.write("cluster.toml", read_blocks("Refuse images", "toml").remove(0));
-    cluster.run_script(&format!("{install} --set namespaceSelector.matchLabels.checked=always"));
+    let install =
+        format!("{install} --set namespaceSelector.matchLabels.checked=always,audit.namespaces[0]=shop");
+    cluster.run_script(&install);
     cluster.run_script("kubectl create namespace shop; kubectl label namespace shop checked=always");
     cluster.wait_for_refusals();
     cluster.assert_runs("web", &release);
@@ -178,7 +180,9 @@ fn manage_with_helm(cluster: &Cluster) {
         .exits(1)
         .mentions("denied the request");
 
+    assert_wrong_upgrades_fail(cluster, &install, &release);
     assert_audit_job_reports_dissent(cluster, &release);
+    assert_restart_stops_no_pod(cluster);
     assert_updates_work_without_webhook(cluster);
 
     cluster.run_script(&uninstall);
@@ -188,6 +192,39 @@ fn manage_with_helm(cluster: &Cluster) {
         ProgramOutput::from_command(&mut cluster.script(&format!("kubectl {probe} --namespace=shop"))).code
             == 0
     });
+}
+
+fn assert_wrong_upgrades_fail(cluster: &Cluster, install: &str, release: &Release) {
+    let upgrade = |command: String| ProgramOutput::from_command(&mut cluster.script(&command));
+    upgrade(install.replace("--set-file authority=webhook/ca.crt", ""))
+        .exits(1)
+        .mentions("could not verify the webhook");
+
+    cluster.run_script("sed s/^quorum/qorum/ quorate.toml >typo.toml");
+    upgrade(install.replace("policy=quorate.toml", "policy=typo.toml") + " --timeout=30s")
+        .exits(1)
+        .mentions("UPGRADE FAILED");
+    assert_eq!(cluster.list_nodes_of_webhook().len(), 2);
+    cluster.kubectl(&format!("run probe --image={} --namespace=shop --dry-run=server", release.reference));
+
+    cluster.run_script("helm rollback quorate --namespace quorate --wait");
+}
+
+/// The image of the Deployment `web` has a dissent.
+fn assert_restart_stops_no_pod(cluster: &Cluster) {
+    let update = |command: &str| {
+        ProgramOutput::from_command(&mut cluster.script(&format!("kubectl --namespace=shop {command}")))
+    };
+    let set_variable = "set env deployment/web A=b";
+    poll_until("the dissent", || {
+        update(&format!("{set_variable} --dry-run=server")).stderr.contains(DISSENT)
+    });
+
+    update(set_variable).exits(1).mentions(DISSENT);
+    update("rollout restart deployment/web").exits(1).mentions(DISSENT);
+    update("set image deployment/web app=registry.test/acne/app:1").exits(1).mentions("denied the request");
+    update("label deployment/web team=blue").exits(0);
+    assert_eq!(cluster.list("replicasets --namespace=shop --selector=app=web").len(), 1);
 }
 
 /// The Deployment `web` runs the release.
@@ -220,6 +257,11 @@ fn assert_audit_job_reports_dissent(cluster: &Cluster, release: &Release) {
         let (has_succeeded, log) = run_job(name);
         assert!(!has_succeeded && log.contains("wrote 1 Event") && list_events().len() == 1, "{log}");
     }
+    // The replicas have a cached approval, so only the job can have read the dissent.
+    poll_until("an entry of a replica with the dissent", || {
+        let entry = &cluster.list("cacheentries --namespace=quorate")[0]["spec"];
+        entry["dissent"] == true && entry["signature"] != ""
+    });
     let description = cluster.kubectl("describe pods --namespace=shop --selector=app=web");
     let is_event = |line: &str| line.contains("ImageRefused") && line.contains(DISSENT);
     assert!(description.lines().any(is_event), "{description}");

@@ -76,8 +76,15 @@ impl<'a> Chart<'a> {
 
     /// The objects of the chart, which must pass `helm lint`.
     fn render(&self, namespace: &str, values: &Value) -> Objects {
-        self.run(&["lint", "--strict", "--namespace", namespace], values).exits(0);
-        self.parse(&self.run(&["template", "--namespace", namespace], values).exits(0).stdout)
+        let lint =
+            ["lint", "--strict", "--set=authority=,certManager.enabled=true", "--namespace", namespace];
+        self.run(&lint, values).exits(0);
+        self.parse(
+            &self
+                .run(&["template", "--api-versions=cert-manager.io/v1", "--namespace", namespace], values)
+                .exits(0)
+                .stdout,
+        )
     }
 
     /// Reads YAML with `kubectl`.
@@ -103,7 +110,8 @@ fn compare_with_manifests(chart: &Chart<'_>) {
         let mut printed = chart.parse(&ProgramOutput::from_command(&mut command).exits(0).stdout);
         // Helm needs the namespace before it installs a release.
         printed.remove(&format!("Namespace/{namespace}"));
-        let rendered = chart.render(namespace, &values);
+        let mut rendered = chart.render(namespace, &values);
+        remove_additions_of_chart(&mut rendered);
         assert!(printed.contains_key("Deployment/quorate"));
         assert_eq!(rendered.keys().collect::<Vec<_>>(), printed.keys().collect::<Vec<_>>(), "{options}");
         for (name, object) in &printed {
@@ -120,15 +128,25 @@ fn compare_with_manifests(chart: &Chart<'_>) {
     }
     let options = "--cluster cluster.toml --authority hook/ca.crt --tuf-url https://tuf.example/a --tuf-root root.json \
                    --evidence-from ghcr.io/acme/votes --ca-file hook/ca.crt --plain-http one.example --tls localhost \
-                   --token-realm two.example --leave-out kube-flannel --port 10250 --refuse-only-pods --monitor --audit";
+                   --token-realm two.example --leave-out kube-flannel --port 10250 --refuse-only-pods --monitor --audit \
+                   --repository ghcr.io/acme/web";
     let values = json!({
         "cluster": chart.read("cluster.toml"), "authority": chart.read("hook/ca.crt"),
         "tufUrl": "https://tuf.example/a", "tufRoot": chart.read("root.json"), "evidenceFrom": ["ghcr.io/acme/votes"],
         "caFile": chart.read("hook/ca.crt"), "plainHttp": ["one.example"], "tls": ["localhost"],
         "tokenRealm": ["two.example"], "leaveOut": ["kube-flannel"], "port": 10250, "refuseOnlyPods": true,
-        "monitor": { "enabled": true }, "audit": { "enabled": true },
+        "monitor": { "enabled": true, "repositories": ["ghcr.io/acme/web"] }, "audit": { "enabled": true },
     });
     compare("gate", options, values);
+}
+
+/// Only Helm waits for the claim of the monitor, and only Helm cannot validate the files.
+fn remove_additions_of_chart(objects: &mut Objects) {
+    objects.retain(|name, _| !name.starts_with("Job/quorate-monitor-first-"));
+
+    let metadata = &mut objects.get_mut("Deployment/quorate").unwrap()["spec"]["template"]["metadata"];
+    metadata["annotations"].as_object_mut().unwrap().remove("quorate.dev/files").unwrap();
+    metadata.as_object_mut().unwrap().retain(|_, value| *value != json!({}));
 }
 
 fn set_values(chart: &Chart<'_>) {
@@ -146,7 +164,10 @@ fn set_values(chart: &Chart<'_>) {
     let deployment = &objects["Deployment/quorate"]["spec"];
     assert_eq!(deployment["replicas"], 3);
     let job = |name: &str| &objects[&format!("CronJob/{name}")]["spec"]["jobTemplate"]["spec"]["template"];
-    for template in [&deployment["template"], job("quorate-audit"), job("quorate-monitor")] {
+    let (_, first_run) = objects.iter().find(|(name, _)| name.starts_with("Job/")).unwrap();
+    let first_run = &first_run["spec"]["template"];
+    assert_eq!(first_run["spec"]["containers"][0]["args"].as_array().unwrap().last().unwrap(), "--first");
+    for template in [&deployment["template"], first_run, job("quorate-audit"), job("quorate-monitor")] {
         let (pod, container) = (&template["spec"], &template["spec"]["containers"][0]);
         assert_eq!(template["metadata"]["labels"]["team"], "blue");
         assert_eq!(pod["tolerations"].as_array().unwrap().last(), Some(&toleration));
@@ -219,11 +240,16 @@ fn refuse_values(chart: &Chart<'_>) {
         (json!({ "authority": authority, "certManager": { "enabled": true } }), "Remove `authority`"),
         (json!({ "tufUrl": "https://tuf.example" }), "Set both"),
         (json!({ "cluster": "mode = enforce" }), "cannot read the cluster file"),
+        (
+            json!({ "audit": { "enabled": true }, "namespaceSelector": { "matchLabels": { "a": "b" } } }),
+            "audit.namespaces",
+        ),
         (json!({ "replicaCount": 3 }), "replicaCount"),
         (json!({ "port": 8080 }), "port"),
     ] {
-        chart.run(&["template"], &values).exits(1).mentions(message);
+        chart.run(&["template", "--api-versions=cert-manager.io/v1"], &values).exits(1).mentions(message);
     }
+    chart.run(&["template"], &json!({})).exits(1).mentions("authority=webhook/ca.crt");
 }
 
 /// A real webhook gets each problem. An alert begins as `pending`, and fires when the problem lasts.
@@ -273,7 +299,7 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
     };
     admit();
     poll_until("several scrapes", || !query("count_over_time(quorate_rules_current%5B1m%5D)%3E2").is_empty());
-    assert_eq!(list_alerts(), BTreeSet::new());
+    poll_until("no alert", || list_alerts().is_empty());
 
     env.bed.registry.add_fault(Fault::status(503));
     env.write("quorate.toml", "not a policy");
@@ -283,4 +309,7 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
         admit();
         list_alerts().iter().eq(["QuorateCertificateExpires", "QuorateUsesKeptVotes", "QuorateUsesOldRules"])
     });
+
+    drop(webhook);
+    poll_until("the alert for the outage", || list_alerts().contains("QuorateIsDown"));
 }

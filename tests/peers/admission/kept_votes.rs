@@ -11,13 +11,17 @@ use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
 
 use super::complete_cluster::{Cluster, Release, cluster_trial};
+use jiff::Timestamp;
 
 /// The address of the private registry. The TUF repository shares it, so both go down together.
 const SERVICES_ADDRESS: &str = "10.200.0.2";
 const REPLICAS: &str = "pods --namespace=quorate --selector=app.kubernetes.io/name=quorate";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![cluster_trial(peers, "outages::kept_votes_outlive_registry_sigstore_and_replicas", survive_outage)]
+    vec![
+        cluster_trial(peers, "outages::a_pod_that_is_older_than_the_webhook_returns", refresh_running_images),
+        cluster_trial(peers, "outages::kept_votes_outlive_registry_sigstore_and_replicas", survive_outage),
+    ]
 }
 
 fn survive_outage(cluster: &Cluster) {
@@ -66,6 +70,38 @@ fn survive_outage(cluster: &Cluster) {
     for replica in list_replicas(cluster) {
         poll_until("the exemption", || ask_replica(cluster, &replica, "other.test/app:1") == "exempt");
     }
+}
+
+/// No request names the running image before the outage.
+fn refresh_running_images(cluster: &Cluster) {
+    let [running, unused] = ["1", "2"].map(|commit| cluster.release(commit, &["github", "garnix"]));
+    cluster.run_script("cluster-node up 1; kubectl create namespace shop");
+    cluster.deploy("shop", "web", &running);
+    cluster.wait_for_rollout("shop", "web");
+
+    cluster.prepare_installation();
+    cluster.env.write("cluster.toml", "version = 1\nmode = \"enforce\"\nstale = \"8m\"\n");
+    cluster.run_script(
+"quorate webhook manifests --image \"registry.test/acme/quorate@$(cat dist/digest)\" --cluster cluster.toml \
+             --authority webhook/ca.crt | kubectl apply --filename=-",
+);
+    cluster.wait_for_rollout("quorate", "quorate");
+
+    let read_time = || {
+        let header = "kubectl get cacheentries --namespace=quorate --output='jsonpath={.items[*].spec.data}' | base64 -d | zcat -f | sed -n 1p";
+        serde_json::from_str::<Value>(&cluster.run_script(header)).ok()?["answered"]
+            .as_str()?
+            .parse::<Timestamp>()
+            .ok()
+    };
+    poll_until("the first read", || read_time().is_some());
+    let first_read = read_time().unwrap();
+    poll_until("a refresh", || read_time().unwrap().duration_since(first_read).as_secs() >= 15);
+
+    cluster.run_script(&format!("ip address del {SERVICES_ADDRESS}/24 dev lan"));
+    cluster.kubectl("delete pods --namespace=shop --selector=app=web --grace-period=1");
+    cluster.assert_runs("web", &running);
+    assert_eq!(ask_replica(cluster, &list_replicas(cluster)[0], &unused.reference), "undecided");
 }
 
 fn by_digest(release: &Release) -> String {

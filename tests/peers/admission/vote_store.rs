@@ -23,7 +23,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         let cluster = ApiServer::start(peers);
         let fixture = StoreFixture::new();
         let store = VoteStore::install(&cluster, &fixture.env);
-        assert_account_only_has_its_entries(&cluster);
+        assert_account_has_few_rights(&cluster);
         share_votes_and_restore_deleted_entries(&fixture, &cluster, &store);
         replace_all_replicas_during_an_outage(&fixture);
         distrust_entries_of_others(&fixture, &cluster, &store);
@@ -78,7 +78,7 @@ fn by_digest(release: &Release) -> String {
     format!("{}@{}", release.reference, release.digest)
 }
 
-fn assert_account_only_has_its_entries(cluster: &ApiServer) {
+fn assert_account_has_few_rights(cluster: &ApiServer) {
     let may = |verb: &str, resource: &str, namespace: &str| {
         let account = "--as=system:serviceaccount:quorate:quorate";
         cluster
@@ -86,6 +86,7 @@ fn assert_account_only_has_its_entries(cluster: &ApiServer) {
             .starts_with("yes")
     };
     assert!(may("update", "cacheentries", "quorate"));
+    assert!(may("list", "pods", "shop"));
     assert!(!may("update", "cacheentries", "shop"));
     for (verb, resource) in
         [("update", "configmaps"), ("create", "configmaps"), ("get", "secrets"), ("create", "pods")]
@@ -118,7 +119,7 @@ fn share_votes_and_restore_deleted_entries(
     cluster.kubectl(&["delete", "cacheentries", "--all", "--namespace=quorate", "--wait=false"]);
     assert_eq!(fixture.answers(&second), ["met", "refused"]);
     poll_until("both images and the trusted roots", || store.list_entries().len() == 3);
-    assert_eq!(second.metric(STORE_IS_CURRENT), 1);
+    poll_until("the metric", || second.metric(STORE_IS_CURRENT) == 1);
     drop(second);
 
     // Older votes do not replace the dissent.

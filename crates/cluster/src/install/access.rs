@@ -8,26 +8,45 @@ const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 const RBAC_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
 impl WebhookInstallation {
-    /// The resource for kept votes, and the webhook's account, which can use no other resource.
-    pub(super) fn vote_store_objects(&self) -> [Value; 4] {
+    /// The resource for kept votes, and the webhook's account, which can also list Pods.
+    pub(super) fn vote_store_objects(&self) -> [Value; 6] {
         let rules = json!([{
             "apiGroups": ["quorate.dev"],
             "resources": ["cacheentries"],
             "verbs": ["get", "list", "watch", "create", "update", "delete"],
         }]);
         let [role, binding] = self.role_with_binding("Role", &self.object_metadata(WEBHOOK_NAME), &rules);
-        [cache_entry_definition(), self.service_account(WEBHOOK_NAME), role, binding]
+
+        let list_pods = json!([{ "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] }]);
+        let [cluster_role, cluster_binding] = self.cluster_role_with_binding(WEBHOOK_NAME, &list_pods);
+        [
+            cache_entry_definition(),
+            self.service_account(WEBHOOK_NAME),
+            role,
+            binding,
+            cluster_role,
+            cluster_binding,
+        ]
     }
 
-    /// The account of the `audit` job, which lists Pods and writes Events in all namespaces.
-    pub(super) fn audit_account_objects(&self) -> [Value; 3] {
+    /// The account of the `audit` job, which lists Pods and writes Events in all namespaces, and stores dissents.
+    pub(super) fn audit_account_objects(&self) -> [Value; 5] {
         let rules = json!([
             { "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] },
             { "apiGroups": [""], "resources": ["events"], "verbs": ["create", "patch"] },
         ]);
-        let metadata = json!({ "name": AUDIT_JOB_NAME, "labels": app_labels(AUDIT_JOB_NAME) });
-        let [role, binding] = self.role_with_binding("ClusterRole", &metadata, &rules);
-        [self.service_account(AUDIT_JOB_NAME), role, binding]
+        let [cluster_role, cluster_binding] = self.cluster_role_with_binding(AUDIT_JOB_NAME, &rules);
+
+        let store_dissents = json!([
+            { "apiGroups": ["quorate.dev"], "resources": ["cacheentries"], "verbs": ["get", "create", "update"] },
+        ]);
+        let [role, binding] =
+            self.role_with_binding("Role", &self.object_metadata(AUDIT_JOB_NAME), &store_dissents);
+        [self.service_account(AUDIT_JOB_NAME), cluster_role, cluster_binding, role, binding]
+    }
+
+    fn cluster_role_with_binding(&self, name: &str, rules: &Value) -> [Value; 2] {
+        self.role_with_binding("ClusterRole", &json!({ "name": name, "labels": app_labels(name) }), rules)
     }
 
     fn service_account(&self, name: &str) -> Value {

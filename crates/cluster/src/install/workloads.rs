@@ -29,7 +29,7 @@ impl WebhookInstallation {
             { "name": "webhook", "containerPort": self.port },
             { "name": "status", "containerPort": Self::STATUS_PORT },
         ]);
-        // The webhook listens only after it has its trusted root and the kept votes.
+        // The webhook listens only after it has its trusted root.
         container["startupProbe"] =
             json!({ "httpGet": http_get("/healthz"), "periodSeconds": 1, "failureThreshold": 300 });
         container["livenessProbe"] = json!({ "httpGet": http_get("/healthz") });

@@ -5,15 +5,17 @@
 //!
 //! Other replicas add votes to the folder at any time. A cached image is used only until that happens.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
+mod fetch;
+mod first_import;
+mod read_queue;
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
-use jiff::{SignedDuration, Timestamp};
-use quorate_cluster::ClusterSettings;
-use quorate_cluster::file::DEFAULT_STALE_PERIOD;
-use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
+use jiff::Timestamp;
+use quorate_cluster::kept::KeptVotes;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::ImageParts;
@@ -22,19 +24,19 @@ use quorate_verify::policy::{
     Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide,
 };
 use quorate_verify::tlog::InclusionProof;
-use tokio::sync::Semaphore;
 
-use super::kept_proofs;
+use self::first_import::FirstImport;
+use self::read_queue::ReadQueue;
 use super::rules::AdmissionRules;
 use super::shared_read::SharedRead;
-use super::vote_store::{NewVotes, VoteFileRevision, VoteFolder, VoteOrigin};
-use super::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
+use super::vote_store::VoteFolder;
+
 use crate::clock;
-use crate::ops::context::{JudgedImage, JudgingContext};
-use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
+
+use crate::ops::image_parts::verify_image_parts;
 use crate::ops::log_check::collect_log_proofs;
 use crate::ops::requirements::build_requirements;
-use crate::registry::Registry;
+use crate::registry::{KnownManifests, Registry};
 use crate::sync::lock;
 
 /// Refresh a cached approval in the background after this.
@@ -45,18 +47,12 @@ const APPROVAL_MAX_AGE: Duration = Duration::from_secs(600);
 const REFUSAL_MAX_AGE: Duration = Duration::from_secs(10);
 /// For how long a tag names the same digest.
 const TAG_MAX_AGE: Duration = Duration::from_secs(5);
-/// How often the digest of a tag is written to disk.
-const TAG_WRITE_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 /// The time limit for reading one image, or one release log.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// A read that takes longer holds up the reads that wait for their turn.
 const REGISTRY_SLOW_AFTER: Duration = Duration::from_secs(3);
 /// While a registry is down, cached votes are used for this long without waiting for it.
 pub(super) const REGISTRY_RETRY_AFTER: Duration = Duration::from_secs(30);
-/// Images that are read at the same time.
-const MAX_CONCURRENT_READS: usize = 8;
-/// Images that are read at the same time for one namespace.
-const MAX_READS_PER_NAMESPACE: usize = 2;
 /// Bytes of cached images.
 const MAX_CACHED_BYTES: usize = 64 << 20;
 /// What a cached image needs in addition to its bytes, measured for an image with two votes.
@@ -232,12 +228,6 @@ impl RulesGeneration {
     fn lock_cache(&self) -> MutexGuard<'_, ImageCache> {
         lock(&self.cache)
     }
-
-    /// Whether votes that a registry returned at this time may still be used while it is down.
-    fn is_within_stale_period(&self, read_at: Timestamp) -> bool {
-        let stale = self.rules.cluster.as_ref().map_or(DEFAULT_STALE_PERIOD, ClusterSettings::stale_period);
-        clock::now().duration_since(read_at) <= stale
-    }
 }
 
 /// Reads the votes on images, and keeps them.
@@ -246,14 +236,15 @@ pub(super) struct VoteCache {
     pub(super) folder: Arc<VoteFolder>,
     /// Why votes could not be kept on disk, if that was not reported yet.
     storage_error: Mutex<Option<Error>>,
-    read_permits: Semaphore,
-    namespace_permits: Mutex<HashMap<String, Weak<Semaphore>>>,
-    /// Reads that take longer than `REGISTRY_SLOW_AFTER`.
-    slow_reads: AtomicUsize,
+    /// The queue of each registry. Only registries of the policy are read.
+    queues: Mutex<HashMap<String, Arc<ReadQueue>>>,
     /// Repositories whose registry is down, and when that was last noticed.
     outages: Mutex<HashMap<Repository, Instant>>,
-    /// Held while an image is read that exceeds its share of the memory.
-    large_read: tokio::sync::Mutex<()>,
+    /// Held while the digest of a tag is written.
+    tag_write: tokio::sync::Mutex<()>,
+    known_manifests: KnownManifests,
+    /// Set until a new replica has the kept votes of the cluster.
+    first_import: tokio::sync::watch::Sender<Option<Arc<FirstImport>>>,
 }
 
 impl VoteCache {
@@ -262,11 +253,11 @@ impl VoteCache {
             registry: RwLock::new(registry),
             folder: Arc::new(folder),
             storage_error: Mutex::default(),
-            read_permits: Semaphore::new(MAX_CONCURRENT_READS),
-            namespace_permits: Mutex::default(),
-            slow_reads: AtomicUsize::default(),
+            queues: Mutex::default(),
             outages: Mutex::default(),
-            large_read: tokio::sync::Mutex::default(),
+            tag_write: tokio::sync::Mutex::default(),
+            known_manifests: KnownManifests::default(),
+            first_import: tokio::sync::watch::Sender::default(),
         })
     }
 
@@ -300,10 +291,10 @@ impl VoteCache {
         self.folder.votes_revision(&repository.at_digest(image.candidate.digest())) <= image.revision
     }
 
-    /// The votes on an image, by `deadline`.
+    /// The votes on an image from memory, the registry or the folder, by `deadline`.
     ///
     /// Old votes are used only if the registry is down. Any other failure is an answer: it may hide a dissent.
-    pub(super) async fn get_or_fetch_votes(
+    async fn find_votes(
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
@@ -344,7 +335,19 @@ impl VoteCache {
                 }
             }
         };
-        error.is_outage().then(kept_votes).flatten().ok_or(error)
+
+        if !error.is_outage() {
+            return Err(error);
+        }
+        kept_votes().ok_or_else(|| self.explain_expired_votes(image).map_or(error, Arc::new))
+    }
+
+    /// The error in an outage, if the kept votes of an image, or the kept digest of a tag, are too old.
+    fn explain_expired_votes(&self, image: &Reference) -> Option<Error> {
+        let read_at = self.folder.last_read(image).filter(|time| *time > Timestamp::UNIX_EPOCH)?;
+        Some(Error::outage(format!(
+            "its registry is down, and its votes of {read_at:.0} are too old; a higher `stale` in the cluster file accepts them"
+        )))
     }
 
     /// The error for a request that ends before the read does.
@@ -354,7 +357,7 @@ impl VoteCache {
             // The next request for the same Pod need not wait again. The end of the read corrects this.
             lock(&self.outages).insert(repository.clone(), Instant::now());
         }
-        if has_begun || self.slow_reads.load(Ordering::Relaxed) > 0 {
+        if has_begun || self.queue_for(repository).has_slow_read() {
             return Error::outage(
                 "its registry has not answered in time; reading goes on, and the next request may succeed",
             );
@@ -375,7 +378,7 @@ impl VoteCache {
     ) -> Option<Digest> {
         self.folder
             .find_tag_digest(tag)
-            .filter(|(_, at)| generation.is_within_stale_period(*at))
+            .filter(|(_, at)| generation.rules.is_usable_in_outage(*at))
             .map(|(digest, _)| digest)
     }
 
@@ -399,7 +402,7 @@ impl VoteCache {
         });
         // Another replica may have read the same votes later.
         let answered = summary.map_or(Timestamp::MIN, |summary| summary.last_complete_read);
-        kept.filter(|image| generation.is_within_stale_period(image.last_complete_read.max(answered)))
+        kept.filter(|image| generation.rules.is_usable_in_outage(image.last_complete_read.max(answered)))
     }
 
     /// The read of an image that is under way, or a new one. It goes on if no request waits for it any more.
@@ -417,7 +420,8 @@ impl VoteCache {
         let (votes, generation, begun) = (self.clone(), generation.clone(), has_begun.clone());
         let (owned_name, namespace) = (name.clone(), namespace.to_owned());
         let task = async move {
-            let _permit = votes.acquire_read_permit(&namespace).await;
+            let queue = votes.queue_for(&owned_name.reference.repository);
+            let _turn = queue.wait_for_turn(&namespace).await;
             begun.store(true, Ordering::Relaxed);
             votes.fetch_into_cache(&generation, &owned_name).await
         };
@@ -427,23 +431,8 @@ impl VoteCache {
         read
     }
 
-    /// Waits until another image may be read.
-    async fn acquire_read_permit(&self, namespace: &str) -> impl Sized {
-        // Nodes and Gatekeeper name no namespace.
-        let namespace_semaphore = (!namespace.is_empty()).then(|| {
-            let mut by_namespace = lock(&self.namespace_permits);
-            by_namespace.retain(|_, turns| turns.strong_count() > 0);
-            let turns = by_namespace.get(namespace).and_then(Weak::upgrade);
-            let turns = turns.unwrap_or_else(|| Arc::new(Semaphore::new(MAX_READS_PER_NAMESPACE)));
-            by_namespace.insert(namespace.to_owned(), Arc::downgrade(&turns));
-            turns
-        });
-        // Neither semaphore is ever closed.
-        let namespace_permit = match namespace_semaphore {
-            Some(turns) => turns.acquire_owned().await.ok(),
-            None => None,
-        };
-        (namespace_permit, self.read_permits.acquire().await)
+    fn queue_for(&self, repository: &Repository) -> Arc<ReadQueue> {
+        lock(&self.queues).entry(repository.host().to_owned()).or_default().clone()
     }
 
     /// Reads an image into the cache, and notes whether its registry is down.
@@ -455,12 +444,13 @@ impl VoteCache {
         let image = &name.reference;
         let repository = &image.repository;
         let mut reading = Box::pin(self.fetch_and_keep_votes(generation, name));
+        let queue = self.queue_for(repository);
         let mut slow = None;
         let result = loop {
             if let Ok(result) = tokio::time::timeout(REGISTRY_SLOW_AFTER, &mut reading).await {
                 break result;
             }
-            slow.get_or_insert_with(|| SlowReadGuard::new(&self.slow_reads));
+            slow.get_or_insert_with(|| queue.count_slow_read());
             // A registry that was down is down until it answers.
             if let Some(at) = lock(&self.outages).get_mut(repository) {
                 *at = Instant::now();
@@ -485,146 +475,6 @@ impl VoteCache {
             cache.insert(repository.at_digest(digest), read);
         }
         result
-    }
-
-    async fn fetch_and_keep_votes(
-        &self,
-        generation: &RulesGeneration,
-        name: &ImageName,
-    ) -> Result<Arc<CachedImage>, Error> {
-        let registry = self.registry().with_deadline(READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
-        let result = Box::pin(self.fetch_with_client(registry.clone(), generation, name)).await;
-        if result.is_ok() || !registry.is_over_memory_limit() {
-            return result;
-        }
-
-        // An image with many votes gets the whole limit of `verify`, but only one image at a time.
-        let _turn = self.large_read.lock().await;
-        Box::pin(self.fetch_with_client(registry.with_deadline(READ_TIMEOUT), generation, name)).await
-    }
-
-    async fn fetch_with_client(
-        &self,
-        registry: Registry,
-        generation: &RulesGeneration,
-        name: &ImageName,
-    ) -> Result<Arc<CachedImage>, Error> {
-        let image = &name.reference;
-        let AdmissionRules { policy, trusts, evidence_from, .. } = &*generation.rules;
-        let repository = &image.repository;
-        let context = JudgingContext::new(&registry, policy, trusts, evidence_from);
-        let raw = fetch_required_manifest(&registry, image).await?;
-        let by_digest = repository.at_digest(raw.digest);
-        if matches!(image.target, TagOrDigest::Tag(_)) {
-            // Only the digest of the tag had to be read.
-            let cached = self.find_in_memory(generation, &by_digest);
-            let is_fresh = |cached: &Arc<CachedImage>| {
-                cached.freshness(&generation.rules, name) == CacheFreshness::Fresh
-            };
-            if let Some(cached) = cached.filter(is_fresh) {
-                return Ok(cached);
-            }
-        }
-        let (mut parts, skipped) = context.fetch_image_parts(repository.into(), raw).await?;
-        let (mut kept, mut previous_complete_read) = (BTreeMap::new(), None);
-        let mut revision = self.folder.votes_revision(&by_digest);
-        if let Some(KeptVotes { about: header, parts: earlier }) = self.folder.read_votes(&by_digest)? {
-            kept_proofs::log_proof_parts(&earlier).for_each(|part| parts.add_child(part.clone()));
-            (kept, previous_complete_read) = (earlier.bundles, Some(header.answered));
-        }
-        let stored_bundles: BTreeSet<Digest> = kept.keys().copied().collect();
-        let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;
-        let for_name = expected.clone().with_tag_of(name);
-        let judged = context.judge_parts(repository.into(), &mut parts, &skipped, kept, &for_name).await?;
-        let completeness = match judged.unread_origin {
-            None => ReadCompleteness::Complete,
-            Some(_) if judged.is_approved_without_origin() => ReadCompleteness::WithoutOrigin,
-            Some(_) => ReadCompleteness::Partial,
-        };
-
-        // The kept votes serve all names of the image.
-        let JudgedImage { gathered, .. } = judged;
-        let verdict = context.decide(&gathered, &expected);
-        kept_proofs::add_log_proofs(&registry, policy, &verdict, &mut parts).await;
-        let now = clock::now();
-        let last_complete_read =
-            previous_complete_read.filter(|_| completeness == ReadCompleteness::Partial).unwrap_or(now);
-        let tags = match &image.target {
-            // With a release log, the tag is kept once the log allows it: `remember_tag`.
-            TagOrDigest::Tag(tag) if !policy.requires_log_or_contract(repository) => {
-                [(tag.clone(), now)].into()
-            }
-            _ => BTreeMap::new(),
-        };
-        let header = KeptVotesHeader {
-            repository: repository.clone(),
-            digest: parts.digest(),
-            answered: last_complete_read,
-            tags,
-        };
-        let VoteSelection { bundles_to_keep: bundles, bundles_to_remove } =
-            select_votes_to_keep(&parts, &stored_bundles, &gathered.verified_bundles, MAX_ENTRY_BYTES);
-        if !bundles.is_empty() {
-            let kept = KeptVotes {
-                about: header,
-                parts: ImageParts { root: parts.root.clone(), children: parts.children.clone(), bundles },
-            };
-            let has_dissent = has_dissent_or_conflict(&verdict, &gathered.verified_bundles);
-            // Before any request learns of them.
-            let written = self
-                .write_votes(NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry })
-                .await;
-            let was_judged = |file: &VoteFileRevision| {
-                file.bundles.iter().all(|digest| parts.bundles.contains_key(digest))
-            };
-            revision = written.filter(was_judged).map_or(revision, |file| file.number);
-        }
-        let read =
-            CachedImage::new(gathered.candidate, gathered.evidence, &parts, last_complete_read, revision);
-        Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), completeness, ..read }))
-    }
-
-    /// Keeps the digest of a tag on disk, once the release logs allow it.
-    pub(super) async fn keep_tag_digest(&self, requested: &Reference, tag: &Tag, image: &CachedImage) {
-        let (candidate, now) = (&image.candidate, clock::now());
-        let known =
-            self.folder.find_tag_digest(requested).filter(|(digest, _)| *digest == candidate.digest());
-        if known.is_some_and(|(_, at)| now.duration_since(at) < TAG_WRITE_INTERVAL) {
-            return;
-        }
-        let (repository, answered) = (requested.repository.clone(), image.last_complete_read);
-        let header = KeptVotesHeader {
-            repository,
-            digest: candidate.digest(),
-            answered,
-            tags: [(tag.clone(), now)].into(),
-        };
-        let parts = ImageParts::from_root(candidate.media_type(), candidate.bytes().to_vec());
-        let (kept, origin) = (KeptVotes { about: header, parts }, VoteOrigin::Registry);
-        self.write_votes(NewVotes { kept, bundles_to_remove: BTreeSet::new(), has_dissent: false, origin })
-            .await;
-    }
-
-    async fn write_votes(&self, votes: NewVotes) -> Option<VoteFileRevision> {
-        let folder = self.folder.clone();
-        let written = tokio::task::spawn_blocking(move || folder.add_votes(votes)).await.ok()?;
-        written.map_err(|error| self.report_storage_error(error)).ok()
-    }
-}
-
-/// Counts a slow read until it ends, however it ends.
-struct SlowReadGuard<'a>(&'a AtomicUsize);
-
-impl<'a> SlowReadGuard<'a> {
-    fn new(count: &'a AtomicUsize) -> Self {
-        count.fetch_add(1, Ordering::Relaxed);
-        Self(count)
-    }
-}
-
-impl Drop for SlowReadGuard<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
