@@ -16,9 +16,9 @@ declare -rA GROUP_TOOLS=(
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
         nix nix2container just mandoc runc newuidmap"
     [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
-        buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip'
+        buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip ssh-keygen'
     [dockerfiles]='golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
-        mount nix skopeo git-lfs mmdebstrap debian-keys base-images go other-go dpkg rpm zip jar ssh-keygen dbus-uuidgen'
+        mount nix skopeo git-lfs mmdebstrap debian-keys base-images go other-go dpkg rpm zip jar ssh-keygen gpg dbus-uuidgen'
     [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper'
     [page]='clang llvm-ar npm chromium'

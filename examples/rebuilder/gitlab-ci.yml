@@ -1,29 +1,48 @@
-# .gitlab-ci.yml of a project of your own, with a pipeline schedule and a copy of the policy in `policy/`.
-# Give the variable REGISTRY_LOGIN (`user:password`) the environment scope `quorate`, so that only `sign` gets it.
+# .gitlab-ci.yml of a project with a pipeline schedule, and the files `quorate`, `quorate.toml` and `allowed_signers`.
+# Give the variable VOTES_LOGIN (`user:password`) the environment scope `quorate`, so that `build` does not get it.
 workflow:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
 
-default:
-  image: registry.example/rebuilder:1
+variables:
+  QUORATE_POLICY: quorate.toml
+  QUORATE_BUILDER: home
+  QUORATE_SYSTEM: amd64,arm64
+  QUORATE_REBUILD_REF: refs/tags/*
+  QUORATE_SIGNED_BY: allowed_signers
+  QUORATE_ATTACH_TO: registry.gitlab.com/home/votes
+
+.with-login:
+  image: docker.io/library/buildpack-deps:bookworm-scm
+  environment: { name: quorate, action: access }
+  variables:
+    QUORATE_CREDS_ENV: registry.gitlab.com=VOTES_LOGIN
+
+plan:
+  extends: .with-login
+  script:
+    # A refused release must not stop the other ones. The job `sign` reports it.
+    - ./quorate rebuild --sign-only builds --work work.json --dry-run || test -s work.json
+  artifacts: { paths: [work.json], expire_in: 1 day }
 
 build:
+  needs: [plan]
+  image: { name: "docker.io/moby/buildkit:v0.35.1", entrypoint: [""] }
+  before_script:
+    - apk add coreutils git git-lfs gnupg openssh-keygen
   script:
-    - quorate rebuild --policy policy/quorate.toml --builder home --ref 'refs/tags/*' --build-only builds --build 'sh ./build'
-  allow_failure:
-    exit_codes: [1, 3]
-  artifacts:
-    when: always
-    paths: [builds]
-    expire_in: 1 week
+    - ./quorate rebuild --build-only builds --work work.json --build 'sh ./build-image'
+  artifacts: { paths: [builds], when: always, expire_in: 1 day }
 
 sign:
+  extends: .with-login
   needs: [build]
-  environment: { name: quorate, action: access }
+  when: always
   id_tokens:
     SIGSTORE_ID_TOKEN: { aud: sigstore }
-  before_script:
-    # The artifact of a build can replace files of the checkout, so the policy is cloned again.
-    - artifact="$PWD/builds" && cd "$(mktemp -d)" && git clone --quiet --depth 1 "$CI_REPOSITORY_URL" . && mv "$artifact" .
   script:
-    - quorate rebuild --policy policy/quorate.toml --builder home --ref 'refs/tags/*' --sign-only builds --creds-env REGISTRY_LOGIN
+    # The artifact of a build can replace files of the checkout, so they are cloned again.
+    - builds="$PWD/builds"
+    - cd "$(mktemp -d)"
+    - git clone --quiet --depth 1 "$CI_REPOSITORY_URL" .
+    - ./quorate rebuild --sign-only "$builds"

@@ -145,6 +145,10 @@ Examples:
         /// For a CI job without a key: identity in its certificates
         #[arg(long, value_name = "URI", env = "QUORATE_SAN", requires = "issuer")]
         san: Option<String>,
+
+        /// For a CI job without a key: `workflow` if it builds another repository than its own
+        #[arg(long, value_name = "KIND", value_parser = ["source", "workflow"], env = "QUORATE_CLAIMS", requires = "issuer")]
+        claims: Option<String>,
         /// Policy file [default: quorate.toml]
         #[arg(
             long,
@@ -194,12 +198,12 @@ impl CliCommand for PolicyArgs {
                 let (repository, reason) = (image.repository.clone(), reason.clone());
                 Ok(CommandOutput::success(WithdrawReport { repository, digest, version, configs, reason }))
             }
-            PolicySubcommand::AddBuilder { name, operator, public_key, issuer, san, policy } => {
+            PolicySubcommand::AddBuilder { name, operator, public_key, issuer, san, claims, policy } => {
                 let key = public_key.as_deref().map(read_public_key).transpose()?;
                 let identity_fields = match (&key, issuer, san) {
                     (Some(key), ..) => vec![("key", key.to_pem())],
                     (None, issuer, san) => {
-                        let given = [("issuer", issuer), ("san", san)];
+                        let given = [("issuer", issuer), ("san", san), ("claims", claims)];
                         given.into_iter().filter_map(|(field, value)| Some((field, value.clone()?))).collect()
                     }
                 };

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use quorate_types::error::Error;
 
 use super::config_location::AuthConfigLocation;
@@ -49,8 +51,20 @@ impl PullLogin {
 /// A shorter password could be a part of any text by chance.
 const MIN_SEARCHED_LENGTH: usize = 8;
 
-/// Whether a text contains a password or token: as it is, or as a login of a docker configuration.
+/// Whether a text contains a password or token, also in base64, as an `.npmrc` or a Kubernetes Secret has it.
 pub(crate) fn contains_secret(text: &str, secret: &Secret) -> bool {
+    let unwrapped = text.replace(['\r', '\n'], "");
+    let words = [text, &unwrapped]
+        .into_iter()
+        .flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/'));
+    let mut decoded = words.filter_map(|word| STANDARD_NO_PAD.decode(word).ok());
+
+    contains_login(text, secret)
+        || decoded.any(|bytes| contains_login(&String::from_utf8_lossy(&bytes), secret))
+}
+
+/// Whether a text contains a password or token: as it is, or as a login of a docker configuration.
+fn contains_login(text: &str, secret: &Secret) -> bool {
     let word = secret.expose();
     let is_plain = match word.len() {
         0 => return false,

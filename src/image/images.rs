@@ -198,10 +198,11 @@ pub async fn copy_images(
         .flat_map(|(from, image)| image.layers.iter().chain([&image.config]).map(move |blob| (from, blob)))
         .map(|(from, blob)| (blob.digest, (from, blob)))
         .collect();
-    stream::iter(blobs.into_values().map(|(from, blob)| copy_blob(registry, from, destination, blob)))
-        .buffer_unordered(MAX_BLOBS_IN_PROGRESS)
-        .try_collect::<()>()
-        .await?;
+    let copies: Vec<_> = blobs
+        .into_values()
+        .map(|(from, blob)| Box::pin(copy_blob(registry, from, destination, blob)))
+        .collect();
+    stream::iter(copies).buffer_unordered(MAX_BLOBS_IN_PROGRESS).try_collect::<()>().await?;
     match destination {
         ImageStore::Repository(repository) => {
             let pushes = images

@@ -160,14 +160,19 @@ impl GitMirror {
         .await
     }
 
+    /// Git in this repository, without the settings of the user.
+    pub(super) fn git_command(&self) -> tokio::process::Command {
+        let mut git = isolated_git_command();
+        git.env("GIT_CONFIG_GLOBAL", "/dev/null")
+            .args(["--no-replace-objects", "--git-dir"])
+            .arg(&self.folder);
+        git
+    }
+
     /// The digest of `flake.lock`, if the commit has this file.
     pub(crate) async fn flake_lock_digest(&self, commit: &CommitHash) -> Option<Digest> {
         let file = format!("{commit}:flake.lock");
-        hash_output(
-            isolated_git_command().arg("--git-dir").arg(&self.folder).args(["cat-file", "blob", &file]),
-        )
-        .await
-        .ok()
+        hash_output(self.git_command().args(["cat-file", "blob", &file])).await.ok()
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! mirror             the refs of a git repository, and fresh checkouts
+//! source_check       the signature and the branch of a release, with signer_keys
 //! checkout           their submodules, LFS files and file modes
 //! machine            one build, within limits of time and disk space
 //!   requirements     what the machine needs, and the fix for each fault
@@ -31,6 +32,8 @@ pub(crate) mod output;
 mod programs;
 mod requirements;
 pub(crate) mod sandbox;
+pub(crate) mod signer_keys;
+pub(crate) mod source_check;
 pub(crate) mod state;
 pub(crate) mod work_list;
 

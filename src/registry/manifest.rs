@@ -392,7 +392,7 @@ pub(super) fn parse_digest_header(
 
 /// Whether the registry does not know a blob of the manifest. This may be temporary: while two clients upload
 /// the same blob, distribution does not know it, even if it had it before.
-fn is_unknown_blob(error: &RegistryError) -> bool {
+pub(super) fn is_unknown_blob(error: &RegistryError) -> bool {
     matches!(error, RegistryError::Refused { reply, .. } if reply.text.contains("MANIFEST_BLOB_UNKNOWN"))
 }
 

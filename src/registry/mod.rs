@@ -66,7 +66,7 @@ use quorate_types::limits::MAX_BYTES_IN_MEMORY;
 use quorate_types::oci::Repository;
 pub use referrers::Referrers;
 pub(crate) use referrers_tag::referrers_tag_for;
-pub(crate) use run_error::{find_retry_after, is_denied, is_registry_limit_error};
+pub(crate) use run_error::{find_retry_after, is_denied, is_registry_limit_error, is_unknown_content};
 pub use tags::UntagResult;
 use tokio::sync::Semaphore;
 pub(crate) use transport::BodySink;

@@ -36,3 +36,8 @@ pub(crate) fn find_retry_after(error: &quorate_types::error::Error) -> Option<Du
         _ => None,
     })
 }
+
+/// Whether a registry refused a manifest, because it lacks a blob or manifest that this manifest names.
+pub(crate) fn is_unknown_content(error: &quorate_types::error::Error) -> bool {
+    error.source().and_then(|source| source.downcast_ref()).is_some_and(super::manifest::is_unknown_blob)
+}

@@ -56,6 +56,16 @@ impl Registry {
         self.attach_by_tag(repository, artifact_tag(image, "proof")?, proofs).await
     }
 
+    /// Tags the copy of an image in a repository for votes, so that a clean-up of untagged manifests keeps it.
+    pub(crate) async fn tag_subject_copy(
+        &self,
+        repository: &Repository,
+        image: &Manifest,
+    ) -> Result<(), RegistryError> {
+        self.put_tag(repository, &artifact_tag(image.digest(), "subject")?, &image.media_type, image.bytes())
+            .await
+    }
+
     /// The current manifest of a tag, without checks of its type.
     pub async fn fetch_tagged_artifact(
         &self,

@@ -45,13 +45,17 @@ pub(crate) enum RebuildStatus {
     Invalid,
     /// A vote contradicts git or the policy.
     Contradiction,
+    /// No branch of `--on-branch` has the commit.
+    OffBranch,
+    /// No key of `--signed-by` has signed the source.
+    Unsigned,
     /// Two builds of this machine differ.
     Unstable,
     Differs,
 }
 
 impl RebuildStatus {
-    const CODES: [(Self, &str); 12] = [
+    const CODES: [(Self, &str); 14] = [
         (Self::Already, "already"),
         (Self::Voted, "voted"),
         (Self::Waiting, "waiting"),
@@ -62,6 +66,8 @@ impl RebuildStatus {
         (Self::Failed, RebuildCode::Failed.code()),
         (Self::Invalid, RebuildCode::Invalid.code()),
         (Self::Contradiction, RebuildCode::Contradiction.code()),
+        (Self::OffBranch, RebuildCode::SourceOffBranch.code()),
+        (Self::Unsigned, RebuildCode::SourceUnsigned.code()),
         (Self::Unstable, RebuildCode::Unstable.code()),
         (Self::Differs, RebuildCode::Differs.code()),
     ];
@@ -76,9 +82,12 @@ impl RebuildStatus {
             Self::Already | Self::Voted | Self::Built => ("✓", Some(ResultTone::Good)),
             Self::Waiting | Self::Unbuilt => ("·", None),
             Self::Dissented | Self::Unstable | Self::Differs => ("≠", Some(ResultTone::Bad)),
-            Self::Rejected | Self::Failed | Self::Invalid | Self::Contradiction => {
-                ("✗", Some(ResultTone::Bad))
-            }
+            Self::Rejected
+            | Self::Failed
+            | Self::Invalid
+            | Self::Contradiction
+            | Self::OffBranch
+            | Self::Unsigned => ("✗", Some(ResultTone::Bad)),
         }
     }
 }
@@ -232,6 +241,10 @@ impl RebuildReport {
                 (row.commit.as_ref().map_or("", CommitHash::as_str), row.platform.as_deref());
             let name =
                 format!("{} {commit} {} {}", row.repository, platform.unwrap_or_default(), status.code());
+            if status == RebuildStatus::Unsigned {
+                // Each git tag of a commit has its own signature.
+                return Some(format!("{name} {}", row.git_ref.as_deref().unwrap_or_default()));
+            }
             (status >= RebuildStatus::Contradiction).then_some(name)
         };
         self.builds.iter().filter_map(name).collect()
@@ -248,6 +261,12 @@ impl RebuildReport {
             )),
             RebuildStatus::Unstable => {
                 Error::refusal(format!("{builds} had two different results on this machine"))
+            }
+            RebuildStatus::Unsigned => {
+                Error::refusal("a release is not built, because its source is not signed")
+            }
+            RebuildStatus::OffBranch => {
+                Error::refusal("a release is not built, because its commit is on no allowed branch")
             }
             RebuildStatus::Contradiction => Error::refusal("a vote contradicts git or the policy"),
             RebuildStatus::Invalid => {

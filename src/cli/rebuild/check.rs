@@ -1,5 +1,6 @@
 //! `quorate rebuild --check`.
 
+use quorate_types::oci::Repository;
 use std::path::Path;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use quorate_types::oci::Digest;
 use quorate_types::text::to_printable_line;
 
 use super::RebuildArgs;
+use super::logins::LoginCheck;
 use crate::cli::command::CommandOutput;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts;
@@ -45,14 +47,24 @@ impl RebuildArgs {
         let name = Digest::of(checkout.as_os_str().as_encoded_bytes()).to_hex();
         let folder = StateFolder::open(&state.join("checks").join(format!("{name:.12}")))?;
         let options = self.machine.or_command(&format!("sh ./{BUILD_SCRIPT}"));
-        let machine = options.to_sandboxed_machine(self.collect_secrets(session, state)).await?;
+        let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let images = self.list_images_of_checkout();
+        let logins = LoginCheck {
+            images: images.iter().collect(),
+            vote_stores: Vec::new(),
+            may_be_offline: true,
+            registry,
+            session,
+        };
+        let machine = options.to_sandboxed_machine(self.collect_secrets(session, state), &logins).await?;
+
         let check = CheckoutCheck {
             machine: &machine,
             mirror: &mirror,
             head: &head,
             system,
             builds: folder.path(),
-            registry: &session.registry_client(timeouts::TRANSFER_SECONDS)?,
+            registry,
             timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             progress: &tell,
         };
@@ -64,5 +76,12 @@ impl RebuildArgs {
                 .hint("apply the fixes, commit them, and run the check again")
         });
         Ok(CommandOutput::new(report, error))
+    }
+
+    /// The repositories in the project's policy, if it has a readable one.
+    fn list_images_of_checkout(&self) -> Vec<Repository> {
+        let path = self.rules.policy.as_deref().unwrap_or(Path::new("quorate.toml"));
+        let Ok(policy) = crate::files::read_policy(path) else { return Vec::new() };
+        policy.image_rules().iter().filter_map(|rule| rule.repository().parse().ok()).collect()
     }
 }

@@ -8,13 +8,13 @@ use clap::builder::BoolishValueParser;
 use quorate_types::error::Error;
 use quorate_types::git_address::GitHost;
 
+use super::logins::{LoginCheck, readable_secret_error};
 use super::secrets::{SecretLocations, find_signing_secret};
 use crate::cli::value_parsers::{
     PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration, parse_path,
 };
+use crate::credentials::Credentials;
 use crate::credentials::pull_login::PullLogin;
-use crate::credentials::{Credentials, Login};
-use crate::ops::rebuild::RebuildProject;
 use crate::rebuild::id_mapping::IdMapping;
 use crate::rebuild::machine::{BuildMachine, BuildRecipe};
 use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, NixSettings};
@@ -84,7 +84,11 @@ impl BuildMachineArgs {
     }
 
     /// A machine that keeps its builds away from the secrets.
-    pub(super) async fn to_sandboxed_machine(&self, secrets: SecretLocations) -> Result<BuildMachine, Error> {
+    pub(super) async fn to_sandboxed_machine(
+        &self,
+        secrets: SecretLocations,
+        logins: &LoginCheck<'_>,
+    ) -> Result<BuildMachine, Error> {
         if let Some(name) = flatten_lists(&self.pass_env).iter().find(|name| secrets.is_secret_variable(name))
         {
             return Err(Error::invalid_request(format!(
@@ -108,38 +112,32 @@ impl BuildMachineArgs {
             })
         };
         let ids = if self.build.is_some() { Some(IdMapping::detect().await) } else { None };
-        self.to_machine(Some(Sandbox {
+        let sandbox = Sandbox {
             network: self.network,
             mounts: flatten_lists(&self.mount).iter().map(to_absolute).collect::<Result<_, _>>()?,
             variables: flatten_lists(&self.pass_env),
             secrets: [secrets.files, Credentials::from_environment().config_files()].concat(),
             ids,
-        }))
-        .await
+        };
+        self.to_machine(Some(sandbox), logins).await
     }
 
     /// A machine without a sandbox. It must have no identity, key or login that `quorate` can find.
     pub(super) async fn to_machine_without_secrets(
         &self,
-        projects: &[RebuildProject],
+        logins: &LoginCheck<'_>,
     ) -> Result<BuildMachine, Error> {
-        let mut secret = find_signing_secret();
-        for project in projects {
-            let found = Credentials::from_environment().find_login(&project.repository, true).await;
-            secret = secret.or((!matches!(found.login, Login::Anonymous)).then_some(found.key));
+        if let Some(secret) = find_signing_secret() {
+            return Err(readable_secret_error(&secret));
         }
-        match secret {
-            Some(secret) => {
-                Err(Error::invalid_request(format!("with `--build-only`, the build could read {secret}"))
-                    .hint(
-                        "build in a container or job without secrets; for a private registry, see `--work`",
-                    ))
-            }
-            None => self.to_machine(None).await,
-        }
+        self.to_machine(None, logins).await
     }
 
-    async fn to_machine(&self, sandbox: Option<Sandbox>) -> Result<BuildMachine, Error> {
+    async fn to_machine(
+        &self,
+        sandbox: Option<Sandbox>,
+        logins: &LoginCheck<'_>,
+    ) -> Result<BuildMachine, Error> {
         let flake = || {
             let (caches, mut cache_keys) =
                 (self.binary_caches().unwrap_or_default(), flatten_lists(&self.cache_key));
@@ -154,6 +152,10 @@ impl BuildMachineArgs {
             None => None,
         };
         let (git_hosts, timeout) = (flatten_lists(&self.git_host), self.build_timeout);
-        Ok(BuildMachine { recipe, sandbox, git_hosts, pull_login, timeout, min_free_gb: self.min_free })
+        let machine =
+            BuildMachine { recipe, sandbox, git_hosts, pull_login, timeout, min_free_gb: self.min_free };
+
+        Box::pin(logins.check(&machine)).await?;
+        Ok(machine)
     }
 }

@@ -5,7 +5,9 @@ mod logins;
 mod machine;
 mod scope;
 mod secrets;
+mod source;
 
+use crate::registry::KnownManifests;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -66,7 +68,7 @@ Examples:
   quorate rebuild --policy quorate.toml --builder home --build-only builds
   quorate rebuild --policy quorate.toml --builder home --sign-only builds
 
-Exit codes: 1 if a build differs or a vote contradicts git, 3 if a build or a service failed.")]
+Exit codes: 1 if a build differs or its source is refused, 3 if a build or a service failed.")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option")]
 pub(super) struct RebuildArgs {
     #[command(flatten)]
@@ -131,6 +133,9 @@ pub(super) struct RebuildArgs {
     #[command(flatten)]
     rules: PolicySourceArgs,
     #[command(flatten)]
+    source_checks: source::SourceCheckArgs,
+
+    #[command(flatten)]
     machine: BuildMachineArgs,
     #[command(flatten)]
     signing: SigningArgs,
@@ -183,8 +188,14 @@ impl CliCommand for RebuildArgs {
         let mut folder = StateFolder::open(&path)?;
         // A service only retries in its first run.
         let mut retry = self.retry;
+        let known_manifests = self.service.every.map(|_| KnownManifests::default());
         let run_once = async || {
-            let run = Box::pin(self.run_once(&mut folder, std::mem::take(&mut retry), session));
+            let run = Box::pin(self.run_once(
+                &mut folder,
+                std::mem::take(&mut retry),
+                known_manifests.as_ref(),
+                session,
+            ));
             // A service ends its build at the first signal.
             let run = session.interrupt.run_with_grace_period(Duration::ZERO, run).await;
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
@@ -210,11 +221,13 @@ impl RebuildArgs {
         &self,
         folder: &mut StateFolder,
         retry: bool,
+        known_manifests: Option<&KnownManifests>,
         session: &CommandSession,
     ) -> Result<(CommandOutput, String), Error> {
         let policy = self.needs_policy().then(|| self.rules.read_given_policy()).transpose()?;
         let policy = policy.as_ref();
-        let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let registry = &known_manifests.map(|known| registry.with_known_manifests(known)).unwrap_or(registry);
         let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if is_signing {
             self.load_signer(policy, registry, session).await?.method.public_key().cloned()
@@ -223,16 +236,7 @@ impl RebuildArgs {
         };
         let builder = policy.map(|policy| self.find_own_builder(policy, key.as_ref())).transpose()?;
         let scope = self.scope.resolve_scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
-        let machine = match (&self.build_only, &self.sign_only) {
-            (_, Some(_)) => None,
-            (Some(_), None) => Some(self.machine.to_machine_without_secrets(&scope.projects).await?),
-            (None, None) => {
-                Some(self.machine.to_sandboxed_machine(self.collect_secrets(session, folder.path())).await?)
-            }
-        };
-        if let Some(machine) = &machine {
-            self.check_logins(machine, &scope.projects, registry, session).await?;
-        }
+        let machine = self.create_machine(&scope.projects, folder.path(), registry, session).await?;
         let trusts = match policy {
             Some(policy) => Some(self.rules.trust.load_policy_trusts(policy, registry, session).await?),
             None => None,
@@ -252,6 +256,7 @@ impl RebuildArgs {
                 .zip(trusts.as_ref())
                 .map(|(policy, trusts)| JudgingContext::new(registry, policy, trusts, &vote_repositories)),
             scope,
+            source_requirements: self.source_checks.read_requirements(folder.path()).await?,
             voter: self.to_voter(builder, key)?,
             machine,
             sign: is_signing.then_some(sign),
@@ -283,26 +288,32 @@ impl RebuildArgs {
         Ok((CommandOutput::new(report, error), metrics))
     }
 
-    /// Checks that a build gets no login that can push.
-    async fn check_logins(
+    /// The machine that builds. `None` in the signing half.
+    async fn create_machine(
         &self,
-        machine: &BuildMachine,
         projects: &[RebuildProject],
+        state: &Path,
         registry: &Registry,
         session: &CommandSession,
-    ) -> Result<(), Error> {
-        let images = projects.iter().map(|project| &project.repository);
-        let vote_stores: Vec<&Repository> =
-            images.clone().map(|image| self.attach_to.as_ref().unwrap_or(image)).collect();
-        logins::refuse_own_login(machine, registry, &vote_stores).await?;
-        // With `--work`, the building half may not reach the registry.
-        match machine.pull_login.as_ref().filter(|_| self.work.is_none()) {
-            Some(login) => {
-                let repositories: Vec<&Repository> = images.chain(&self.attach_to).collect();
-                logins::refuse_push_rights(login, &repositories, registry, session).await
-            }
-            None => Ok(()),
+    ) -> Result<Option<BuildMachine>, Error> {
+        if self.sign_only.is_some() {
+            return Ok(None);
         }
+
+        let images: Vec<&Repository> = projects.iter().map(|project| &project.repository).collect();
+        let vote_stores = self.attach_to.as_ref().map_or_else(|| images.clone(), |store| vec![store]);
+        let logins = logins::LoginCheck {
+            images,
+            vote_stores,
+            may_be_offline: self.work.is_some(),
+            registry,
+            session,
+        };
+
+        if self.build_only.is_some() {
+            return self.machine.to_machine_without_secrets(&logins).await.map(Some);
+        }
+        self.machine.to_sandboxed_machine(self.collect_secrets(session, state), &logins).await.map(Some)
     }
 
     /// Sends one notification for each new finding. After an error, the next run sends it again.

@@ -30,7 +30,9 @@ use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_sign
 use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::attest::*;
+use crate::image::images::copy_images;
 use crate::image::layer_cache::LayerCache;
+use crate::registry::is_unknown_content;
 use crate::registry::{CollectedBundles, RawManifest, Registry};
 use crate::report::attest::{AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport};
 
@@ -65,6 +67,8 @@ pub struct AttestRequest {
 /// A statement to sign, and the votes that are already attached to its manifest.
 struct PreparedVote {
     statement: Statement,
+    /// The repository that has the image.
+    repository: Repository,
     subject: Descriptor,
     attached_votes: CollectedBundles,
 }
@@ -202,7 +206,12 @@ async fn prepare_vote(
     // A placeholder: the signature is added when the statement is signed.
     statement.build.remarks.vote =
         hash_image_leaf(&statement).filter(|_| request.votes).map(|_| String::new());
-    Ok(VotePreparation::Ready(PreparedVote { statement, subject, attached_votes: attached_votes? }))
+    Ok(VotePreparation::Ready(PreparedVote {
+        statement,
+        repository: repository.clone(),
+        subject,
+        attached_votes: attached_votes?,
+    }))
 }
 
 /// Whether a vote also needs a signature for the contracts of the policy. Contracts only verify P-256 keys.
@@ -263,14 +272,30 @@ impl PreparedVote {
         let has_referrers_api = self.attached_votes.by_api;
         let target =
             BundleTarget { repository: vote_repository, subject: &self.subject, slot, has_referrers_api };
-        attach_bundle(
-            registry,
-            target,
-            bundle,
-            attestation.statement().predicate_type(),
-            attestation.earliest_time(),
-        )
-        .await
+        let predicate_type = attestation.statement().predicate_type();
+        let attach = || attach_bundle(registry, target, bundle, predicate_type, attestation.earliest_time());
+        match attach().await {
+            Err(error) if *vote_repository != self.repository && is_unknown_content(&error) => {}
+            result => return result,
+        }
+
+        // GitLab only accepts a manifest whose subject is in the same repository.
+        Box::pin(self.copy_subject(registry, vote_repository)).await?;
+        let mut attached = attach().await?;
+        attached.notes.push(format!(
+            "`{vote_repository}` accepts no vote without its image, so the image was copied there"
+        ));
+        Ok(attached)
+    }
+
+    async fn copy_subject(&self, registry: &Registry, vote_repository: &Repository) -> Result<(), Error> {
+        let image = self.repository.at_digest(self.subject.digest);
+        let raw = fetch_required_manifest(registry, &image).await?;
+        let (_, manifest) =
+            fetch_platform_manifest(registry, &image, &raw, self.statement.build.system).await?;
+
+        copy_images(registry, &[((&self.repository).into(), &manifest)], &vote_repository.into()).await?;
+        Ok(registry.tag_subject_copy(vote_repository, &manifest).await?)
     }
 }
 

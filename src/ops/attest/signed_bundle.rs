@@ -103,7 +103,12 @@ pub async fn attach_signed_bundle(
     let same_signer = AcceptedSigner::from(signer);
     let own_signers = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
     let own_signers: Vec<_> = own_signers.map(|(_, trust)| (&same_signer, *trust)).collect();
-    let mut prepared = PreparedVote { statement: statement.clone(), subject, attached_votes };
+    let mut prepared = PreparedVote {
+        repository: request.image.repository.clone(),
+        statement: statement.clone(),
+        subject,
+        attached_votes,
+    };
     let agreement =
         request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
     let own_votes = OwnVoteRules { signers: &own_signers, agreement, policy: request.policy };

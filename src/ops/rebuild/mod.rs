@@ -26,6 +26,7 @@ use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;
 use crate::rebuild::mirror::GitMirror;
 use crate::rebuild::output::force_remove_folder;
+use crate::rebuild::source_check::{SourceFault, SourceRequirements};
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
 use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus};
@@ -62,6 +63,12 @@ pub(crate) struct RebuildScope {
 }
 
 impl RebuildProject {
+    fn includes_job(&self, job: &RebuildJob) -> bool {
+        job.repository == self.repository
+            && job.source_uri == self.source_uri
+            && self.includes_ref(&job.git_ref)
+    }
+
     /// Whether `--ref` allows a branch or tag.
     fn includes_ref(&self, name: &str) -> bool {
         self.refs.is_empty() || self.refs.iter().any(|pattern| pattern.matches(name))
@@ -83,6 +90,7 @@ pub(crate) struct RebuildRun<'a> {
     /// `None` without a policy.
     pub(crate) context: Option<JudgingContext<'a>>,
     pub(crate) scope: RebuildScope,
+    pub(crate) source_requirements: SourceRequirements,
     pub(crate) voter: VoterSettings,
     /// `None` if another container or job builds.
     pub(crate) machine: Option<BuildMachine>,
@@ -171,14 +179,34 @@ impl RebuildRun<'_> {
         };
         let now = clock::now();
         folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
-        let Some(jobs) = &self.given_jobs else {
-            return Box::pin(self.find_tasks(project, mirror, &folder.state.new_tags)).await;
+
+        let mut tasks = match &self.given_jobs {
+            Some(jobs) => {
+                jobs.iter().filter(|job| project.includes_job(job)).cloned().map(RebuildTask::Run).collect()
+            }
+            None => Box::pin(self.find_tasks(project, mirror, &folder.state.new_tags)).await?,
         };
-        let project_jobs = jobs
-            .iter()
-            .filter(|job| job.repository == project.repository && job.source_uri == project.source_uri)
-            .filter(|job| project.includes_ref(&job.git_ref));
-        Ok(project_jobs.cloned().map(RebuildTask::Run).collect())
+        for task in &mut tasks {
+            if let RebuildTask::Run(job) = task
+                && let Some(refusal) = self.refuse_source(job, mirror).await
+            {
+                *task = RebuildTask::Report(refusal);
+            }
+        }
+        Ok(tasks)
+    }
+
+    /// The row of a job whose source fails the owner's checks, or cannot be checked.
+    async fn refuse_source(&self, job: &RebuildJob, mirror: &GitMirror) -> Option<RebuildRow> {
+        let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
+        match self.source_requirements.find_fault(mirror, job).await {
+            Ok(None) => None,
+            Ok(Some(SourceFault::Unsigned(detail))) => Some(row.with_status(RebuildStatus::Unsigned, detail)),
+            Ok(Some(SourceFault::OffBranch(detail))) => {
+                Some(row.with_status(RebuildStatus::OffBranch, detail))
+            }
+            Err(error) => Some(row.with_error(&error)),
+        }
     }
 
     async fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {

@@ -14,6 +14,7 @@ use crate::rebuild::git::{
 use crate::rebuild::programs::{read_nul_separated_output, run_for_text};
 use crate::rebuild::requirements::require_program;
 use crate::rebuild::unwritable_path_error;
+use std::os::unix::fs::MetadataExt as _;
 
 /// Settings that would leave files out.
 const ALL_FILES: [&str; 4] = ["-c", "lfs.fetchinclude=", "-c", "lfs.fetchexclude="];
@@ -33,7 +34,11 @@ impl CheckoutCompletion<'_> {
                 .hint(missing.hint_text().unwrap_or_default())
                 .caused_by(missing)
         })?;
-        self.fetch_lfs_objects(tree, &description).await?;
+        let repository = run_for_text(git().args(["rev-parse", "--absolute-git-dir"])).await?;
+        let repository = Path::new(repository.trim_end_matches('\n'));
+        self.fetch_lfs_objects(tree, repository, &description).await?;
+        copy_linked_files(&repository.join("lfs")).map_err(unwritable_path_error(repository))?;
+
         run_for_text(git().args(["lfs", "install", "--local"])).await?;
         run_for_text(git().args(ALL_FILES).args(["lfs", "checkout"])).await?;
         // A line is `OID * PATH` for a file, and `OID - PATH` for a pointer.
@@ -45,11 +50,12 @@ impl CheckoutCompletion<'_> {
         }
     }
 
-    async fn fetch_lfs_objects(&self, tree: &WorkingTree, description: &str) -> Result<(), Error> {
-        let repository =
-            run_for_text(isolated_git_command_in(&tree.folder).args(["rev-parse", "--absolute-git-dir"]))
-                .await?;
-        let repository = Path::new(repository.trim_end_matches('\n'));
+    async fn fetch_lfs_objects(
+        &self,
+        tree: &WorkingTree,
+        repository: &Path,
+        description: &str,
+    ) -> Result<(), Error> {
         // The bare repository can read the commit, but has no `HEAD` in which git-lfs would find `.lfsconfig`.
         let staging = self.reset_staging().await?;
         let alternates = staging.join("objects/info/alternates");
@@ -84,4 +90,21 @@ impl CheckoutCompletion<'_> {
                 .hint("check that `git lfs pull` works for this user in a clone of the project")
         })
     }
+}
+
+/// Replaces hard links with copies. git-lfs links the objects of a source on this machine, and a build could change them.
+fn copy_linked_files(folder: &Path) -> std::io::Result<()> {
+    let entries = fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
+    for entry in entries {
+        let path = entry.path();
+        let metadata = entry.metadata()?;
+        if metadata.is_dir() {
+            copy_linked_files(&path)?;
+        } else if metadata.nlink() > 1 {
+            let copy = path.with_extension("copy");
+            fs::copy(&path, &copy)?;
+            fs::rename(&copy, &path)?;
+        }
+    }
+    Ok(())
 }

@@ -1,5 +1,6 @@
 //! `rebuild` with real git. A script replaces Nix; `tests/peers/builds/rebuild.rs` has Nix, buildah and the sandbox.
 
+use quorate_support::waiting::poll_until;
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -808,4 +809,36 @@ fn the_two_halves_in_the_examples_give_a_vote() {
         .exits(0);
         assert!(project.is_approved(&commit), "{example}");
     }
+}
+
+#[test]
+fn an_idle_round_downloads_no_manifest_and_notices_a_lost_vote() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.rebuild(&[]).exits(0);
+    let registry = &project.env.bed.registry;
+    let own_vote = registry.writes().pop().unwrap().path;
+
+    registry.clear_requests();
+    let service = project
+        .rebuild_command(&["--every", "1s"])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let list_paths = |method: &str, part: &str| -> Vec<String> {
+        let requests = registry.requests().into_iter();
+        requests
+            .filter(|request| request.method == method && request.path.contains(part))
+            .map(|request| request.path)
+            .collect()
+    };
+    poll_until("three rounds", || list_paths("HEAD", &commit).len() >= 3);
+    let downloads = list_paths("GET", "/manifests/");
+
+    quorate_bed::client::send(&project.env.host(), "DELETE", &own_vote, &[], &[]).unwrap();
+    poll_until("the new vote", || count_builds(&project) == 2 && project.is_approved(&commit));
+    send_signal(&service, "TERM");
+    ProgramOutput::wait_for(service).exits(0);
+    assert_eq!(downloads.len(), 4, "the index, the image and two votes: {downloads:?}");
 }

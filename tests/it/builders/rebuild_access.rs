@@ -2,6 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_bed::CannedResponse;
+use quorate_bed::FaultAction;
 use quorate_bed::{Auth, Fault, Registry, RegistryOptions};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
 use quorate_support::{ProgramOutput, TestEnv, build_image};
@@ -86,7 +88,10 @@ fn a_build_never_gets_the_login_that_pushes_votes() {
             project.rebuild_command(&["--dry-run", "--pass-env", "PULL_SECRET"]).env("PULL_SECRET", value),
         )
     };
-    for value in ["push-token", "machine base.example password push-token", &own] {
+    let npmrc = format!("//npm.example/:_auth={}\n", STANDARD.encode("home:push-token"));
+    for value in
+        ["push-token", &npmrc, &STANDARD.encode(&own), "machine base.example password push-token", &own]
+    {
         pass(value)
             .exits(2)
             .fails_with("`--pass-env PULL_SECRET` would give the build the login that pushes");
@@ -119,4 +124,61 @@ fn a_build_gets_a_pull_login_only_if_it_cannot_push() {
     // The folder of the building half is handed on.
     ProgramOutput::from_command(&mut project.rebuilder_command("grep".as_ref(), &["-r", "auths", "builds"]))
         .exits(1);
+}
+
+#[test]
+fn each_mode_refuses_a_login_that_can_push() {
+    let project = new_project();
+    let private = private_registry("token");
+    project.commit_and_tag("v1.0.0");
+    project.edit_policy(&project.env.host(), &private.host());
+    project.env.write("pull.json", docker_config(&private.host(), "token"));
+    project
+        .env
+        .write("work.json", r#"{"mediaType":"application/vnd.quorate.rebuild-work.v1+json","jobs":[]}"#);
+
+    let mut check = project.rebuild_command_without_key(&[
+        "--check",
+        "--build=true",
+        "--pull-login=../pull.json",
+        "--policy=../quorate.toml",
+    ]);
+    ProgramOutput::from_command(check.current_dir(project.env.path("origin")))
+        .exits(2)
+        .fails_with("can push to");
+
+    let with_list = || project.build_only(&["--build=true", "--pull-login=pull.json", "--work=work.json"]);
+    with_list().exits(2).fails_with("can push to");
+    private.add_fault(Fault::status(503));
+    with_list().exits(0).mentions("cannot check whether");
+
+    for (own_project, code) in [("acme/app", 2), ("home/rebuild", 0)] {
+        let mut job =
+            project.rebuild_command_without_key(&["--build-only=builds", "--build=true", "--work=work.json"]);
+        job.env("CI_JOB_TOKEN", "token")
+            .env("CI_REGISTRY_IMAGE", format!("{}/{own_project}", private.host()));
+        project.without_key_files(|| ProgramOutput::from_command(&mut job)).exits(code);
+    }
+}
+
+#[test]
+fn a_registry_that_requires_the_subject_gets_a_copy_of_the_image() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let own = Registry::start(RegistryOptions::default());
+    let refusal = CannedResponse::status(400)
+        .body("application/json", r#"{"errors":[{"code":"MANIFEST_BLOB_UNKNOWN"}]}"#);
+    own.add_fault(Fault::new(FaultAction::Status(refusal)).method("PUT").path("/manifests/").times(4));
+
+    let votes = format!("{}/home/votes", own.host());
+    project.rebuild(&["--attach-to", &votes]).exits(0);
+    let verdict = project
+        .env
+        .quorate(&["verify", &project.candidate(&commit), "--evidence-from", &votes, "-o", "json"])
+        .exits(0)
+        .json();
+
+    let image = verdict["platforms"][0]["digest"].as_str().unwrap();
+    let copy = format!("{votes}:{}.q-subject", image.replace(':', "-"));
+    assert_eq!(project.env.quorate(&["resolve", &copy]).exits(0).stdout.trim(), image);
 }

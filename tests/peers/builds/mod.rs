@@ -10,4 +10,5 @@ pub(crate) mod rebuild;
 pub(crate) mod rebuild_check;
 pub(crate) mod rebuild_lfs;
 pub(crate) mod rebuild_sandbox;
+pub(crate) mod rebuild_source;
 pub(crate) mod reproducible;

@@ -78,7 +78,8 @@ fn unpushed_files() {
     project.git(&["submodule", "--quiet", "add", &server.url("theme"), "theme"]);
     project.env.write("origin/image.tar", build_image(architecture().0, "one").docker_archive());
     add_model(&project, "origin");
-    let script = "test $(cat model.bin theme/model.bin) = originorigin/theme; cp image.tar \"$RESULT\"";
+    let script = "test $(cat model.bin theme/model.bin) = originorigin/theme; \
+                  test -z \"$(find .git -path '*/lfs/*' -type f -links +1)\"; cp image.tar \"$RESULT\"";
     let mut check = project.env.command(&[
         "rebuild",
         "--check",

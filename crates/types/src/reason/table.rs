@@ -804,6 +804,13 @@ codes! {
             Contradiction = "contradiction",
                 meaning: "A vote names a source, tag, sequence or target that git or the policy does not confirm.",
                 fix: "ask the operator of that builder; waive a mistaken vote, or revoke a stolen key";
+            SourceUnsigned = "source-unsigned",
+                meaning: "The git tag, or the commit of a branch, has no signature by a valid key of `--signed-by`. Or the \
+                    tag was signed under another name.",
+                fix: "ask the project who pushed it; delete a stranger's tag, and sign a real release with `git tag -s`";
+            SourceOffBranch = "source-off-branch",
+                meaning: "No branch of `--on-branch` contains the commit.",
+                fix: "ask the project who pushed it; delete a stranger's tag, or push the branch of a real release";
             Invalid = "invalid",
                 meaning: "The policy or an option does not allow the vote.",
                 fix: "correct the setting that the report names";

@@ -113,8 +113,9 @@ pub enum Peer {
     Npm,
     /// The archiver of Java 17.0.3 or later.
     Jar,
-    /// Generates host keys.
+    /// Generates host keys, and signs git tags.
     SshKeygen,
+    Gpg,
     /// Generates machine IDs.
     DbusUuidgen,
     /// What a cluster keeps its objects in.
@@ -200,6 +201,7 @@ impl Peer {
         Self::Npm,
         Self::Jar,
         Self::SshKeygen,
+        Self::Gpg,
         Self::DbusUuidgen,
         Self::Etcd,
         Self::KubeApiserver,
@@ -273,6 +275,7 @@ impl Peer {
             Self::Npm => "npm",
             Self::Jar => "jar",
             Self::SshKeygen => "ssh-keygen",
+            Self::Gpg => "gpg",
             Self::DbusUuidgen => "dbus-uuidgen",
             Self::Etcd => "etcd",
             Self::KubeApiserver => "kube-apiserver",

@@ -1,0 +1,61 @@
+# .gitea/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+# Both runners need git, node and ssh-keygen. `linux-amd64` also needs Docker or BuildKit, and is another machine.
+name: second builder
+on:
+  schedule:
+    - cron: 7 * * * *
+  workflow_dispatch:
+env:
+  QUORATE_POLICY: quorate.toml
+  QUORATE_BUILDER: home
+  QUORATE_SYSTEM: amd64,arm64
+  QUORATE_REBUILD_REF: refs/tags/*
+  QUORATE_SIGNED_BY: allowed_signers
+  QUORATE_ATTACH_TO: git.example/home/votes
+  QUORATE_REBUILD_STATE: state
+jobs:
+  plan:
+    runs-on: quorate
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      # A refused release must not stop the other ones. The job `sign` reports it.
+      - run: |
+          mkdir plan
+          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+        env:
+          QUORATE_CREDS_ENV: git.example=LOGIN
+          LOGIN: ${{ secrets.VOTES_LOGIN }}
+      - uses: actions/upload-artifact@ff15f0306b3f739f7b6fd43fb5d26cd321bd4de5 # v3.2.1
+        with: { name: plan, path: plan, retention-days: 1 }
+  build:
+    needs: plan
+    runs-on: linux-amd64
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with: { name: plan, path: plan }
+      - run: |
+          unset ACTIONS_RUNTIME_TOKEN GITEA_TOKEN GITHUB_TOKEN
+          exec ./quorate rebuild --build-only builds --work plan/work.json --build 'sh ./build-image'
+      - if: always()
+        run: mkdir -p builds results && tar -cf results/builds.tar -C builds .
+      - if: always()
+        uses: actions/upload-artifact@ff15f0306b3f739f7b6fd43fb5d26cd321bd4de5 # v3.2.1
+        with: { name: results, path: results, retention-days: 1 }
+  sign:
+    needs: build
+    if: always()
+    runs-on: quorate
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with: { name: results, path: results }
+      - run: mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner
+      - run: ./quorate rebuild --sign-only builds --key env:BUILDER_KEY
+        env:
+          QUORATE_CREDS_ENV: git.example=LOGIN
+          LOGIN: ${{ secrets.VOTES_LOGIN }}
+          BUILDER_KEY: ${{ secrets.BUILDER_KEY }}

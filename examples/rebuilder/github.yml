@@ -1,0 +1,59 @@
+# .github/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+name: second builder
+on:
+  schedule:
+    - cron: 7,37 * * * *
+  workflow_dispatch:
+concurrency: rebuild
+permissions: {}
+env:
+  QUORATE_POLICY: quorate.toml
+  QUORATE_BUILDER: home
+  QUORATE_SYSTEM: amd64,arm64
+  QUORATE_REBUILD_REF: refs/tags/*
+  QUORATE_SIGNED_BY: allowed_signers
+  QUORATE_ATTACH_TO: ghcr.io/home/votes
+jobs:
+  plan:
+    runs-on: ubuntu-24.04
+    permissions: { contents: read, packages: read }
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      # A refused release must not stop the other ones. The job `sign` reports it.
+      - run: |
+          mkdir plan
+          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+        env:
+          GITHUB_TOKEN: ${{ github.token }}
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with: { name: plan, path: plan, retention-days: 1 }
+  build:
+    needs: plan
+    runs-on: ubuntu-24.04
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with: { name: plan, path: plan }
+      - run: ./quorate rebuild --build-only builds --work plan/work.json --build 'sh ./build-image'
+      - if: always()
+        run: mkdir -p builds results && tar -cf results/builds.tar -C builds .
+      - if: always()
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with: { name: results, path: results, retention-days: 1 }
+  sign:
+    needs: build
+    if: always()
+    runs-on: ubuntu-24.04
+    permissions: { contents: read, packages: write, id-token: write }
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with: { name: results, path: results }
+      - run: mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner
+      - run: ./quorate rebuild --sign-only builds
+        env:
+          GITHUB_TOKEN: ${{ github.token }}

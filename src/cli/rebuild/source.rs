@@ -1,0 +1,55 @@
+//! The options of `rebuild` that check the source of a release.
+
+use crate::cli::value_parsers::PATH_SEPARATORS;
+use crate::cli::value_parsers::SeparatedList;
+use crate::cli::value_parsers::flatten_lists;
+use crate::cli::value_parsers::list_parser;
+use crate::cli::value_parsers::parse_path;
+use quorate_verify::policy::Glob;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_types::error::Error;
+
+use crate::rebuild::signer_keys::SignerKeys;
+use crate::rebuild::source_check::SourceRequirements;
+
+#[derive(Args)]
+#[command(next_help_heading = "Checks of the source")]
+#[group(conflicts_with = "check")]
+pub(super) struct SourceCheckArgs {
+    /// Build only git tags that a key in this file has signed. May be repeated
+    ///
+    /// The file has SSH keys, in the format of git's allowed signers, or `OpenPGP` keys. For a branch, the commit must be
+    /// signed.
+    #[arg(long, value_name = "FILE", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_SIGNED_BY")]
+    signed_by: Vec<SeparatedList<PathBuf>>,
+
+    /// Build only commits that this branch contains, such as `main` or `release/*`. May be repeated
+    #[arg(long, value_name = "PATTERN", env = "QUORATE_ON_BRANCH")]
+    on_branch: Vec<SeparatedList<String>>,
+}
+
+impl SourceCheckArgs {
+    pub(super) async fn read_requirements(&self, state: &Path) -> Result<SourceRequirements, Error> {
+        let key_files = require_members("--signed-by", &self.signed_by)?;
+        let signers =
+            if key_files.is_empty() { None } else { Some(SignerKeys::read(&key_files, state).await?) };
+
+        let names = require_members("--on-branch", &self.on_branch)?;
+        let branches =
+            names.iter().map(|name| Glob::new(name.strip_prefix("refs/heads/").unwrap_or(name))).collect();
+        Ok(SourceRequirements { signers, branches })
+    }
+}
+
+/// The values of an option. An empty value, as from a variable that is not set, must not turn a check off.
+fn require_members<T: Clone>(option: &str, lists: &[SeparatedList<T>]) -> Result<Vec<T>, Error> {
+    let members = flatten_lists(lists);
+    if members.is_empty() && !lists.is_empty() {
+        return Err(
+            Error::invalid_request(format!("`{option}` is empty")).hint("give it a value, or leave it out")
+        );
+    }
+    Ok(members)
+}
