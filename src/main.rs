@@ -6,6 +6,11 @@ use std::process::{self, ExitCode};
 /// The exit code of a bug.
 const EXIT_CODE_BUG: i32 = 101;
 
+/// The allocator of musl maps and unmaps each buffer of a download, which takes as long as hashing it.
+#[cfg(target_env = "musl")]
+#[global_allocator]
+static ALLOCATOR: dlmalloc::GlobalDlmalloc = dlmalloc::GlobalDlmalloc;
+
 fn main() -> ExitCode {
     let print_panic = panic::take_hook();
     panic::set_hook(Box::new(move |bug| {

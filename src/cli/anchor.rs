@@ -257,7 +257,7 @@ async fn build_vote_transactions(
         return Err(Error::invalid_request("the policy has no contract for this image")
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
-    let registry = session.registry_client(timeouts::RELEASE_LOG_SECONDS)?;
+    let registry = session.patient_registry_client(timeouts::RELEASE_LOG_SECONDS)?;
     registry.announce_access(&image.repository, Access::Push)?;
     let evidence_from = rules.announce_vote_repositories(&registry)?;
     let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
@@ -299,7 +299,7 @@ fn open_log_registry(session: &CommandSession, policy: &Policy, access: Access) 
     if policy.release_logs().is_empty() {
         return Err(Error::invalid_request("the policy has no release log").hint(ADD_LOG_HINT));
     }
-    let registry = session.registry_client(timeouts::RELEASE_LOG_SECONDS)?;
+    let registry = session.registry_client_for(access, timeouts::RELEASE_LOG_SECONDS)?;
     for anchor in policy.release_logs() {
         registry.announce_access(&anchor.reference().repository, access)?;
     }

@@ -115,7 +115,7 @@ impl CliCommand for AttestArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
         let vote_repository = self.attach_to.as_ref().unwrap_or(&self.image.repository);
         let reports = if let Some(path) = &self.bundle {
             let bundle = read_option_file(path)?;

@@ -70,9 +70,10 @@ impl CliCommand for PackArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
         let page_template = self.page.as_deref().map(read_empty_page).transpose()?;
-        let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
+        let access = if self.attach { Access::Push } else { Access::Pull };
+        let registry = session.registry_client_for(access, timeouts::CHECK_SECONDS)?;
         let repository = &self.image.reference.repository;
-        registry.announce_access(repository, if self.attach { Access::Push } else { Access::Pull })?;
+        registry.announce_access(repository, access)?;
         let request = PackRequest {
             image: self.image.reference.clone(),
             evidence_from: self.approval.rules.announce_vote_repositories(&registry)?,

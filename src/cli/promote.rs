@@ -157,7 +157,7 @@ impl CliCommand for PromoteArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
-        let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
+        let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
         let access = if self.dry_run { Access::Pull } else { Access::Push };
         let destination = self.to.as_ref().unwrap_or(&self.image.reference.repository);
         if *destination != self.image.reference.repository {

@@ -171,7 +171,7 @@ impl CliCommand for PushArgs {
             policy: self.policy.as_deref().map(files::read_policy).transpose()?,
             dry_run: self.dry_run,
         };
-        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
         if !self.dry_run {
             for (repository, _) in &request.targets {
                 registry.announce_access(repository, Access::Push)?;

@@ -13,7 +13,7 @@ use crate::ci;
 use crate::credentials::{CredentialSource, Credentials};
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::interrupt::Interrupt;
-use crate::registry::Registry;
+use crate::registry::{Access, Registry};
 use crate::report::style::TextStyle;
 use crate::terminal::{ColorChoice, Printer};
 
@@ -132,6 +132,26 @@ impl CommandSession {
             Credentials::from_environment(),
             self.options.ca_file.clone(),
         )
+    }
+
+    /// The registry client of a command that writes. It waits for a busy or late registry.
+    pub(super) fn patient_registry_client(&self, default_timeout: u64) -> Result<Registry, Error> {
+        let printer = self.printer;
+        Ok(self
+            .registry_client(default_timeout)?
+            .with_patience(move |reason| printer.print_message(&format!("note: {reason}"))))
+    }
+
+    /// The registry client for a command that only writes with some options.
+    pub(super) fn registry_client_for(
+        &self,
+        access: Access,
+        default_timeout: u64,
+    ) -> Result<Registry, Error> {
+        match access {
+            Access::Pull => self.registry_client(default_timeout),
+            Access::Push | Access::Delete => self.patient_registry_client(default_timeout),
+        }
     }
 
     /// The registry client with these logins, unless options name others, and with these certificates.

@@ -59,6 +59,18 @@ impl RetryPolicy {
     pub(crate) const OPTIONAL_SERVICE: Self =
         Self { busy_period: Some(Duration::from_secs(2)), ..Self::SERVICE };
 
+    /// For the registry of a command that writes: a busy registry is asked again until shortly before the deadline.
+    pub(crate) fn patient_registry(time_left: Duration) -> Self {
+        let time_for_last_attempt = (time_left / 4).min(Duration::from_secs(5));
+        // GitHub advises pauses of a minute.
+        let max_delay = (time_left / 10).clamp(Self::REGISTRY.max_delay, Duration::from_secs(60));
+        Self {
+            max_delay,
+            busy_period: Some(time_left.saturating_sub(time_for_last_attempt)),
+            ..Self::REGISTRY
+        }
+    }
+
     /// The delay before each retry.
     pub(crate) fn delays(self) -> impl Iterator<Item = Duration> + Send {
         self.endless_delays().zip(1..self.max_attempts).map(|(delay, _)| delay)
@@ -86,6 +98,10 @@ impl RetryPolicy {
         let has_attempts_left = attempts < self.max_attempts;
         match (retry, self.busy_period) {
             (RetryAdvice::Never, _) => None,
+            // Only a busy server gets this many attempts. One other failure does not end the wait for it.
+            (RetryAdvice::Soon, Some(_)) if attempts > self.max_attempts => {
+                self.pause_before_retry(RetryAdvice::After(Duration::ZERO), attempts, delay, elapsed)
+            }
             (RetryAdvice::Soon, _) => has_attempts_left.then_some(delay),
             (RetryAdvice::After(required), None) => has_attempts_left.then_some(required.max(delay)),
             (RetryAdvice::After(required), Some(period)) => {
@@ -124,7 +140,7 @@ impl Backoff {
 
 /// Repeats `attempt` until it succeeds, or no retry is allowed. `attempt` gets its number, beginning with 1.
 ///
-/// Returns the last error, or the result of `timeout_error` if the deadline ends an attempt.
+/// Returns the last error, or the result of `timeout_error` if the deadline ends the first attempt.
 pub(crate) async fn send_with_retries<T, E, F: Future<Output = Result<T, FailedAttempt<E>>>>(
     policy: RetryPolicy,
     deadline: Deadline,
@@ -132,16 +148,18 @@ pub(crate) async fn send_with_retries<T, E, F: Future<Output = Result<T, FailedA
     timeout_error: impl FnOnce() -> E,
 ) -> Result<T, E> {
     let mut backoff = Backoff::new(policy, deadline);
+    let mut last_error = None;
     loop {
         let FailedAttempt { error, retry } =
             match deadline.run_within(attempt(backoff.failed_attempts + 1)).await {
                 Some(Ok(response)) => return Ok(response),
                 Some(Err(failed)) => failed,
-                None => return Err(timeout_error()),
+                None => return Err(last_error.unwrap_or_else(timeout_error)),
             };
         if !backoff.wait_for_retry(retry).await {
             return Err(error);
         }
+        last_error = Some(error);
     }
 }
 

@@ -32,7 +32,13 @@ pub(crate) async fn list_stored_layer(
     let _permit = layers::acquire_zstd_permit().await?;
     let descriptor = Descriptor { digest: layer, size: MAX_LAYER_BYTES, ..Descriptor::from_content("", b"") };
     let start = move || Ok(LayerFileLister::new(LayerListing::new(at, selection.clone())));
-    let Some(read) = images::stream_blob_into(registry, store, &descriptor, start).await? else {
+
+    // In tasks of their own, the two layers of a comparison are decompressed on two cores.
+    let registry = registry.clone();
+    let store = store.clone();
+    let task =
+        tokio::spawn(async move { images::stream_blob_into(&registry, &store, &descriptor, start).await });
+    let Some(read) = task.await.map_err(|_| Error::undecided("interrupted"))?? else {
         return Ok(None);
     };
     if read.hash.digest() != layer {

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use futures_util::future::try_join;
+use futures_util::future::{join, try_join};
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode, diff_json_fields};
 use quorate_diagnosis::{
     BuiltImage, CauseGroup, DifferenceDiagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection,
@@ -272,11 +272,12 @@ async fn compare_layers(
     let list =
         |side: usize, selection| images[side].list_layers(registry, pair.layers[side].clone(), selection);
     while let Some(selection) = comparison.next_path_batch() {
-        let Some(one) = list(0, selection).await? else {
+        let (one, other) = join(list(0, selection.clone()), list(1, selection)).await;
+        let Some(one) = one? else {
             let ours = format!("{ours}, which is not in the registry");
             return Ok(vec![BuildDifference { cause: DifferenceCauseCode::Unknown, at: name, ours, theirs }]);
         };
-        let Some(other) = list(1, one.selection()).await? else {
+        let Some(other) = other? else {
             let theirs = format!("{theirs}, which is not in the registry");
             return Ok(vec![BuildDifference { cause: DifferenceCauseCode::Unknown, at: name, ours, theirs }]);
         };

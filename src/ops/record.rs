@@ -15,7 +15,7 @@ use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
 use super::context::JudgingContext;
 use super::sign::slot_for_builder;
-use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
+use super::sign::{BundleTarget, SigningSetup, attach_bundle, find_legacy_signatures};
 use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::record::*;
@@ -91,7 +91,9 @@ pub(super) async fn sign_and_attach_record(
             return Ok(PromotionRecordOutcome::Planned);
         }
         if collected.bundles.is_empty() && collected.others.is_empty() {
-            warn_of_legacy_signatures(registry, repository, subject.digest, &warn).await?;
+            for warning in find_legacy_signatures(registry, repository, subject.digest).await? {
+                warn(&warning);
+            }
         }
         let (record, bundle) = signing
             .sign_and_log(

@@ -1,5 +1,7 @@
 //! The steps for every new statement: sign, timestamp, log, verify, and attach to the image.
 
+use crate::registry::RegistryError;
+use crate::registry::build_bundle_manifest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -345,14 +347,27 @@ pub(crate) fn annotate_bundle(predicate_type: &str, time: Option<Timestamp>) -> 
 /// Attaches a bundle to its image.
 pub(super) async fn attach_bundle(
     registry: &Registry,
+    target: BundleTarget<'_>,
+    bundle: &[u8],
+    predicate_type: &str,
+    time: Option<Timestamp>,
+) -> Result<AttachedBundleReport, Error> {
+    registry.upload_bundles(target.repository, &[bundle]).await?;
+    attach_uploaded_bundle(registry, target, bundle, predicate_type, time).await
+}
+
+/// Attaches a bundle whose blobs the repository has.
+pub(super) async fn attach_uploaded_bundle(
+    registry: &Registry,
     BundleTarget { repository, subject, slot, has_referrers_api }: BundleTarget<'_>,
     bundle: &[u8],
     predicate_type: &str,
     time: Option<Timestamp>,
 ) -> Result<AttachedBundleReport, Error> {
-    let annotations = annotate_bundle(predicate_type, time);
-    let attached =
-        registry.attach_bundle(has_referrers_api, repository, subject, slot, bundle, annotations).await?;
+    let manifest = build_bundle_manifest(subject, bundle, annotate_bundle(predicate_type, time))?;
+    let attached = registry
+        .attach_uploaded_bundle(has_referrers_api, repository, subject.digest, slot, &manifest)
+        .await?;
     Ok(AttachedBundleReport {
         manifest: attached.manifest,
         place: match attached.place {
@@ -363,25 +378,24 @@ pub(super) async fn attach_bundle(
     })
 }
 
-/// Warns of signatures in cosign's older format. Verifiers ignore them as soon as the image has a bundle.
-pub(super) async fn warn_of_legacy_signatures(
+/// A warning for each tag with signatures in cosign's older format. Verifiers ignore them as soon as the image has a bundle.
+pub(super) async fn find_legacy_signatures(
     registry: &Registry,
     repository: &Repository,
     subject: Digest,
-    warn: &impl Fn(&str),
-) -> Result<(), Error> {
+) -> Result<Vec<String>, RegistryError> {
     let tag = |suffix: &str| format!("sha256-{}.{suffix}", subject.to_hex()).parse::<Tag>();
     let tags = [tag("sig"), tag("att")].into_iter().flatten().map(async |tag| {
-        if registry.has_manifest(&repository.at_tag(tag.clone())).await? {
-            warn(&format!(
+        let exists = registry.has_manifest(&repository.at_tag(tag.clone())).await?;
+        Ok::<_, RegistryError>(exists.then(|| {
+            format!(
                 "the tag `{tag}` has signatures in cosign's older form: if an image has a bundle, \
                  cosign, Kyverno and Flux read only bundles, so a policy that requires the older \
                  signatures may refuse the image from now on"
-            ));
-        }
-        Ok::<_, Error>(())
+            )
+        }))
     });
-    try_join_all(tags).await.map(drop)
+    Ok(try_join_all(tags).await?.into_iter().flatten().collect())
 }
 
 /// The slot that is named after a builder.

@@ -10,7 +10,8 @@ use quorate_verify::gathered_image::VerifiedBundle;
 use super::context::JudgingContext;
 use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_any_bundle};
 use super::sign::slot_for_builder;
-use super::sign::{BundleTarget, attach_bundle};
+use super::sign::{BundleTarget, attach_uploaded_bundle};
+use crate::registry::CollectedBundles;
 use crate::report::attest::AttachedBundleReport;
 use jiff::Timestamp;
 use quorate_verify::attestation::Signer;
@@ -20,7 +21,18 @@ use quorate_verify::attestation::Signer;
 pub(super) struct VoteCopyTarget<'a> {
     pub(super) repository: &'a Repository,
     pub(super) image: Digest,
-    pub(super) may_have_unlisted_votes: bool,
+    pub(super) state: TargetImageState,
+}
+
+/// What is known about the image that gets the votes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TargetImageState {
+    /// It may have any votes, also unlisted ones.
+    Existing,
+    /// It was just copied, together with the blobs of its votes.
+    Copied,
+    /// It was copied, and the referrers API has listed nothing for it.
+    CopiedWithoutVotes,
 }
 
 /// The facts in which two copies of a vote agree.
@@ -46,7 +58,7 @@ pub(super) async fn attach_missing_votes(
     votes: &[&VerifiedBundle],
 ) -> Result<Vec<Option<AttachedBundleReport>>, Error> {
     let JudgingContext { registry, policy, trusts, .. } = context;
-    let VoteCopyTarget { repository, image, may_have_unlisted_votes } = target;
+    let VoteCopyTarget { repository, image, state } = target;
     let slots = policy.slots();
     let types = accepted_predicate_types(policy, repository);
 
@@ -54,12 +66,17 @@ pub(super) async fn attach_missing_votes(
         let verified = bundles.iter().filter_map(|bytes| verify_any_bundle(bytes, policy, trusts).ok());
         verified.map(|vote| VoteIdentity::of(&vote)).collect()
     };
-    let listed = registry.collect_bundles(repository, image, &slots, &types).await?;
+    let listed = match state {
+        TargetImageState::CopiedWithoutVotes => {
+            CollectedBundles { by_api: true, ..CollectedBundles::default() }
+        }
+        _ => registry.collect_bundles(repository, image, &slots, &types).await?,
+    };
     let has_referrers_api = listed.by_api;
     let mut known = identify_all(&listed.bundles);
 
     let has_all = votes.iter().all(|vote| known.contains(&VoteIdentity::of(&vote.attestation)));
-    if may_have_unlisted_votes && !has_all {
+    if state == TargetImageState::Existing && !has_all {
         let unlisted = registry.collect_unlisted_bundles(repository, image, &slots, &types).await?;
         known.extend(identify_all(&unlisted.bundles));
     }
@@ -75,7 +92,12 @@ pub(super) async fn attach_missing_votes(
             let slot = &select_builder_slot(context, attestation)?;
             let target = BundleTarget { repository, subject, slot, has_referrers_api };
             let time = times.map(|(first, _)| first);
-            attach_bundle(registry, target, bundle_bytes, attestation.predicate_type(), time).await.map(Some)
+            if state == TargetImageState::Existing {
+                registry.upload_bundles(repository, &[bundle_bytes]).await?;
+            }
+            attach_uploaded_bundle(registry, target, bundle_bytes, attestation.predicate_type(), time)
+                .await
+                .map(Some)
         }));
     }
     if has_referrers_api {

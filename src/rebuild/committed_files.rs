@@ -4,6 +4,7 @@ use quorate_types::error::Error;
 use tokio::process::Command;
 
 use super::programs::{command_with_umask, run_for_text};
+use quorate_types::limits::MAX_DOCKERFILE_BYTES;
 
 fn git_in_checkout() -> Command {
     let mut git = command_with_umask("git");
@@ -21,10 +22,17 @@ pub(crate) async fn list_tracked_files(patterns: &[&str]) -> Result<Vec<String>,
 
 /// The content of a file. `None` if the commit does not have it.
 pub(crate) async fn read_committed_file(path: &str) -> Result<Option<String>, Error> {
-    let list = ["--literal-pathspecs", "ls-tree", "--full-tree", "HEAD", "--", path];
-    // The mode, the type and the ID of the entry come before its name.
+    let list = ["--literal-pathspecs", "ls-tree", "--long", "--full-tree", "HEAD", "--", path];
+    // The mode, the type, the ID and the size of the entry come before its name.
     let entry = run_for_text(git_in_checkout().args(list)).await?;
     match entry.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, "blob", _, size, ..] if size.parse().is_ok_and(|size: u64| size > MAX_DOCKERFILE_BYTES) => {
+            Err(Error::invalid_request(format!(
+                "`{path}` is larger than {} MiB, so it cannot be checked",
+                MAX_DOCKERFILE_BYTES >> 20
+            ))
+            .hint("move a part of its content to another file"))
+        }
         [_, "blob", id, ..] => run_for_text(git_in_checkout().args(["cat-file", "blob", id])).await.map(Some),
         _ => Ok(None),
     }

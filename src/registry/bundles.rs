@@ -94,34 +94,65 @@ impl Registry {
         bundle: &[u8],
         annotations: BTreeMap<String, String>,
     ) -> Result<BundleAttachment, RegistryError> {
-        if bundle.len() as u64 > MAX_BUNDLE_BYTES {
+        let manifest = build_bundle_manifest(subject, bundle, annotations)?;
+        self.upload_bundles(repository, &[bundle]).await?;
+        self.attach_uploaded_bundle(has_referrers_api, repository, subject.digest, slot, &manifest).await
+    }
+
+    /// Uploads the blobs that the manifests of these bundles need. No reader finds a bundle without its manifest.
+    pub(crate) async fn upload_bundles(
+        &self,
+        repository: &Repository,
+        bundles: &[&[u8]],
+    ) -> Result<(), RegistryError> {
+        if bundles.is_empty() {
+            return Ok(());
+        }
+        if bundles.iter().any(|bundle| bundle.len() as u64 > MAX_BUNDLE_BYTES) {
             return Err(RegistryError::TooLarge { what: "the bundle".to_owned(), limit: MAX_BUNDLE_BYTES });
         }
-        let manifest = build_bundle_manifest(subject, bundle, annotations)?;
+
         self.announce_access(repository, Access::Push)?;
-        try_join(self.upload_blob(repository, bundle.to_vec()), self.push_blob(repository, b"{}".to_vec()))
-            .await?;
+        let mut uploads = Vec::new();
+        for bundle in bundles {
+            uploads.push(async move {
+                let _turn = self.wait_for_transfer_turn(0).await;
+                self.upload_small_blob(repository, bundle).await
+            });
+        }
+        try_join(try_join_all(uploads), self.push_blob(repository, b"{}".to_vec())).await.map(drop)
+    }
+
+    /// The second half of [`Self::attach_bundle`], after [`Self::upload_bundles`].
+    pub(crate) async fn attach_uploaded_bundle(
+        &self,
+        has_referrers_api: bool,
+        repository: &Repository,
+        subject: Digest,
+        slot: &Slot,
+        manifest: &Manifest,
+    ) -> Result<BundleAttachment, RegistryError> {
         let digest = manifest.digest();
         let push_by_digest = self.push_manifest(repository, media_type::MANIFEST, manifest.bytes());
-        let slot_tags = SlotTags { registry: self, repository, subject: subject.digest, slot };
+        let slot_tags = SlotTags { registry: self, repository, subject, slot };
         let (VoteTag { tag, is_late }, note) = if has_referrers_api {
             push_by_digest.await?;
-            if self.is_listed_as_referrer(repository, subject.digest, digest).await {
+            if self.is_listed_as_referrer(repository, subject, digest).await {
                 return Ok(BundleAttachment {
                     manifest: digest,
                     place: BundleLocation::Referrers,
                     notes: Vec::new(),
                 });
             }
-            let written = slot_tags.write_to_free_tag(&manifest).await?;
+            let written = slot_tags.write_to_free_tag(manifest).await?;
             let note = format!(
                 "the registry does not list the attestation yet: `quorate` finds it by the tag `{}`, but other tools may not",
                 written.tag
             );
             (written, Some(note))
         } else {
-            let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(&manifest)).await?;
-            let note = self.add_to_referrers_tag(repository, subject.digest, &[&manifest]).await.err().map(|why| {
+            let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
+            let note = self.add_to_referrers_tag(repository, subject, &[manifest]).await.err().map(|why| {
                 format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
             });
             (written, note)

@@ -10,6 +10,7 @@ use quorate_types::reason::RegistryCode;
 use quorate_types::text::is_hidden_char;
 use reqwest::StatusCode;
 
+use super::transport::LEADS_TO_ANOTHER_HOST;
 use crate::http::retry::{self, RetryAdvice};
 use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
 use crate::http::{ClientSetupError, TLS_SETUP_HINT};
@@ -246,10 +247,18 @@ impl RegistryError {
         )
     }
 
+    /// Replaces the end of the time limit by the failure that made the command try again.
+    pub(super) fn or_earlier_failure(self, earlier: Option<Self>) -> Self {
+        match (&self, earlier) {
+            (Self::Timeout { .. }, Some(earlier)) => earlier,
+            _ => self,
+        }
+    }
+
     /// When a write may be repeated, if its caller knows that the error allows a retry.
     pub(super) fn retry_advice_for_write(&self) -> RetryAdvice {
         match self {
-            Self::Throttled { retry_after: Some(pause), .. } => RetryAdvice::After(*pause),
+            Self::Throttled { retry_after, .. } => RetryAdvice::After(retry_after.unwrap_or_default()),
             Self::Server { reply, .. }
                 if !StatusCode::from_u16(reply.status).is_ok_and(retry::is_transient_status) =>
             {
@@ -281,6 +290,9 @@ impl RegistryError {
             Self::Denied { asked, .. } if asked.host.contains(".dkr.ecr.") => {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
             }
+            Self::Denied { asked, .. } if asked.url.contains("/referrers/sha256:") => {
+                format!("the login must be allowed to list referrers: if it can pull the image, ask the operator of the registry; otherwise: docker login {}", asked.host)
+            }
             Self::Denied { asked, .. } => format!("docker login {}", asked.host),
             Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } if is_loopback_host(&asked.host) => {
                 format!("the server does not support TLS; leave out --tls {0}, or use --plain-http {0}", asked.host)
@@ -302,7 +314,7 @@ impl RegistryError {
                 format!("if {realm} is the registry's token service: --token-realm {realm}")
             }
             Self::Credentials { host, .. } => format!("docker login {host}"),
-            Self::Throttled { .. } => "the registry limits the rate of requests: try again later".to_owned(),
+            Self::Throttled { .. } => "the registry limits the rate of requests: try again later; commands that write wait longer with a higher `--timeout`".to_owned(),
             Self::Server { .. } => "try again later".to_owned(),
             Self::Setup(_) => TLS_SETUP_HINT.to_owned(),
             Self::Timeout { .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),
@@ -313,7 +325,7 @@ impl RegistryError {
             Self::TooLarge { .. } => "check the size of the manifest or blob in the registry".to_owned(),
             Self::TooMany { .. } => "a client may be flooding the repository".to_owned(),
             // For example, `lscr.io` is another name for images on ghcr.io.
-            Self::Redirect { asked, to, why: "it leads to another host" } => {
+            Self::Redirect { asked, to, why: LEADS_TO_ANOTHER_HOST } => {
                 let there = to.split_once("://").map_or(to.as_str(), |(_, there)| there);
                 format!("if the images are there, write `{there}` instead of `{}`", asked.host)
             }

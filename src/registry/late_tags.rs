@@ -12,47 +12,12 @@ use quorate_types::oci::{Digest, Reference};
 use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
+use super::write_record::WriteRecord;
 use crate::files;
 use crate::http::retry;
 
 /// A writer waits this long for a new tag, so that the next job finds it.
 const MAX_WAIT_FOR_TAG: Duration = Duration::from_secs(10);
-/// A tag that is still absent after this time counts as deleted.
-const RECORD_EXPIRES_AFTER: Duration = Duration::from_secs(600);
-
-/// The file with the digest that this machine wrote to a late tag. `None` if there is no folder for state.
-pub(super) struct LateTagRecord(Option<PathBuf>);
-
-impl LateTagRecord {
-    pub(super) fn for_tag(tag: &Reference) -> Self {
-        Self(
-            files::state_folder("late-tags")
-                .map(|folder| folder.join(Digest::of(tag.to_string().as_bytes()).to_hex())),
-        )
-    }
-
-    /// Returns whether the record could be stored.
-    pub(super) fn try_store(&self, manifest: Digest) -> bool {
-        let Some(file) = &self.0 else { return false };
-        let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
-        folder.and_then(|()| files::write_file(file, manifest.to_string().as_bytes())).is_ok()
-    }
-
-    fn read(&self) -> Option<Digest> {
-        let file = self.0.as_ref()?;
-        if file.metadata().ok()?.modified().ok()?.elapsed().is_ok_and(|age| age > RECORD_EXPIRES_AFTER) {
-            self.remove();
-            return None;
-        }
-        String::from_utf8(files::read_file(file).ok()?).ok()?.parse().ok()
-    }
-
-    fn remove(&self) {
-        if let Some(file) = &self.0 {
-            let _ = std::fs::remove_file(file);
-        }
-    }
-}
 
 impl Registry {
     /// The current manifest of a tag. It does not count for the memory limit.
@@ -68,7 +33,7 @@ impl Registry {
         if !self.host_for(repository)?.has_announced_push(repository.path()) {
             return Ok(found);
         }
-        let record = LateTagRecord::for_tag(tag);
+        let record = WriteRecord::for_tag(tag);
         if found.is_some() {
             record.remove();
             return Ok(found);
@@ -96,7 +61,7 @@ impl Registry {
         if matches!(found, Ok(Some(_))) {
             return found;
         }
-        let record = LateTagRecord::for_tag(tag);
+        let record = WriteRecord::for_tag(tag);
         let is_recorded = record.try_store(written);
         // The run may have more tags to write.
         let give_up_at = Instant::now() + MAX_WAIT_FOR_TAG.min(self.time_left() / 3);

@@ -12,7 +12,8 @@ use super::Registry;
 use super::error::{ErrorResponse, RegistryError, RequestLine};
 use super::host::{Access, RegistryHost};
 use super::transport::{
-    FollowRedirects, RegistryRequest, RegistryResponse, RequestPayload, unexpected_status_error,
+    FollowRedirects, LEADS_TO_ANOTHER_HOST, RegistryRequest, RegistryResponse, RequestPayload, format_origin,
+    unexpected_status_error,
 };
 use crate::http::retry::RetryAdvice;
 use crate::interrupt::Interrupt;
@@ -84,10 +85,7 @@ impl Registry {
     /// The digest is computed, and compared with the requested digest and with the `Docker-Content-Digest`
     /// header.
     pub async fn fetch_manifest(&self, reference: &Reference) -> Result<Option<RawManifest>, RegistryError> {
-        self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, false)
-            .await?
-            .map(FetchedManifest::into_manifest)
-            .transpose()
+        self.fetch_manifest_or_wait(reference).await?.map(FetchedManifest::into_manifest).transpose()
     }
 
     /// Fetches the current manifest of a reference. Caches must ask the registry again.
@@ -173,14 +171,22 @@ impl Registry {
         let request = RegistryRequest {
             accept: Some(ACCEPTED_MANIFEST_TYPES),
             max_response_bytes: limit,
-            redirects: FollowRedirects::SameOrigin,
+            redirects: FollowRedirects::Anywhere,
             bypass_caches,
             ..request
         };
         let response = self.send(&host, request).await?;
         match response.status {
             StatusCode::OK => {}
-            StatusCode::NOT_FOUND => return Ok(None),
+            StatusCode::NOT_FOUND if !response.is_for_other_resource => return Ok(None),
+            // The other host has not got the login, so another login would not help.
+            _ if response.is_from_other_host => {
+                return Err(RegistryError::Redirect {
+                    asked: request_line,
+                    to: format_origin(&response.url),
+                    why: LEADS_TO_ANOTHER_HOST,
+                });
+            }
             _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
         let found = Digest::of(&response.body);
@@ -291,6 +297,7 @@ impl Registry {
         let target = tag.as_str();
         let reference = repository.at_tag(tag.clone());
         let mut backoff = self.new_backoff();
+        let mut last_failure = None;
         loop {
             let error = match self.put_manifest(repository, target, media_type, bytes, false).await {
                 Ok(_) => return Ok(()),
@@ -301,15 +308,16 @@ impl Registry {
                     | RegistryError::Timeout { whole_run: false, .. }),
                 ) => error,
                 Err(error) if is_unknown_blob(&error) => error,
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.or_earlier_failure(last_failure)),
             };
             if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
                 return Err(error);
             }
-            let current_digest = self
-                .fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, true)
-                .await?
-                .map(|fetched| fetched.digest);
+            let current_digest =
+                match self.fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, true).await {
+                    Ok(found) => found.map(|fetched| fetched.digest),
+                    Err(read_error) => return Err(read_error.or_earlier_failure(Some(error))),
+                };
             if current_digest == Some(Digest::of(bytes)) {
                 return Ok(());
             }
@@ -318,6 +326,7 @@ impl Registry {
             if *before.get_or_init(|| current_digest) != current_digest || interrupt.is_interrupted() {
                 return Err(error);
             }
+            last_failure = Some(error);
         }
     }
 

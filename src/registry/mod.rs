@@ -8,7 +8,8 @@
 //! retention                            manifests that outlive their tags
 //!        │ RegistryRequest
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
-//!   ├─ concurrency                       how many requests run at a time
+//!   ├─ patience ─ write_record           how long a busy or late registry is waited for
+//!   ├─ concurrency                        how many requests run at a time
 //!   └─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
 //! ```
 //!
@@ -28,6 +29,7 @@ mod known_manifests;
 mod late_tags;
 mod manifest;
 mod pages;
+mod patience;
 mod payload;
 mod presence;
 mod push_rights;
@@ -45,6 +47,7 @@ mod transport;
 mod untag_probe;
 mod upload;
 mod vote_tags;
+mod write_record;
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -75,6 +78,7 @@ use crate::credentials::Credentials;
 use crate::http::retry::{Backoff, RetryPolicy};
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::sync::lock;
+use reqwest::Method;
 
 /// How a run connects to registries.
 #[derive(Debug, Clone)]
@@ -119,6 +123,8 @@ pub struct Registry {
     held_bytes: Arc<HeldBytes>,
     downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
     known_manifests: Option<KnownManifests>,
+    /// Set for commands that write.
+    patience: Option<Arc<patience::WaitNotices>>,
 }
 
 /// Counts the bytes that were returned to the caller, who may hold all of them.
@@ -179,6 +185,7 @@ impl Registry {
             held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
             downloads: None,
             known_manifests: None,
+            patience: None,
         }
     }
 
@@ -239,6 +246,20 @@ impl Registry {
         Ok(())
     }
 
+    /// Begins the login to a registry in the background, so that a later request need not wait for it. That request also
+    /// reports a failure.
+    pub(crate) fn start_login(&self, repository: &Repository) {
+        let registry = self.clone();
+        let repository = repository.clone();
+        tokio::spawn(async move {
+            let host = registry.host_for(&repository)?;
+            let mut request = host.new_request(Method::GET, repository.path(), "", Access::Pull)?;
+            request.url.set_path("/v2/");
+            request.may_retry = false;
+            registry.send(&host, request).await.map(drop)
+        });
+    }
+
     /// The connections and the deadline of this run, for requests to other servers.
     pub(crate) fn http(&self) -> &HttpClient {
         &self.http
@@ -247,11 +268,6 @@ impl Registry {
     /// The time until the deadline of this run.
     pub(crate) fn time_left(&self) -> Duration {
         self.http.deadline().time_left()
-    }
-
-    /// The pauses between the attempts of a write that takes several requests.
-    fn new_backoff(&self) -> Backoff {
-        Backoff::new(RetryPolicy::REGISTRY, self.http.deadline())
     }
 
     fn host_for(&self, repository: &Repository) -> Result<Arc<RegistryHost>, RegistryError> {

@@ -154,7 +154,14 @@ fn find_next_page(
             asked: request_line.clone(),
             why: "the link to the next page is not a valid URL".to_owned(),
         })?;
-        let next = restore_https(next, first_url);
+        let mut next = restore_https(next, first_url);
+        // A redirected list links to its own address. Each page is still requested from the registry.
+        if next.path() == response.url.path()
+            && [first_url, &response.url].iter().any(|url| url.origin() == next.origin())
+        {
+            let linked = std::mem::replace(&mut next, first_url.clone());
+            next.set_query(linked.query());
+        }
         if next.origin() != first_url.origin()
             || next.path() != first_url.path()
             || !next.username().is_empty()

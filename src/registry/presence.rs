@@ -53,7 +53,7 @@ impl Registry {
         let endpoint = format!("manifests/{}", reference.target);
         let request = RegistryRequest {
             accept: Some(ACCEPTED_MANIFEST_TYPES),
-            redirects: FollowRedirects::SameOrigin,
+            redirects: FollowRedirects::Anywhere,
             bypass_caches: true,
             ..host.new_request(Method::HEAD, repository.path(), &endpoint, Access::Pull)?
         };
@@ -69,9 +69,10 @@ impl Registry {
 
     /// Whether the reference exists.
     pub async fn has_manifest(&self, reference: &Reference) -> Result<bool, RegistryError> {
-        match self.send_manifest_head(reference).await?.0.status.as_u16() {
-            200 => Ok(true),
-            404 => Ok(false),
+        let (response, _) = self.send_manifest_head(reference).await?;
+        match response.status.as_u16() {
+            200 if !response.is_for_other_resource => Ok(true),
+            404 if !response.is_for_other_resource => Ok(false),
             // Only the response to a GET request contains the reason.
             _ => match self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await {
                 Ok(found) => Ok(found.is_some()),

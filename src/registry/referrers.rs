@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Registry;
 use super::error::RegistryError;
-use super::host::Access;
+use super::host::{Access, RegistryHost};
 use super::pages::Pagination;
 use super::transport::{FollowRedirects, RegistryRequest, RegistryResponse};
 
@@ -37,13 +37,7 @@ impl Registry {
             return Ok(Referrers::Unsupported);
         }
         let list_name = format!("referrers of {repository}@{digest}");
-        let request = RegistryRequest {
-            accept: Some(media_type::INDEX),
-            max_response_bytes: MAX_MANIFEST_BYTES,
-            redirects: FollowRedirects::SameOrigin,
-            bypass_caches: true,
-            ..host.new_request(Method::GET, path, &format!("referrers/{digest}"), Access::Pull)?
-        };
+        let request = new_referrers_request(&host, path, digest)?;
         let mut pages = Pagination::new(request, list_name.clone());
         let mut listed = Vec::new();
         while let Some(request) = pages.next_request()? {
@@ -68,6 +62,33 @@ impl Registry {
         }
         Ok(Referrers::Listed(listed))
     }
+
+    /// Whether the referrers API exists and lists nothing, for a subject that may not exist yet. Any other answer tells
+    /// nothing: a new repository also returns 404.
+    pub(crate) async fn lists_no_referrers(&self, repository: &Repository, digest: Digest) -> bool {
+        let Ok(host) = self.host_for(repository) else { return false };
+        let Ok(request) = new_referrers_request(&host, repository.path(), digest) else { return false };
+        let Ok(response) = self.send(&host, RegistryRequest { may_retry: false, ..request }).await else {
+            return false;
+        };
+
+        response.status == StatusCode::OK
+            && parse_index_entries(&response.body).is_ok_and(|entries| entries.is_empty())
+    }
+}
+
+fn new_referrers_request(
+    host: &RegistryHost,
+    path: &str,
+    digest: Digest,
+) -> Result<RegistryRequest, RegistryError> {
+    Ok(RegistryRequest {
+        accept: Some(media_type::INDEX),
+        max_response_bytes: MAX_MANIFEST_BYTES,
+        redirects: FollowRedirects::SameList,
+        bypass_caches: true,
+        ..host.new_request(Method::GET, path, &format!("referrers/{digest}"), Access::Pull)?
+    })
 }
 
 fn means_no_referrers_api(response: &RegistryResponse) -> bool {

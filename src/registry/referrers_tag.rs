@@ -15,9 +15,9 @@ use serde_json::{Value, json};
 
 use super::Registry;
 use super::error::RegistryError;
-use super::late_tags::LateTagRecord;
 use super::manifest::{FetchedManifest, RawManifest};
 use super::referrers::parse_index_entries;
+use super::write_record::WriteRecord;
 use crate::http::retry::RetryPolicy;
 
 /// The referrers tag of a subject, `sha256-<hex>`.
@@ -123,7 +123,7 @@ impl Registry {
             let previous_index = std::mem::replace(&mut index, read_index().await?);
             // The write is not visible yet. Repeating it could only overwrite the entries of other writers.
             if index == previous_index {
-                LateTagRecord::for_tag(&reference).try_store(Digest::of(&bytes));
+                WriteRecord::for_tag(&reference).try_store(Digest::of(&bytes));
                 break;
             }
         }

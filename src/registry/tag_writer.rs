@@ -10,6 +10,7 @@ use quorate_verify::policy::model::tag;
 use quorate_verify::policy::{Approval, Candidate, ImageRule};
 
 use super::manifest::TagPutRequest;
+use super::write_record::WriteRecord;
 use super::{RawManifest, Registry, RegistryError, UntagResult};
 use crate::interrupt::Interrupt;
 
@@ -147,7 +148,7 @@ async fn write_all_tags(
             registry.push_manifest_with_tags(repository, several, media_type, bytes).await.unwrap_or_default()
         }
     };
-    join_all(names.iter().copied().map(|tag| async {
+    let results = join_all(names.iter().copied().map(|tag| async {
         if written.contains(tag) {
             return Ok(());
         }
@@ -160,7 +161,16 @@ async fn write_all_tags(
             _ => Err(refused.into()),
         }
     }))
-    .await
+    .await;
+
+    let digest = Digest::of(bytes);
+    for (tag, _) in names.into_iter().zip(&results).filter(|(_, result)| result.is_ok()) {
+        registry.record_new_image(&repository.at_tag(tag.clone()), digest);
+    }
+    if results.is_empty() || results.iter().any(Result::is_ok) {
+        registry.record_new_image(&repository.at_digest(digest), digest);
+    }
+    results
 }
 
 /// Removes a candidate tag if it names `digest`. The manifest stays.
@@ -170,6 +180,7 @@ pub async fn remove_candidate_tag(
     tag: &CandidateTag,
     digest: Digest,
 ) -> Result<UntagResult, Error> {
+    WriteRecord::for_image(&repository.at_tag(tag.tag().clone())).remove();
     Ok(registry.untag(repository, tag.tag(), digest).await?)
 }
 

@@ -52,7 +52,7 @@ impl Registry {
         let first_request = RegistryRequest {
             accept: Some("application/json"),
             max_response_bytes: MAX_MANIFEST_BYTES,
-            redirects: FollowRedirects::SameOrigin,
+            redirects: FollowRedirects::SameList,
             bypass_caches: true,
             ..host.new_request(Method::GET, path, &format!("tags/list?n={TAGS_PER_PAGE}"), Access::Pull)?
         };

@@ -36,14 +36,16 @@ const SMALL_BODY_BYTES: u64 = 64 * 1024;
 /// The memory for all larger response bodies together, in MiB.
 pub(super) const BODY_MEMORY_MIB: usize = 8;
 
-/// Where redirects may lead.
+pub(super) const LEADS_TO_ANOTHER_HOST: &str = "it leads to another host";
+
+/// Where redirects may lead. Other hosts never get credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FollowRedirects {
     /// No redirect is followed. The 3xx response is returned.
     Nowhere,
-    /// To another path of the same server.
-    SameOrigin,
-    /// To other hosts as well, without credentials. Only for content that is verified by its digest.
+    /// To another path of the same server, or to the same list on another host. Any other page could pass for an empty list.
+    SameList,
+    /// To any address that the registry may name.
     Anywhere,
 }
 
@@ -151,6 +153,8 @@ pub(super) struct RegistryResponse {
     pub(super) body: Vec<u8>,
     /// Whether the response came from another server than the registry.
     pub(super) is_from_other_host: bool,
+    /// Whether redirects have led to a page with another name, such as a login page.
+    pub(super) is_for_other_resource: bool,
     /// The URL of the response, after all redirects.
     pub(super) url: Url,
     version: Version,
@@ -202,7 +206,7 @@ impl Registry {
         host: &RegistryHost,
         request: RegistryRequest,
     ) -> Result<RegistryResponse, RegistryError> {
-        let policy = if request.may_retry { RetryPolicy::REGISTRY } else { RetryPolicy::ONE_ATTEMPT };
+        let policy = if request.may_retry { self.retry_policy() } else { RetryPolicy::ONE_ATTEMPT };
         let attempt = |number| self.send_attempt(host, &request, number);
         let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
         retry::send_with_retries(policy, self.http.deadline(), attempt, timeout).await
@@ -233,6 +237,10 @@ impl Registry {
                 let pause = retry::parse_retry_after(&response.headers, SystemTime::now());
                 let error =
                     transient_status_error(request.request_line(host), host, &response, attempts, pause);
+                let pause = pause.or(response.is_rate_limit().then_some(Duration::ZERO));
+                if let Some(pause) = pause {
+                    self.announce_busy_registry(host, &error, pause);
+                }
                 (pause.map_or(RetryAdvice::Soon, RetryAdvice::After), error)
             }
             Ok(response) => return Ok(response),
@@ -322,6 +330,7 @@ impl Registry {
             tracing::debug!("{} {}{path} {status}", request.method, format_origin(&url));
             let mut response = outcome?;
             response.is_from_other_host = is_on_other_host;
+            response.is_for_other_resource = !is_same_resource(&request.url, &url);
             if url.origin() == host.api_url.origin() {
                 host.uses_http2.store(response.version == Version::HTTP_2, Ordering::Relaxed);
             }
@@ -329,7 +338,7 @@ impl Registry {
                 // These two statuses keep the method and body of the request.
                 307 | 308 => request.redirects != FollowRedirects::Nowhere,
                 301 | 302 => request.redirects != FollowRedirects::Nowhere && request.body.is_none(),
-                // 303 leads to another resource. Only a digest proves that its content is the requested one.
+                // 303 leads to another resource, so it is not the requested list.
                 303 => request.redirects == FollowRedirects::Anywhere,
                 _ => false,
             };
@@ -361,8 +370,10 @@ impl Registry {
                 return Err(refuse("it contains a user or password").into());
             }
             if location.origin() != url.origin() || is_on_other_host {
-                if request.redirects != FollowRedirects::Anywhere {
-                    return Err(refuse("it leads to another host").into());
+                if request.redirects != FollowRedirects::Anywhere
+                    && !is_same_resource(&request.url, &location)
+                {
+                    return Err(refuse(LEADS_TO_ANOTHER_HOST).into());
                 }
                 is_on_other_host = true;
                 route = self.route_for_redirect(host, &location, &request_line).await?;
@@ -519,7 +530,15 @@ impl Registry {
             }
             body.extend_from_slice(&chunk);
         }
-        Ok(RegistryResponse { status, headers, body, is_from_other_host: false, url, version })
+        Ok(RegistryResponse {
+            status,
+            headers,
+            body,
+            is_from_other_host: false,
+            is_for_other_resource: false,
+            url,
+            version,
+        })
     }
 }
 
@@ -529,6 +548,11 @@ fn to_request_line(host: &RegistryHost, method: &Method, url: &Url) -> RequestLi
         url: format!("{}{}", format_origin(url), url.path()).into(),
         host: host.name.as_str().into(),
     }
+}
+
+/// Whether two URLs end alike, as in `manifests/1.0` or `tags/list`. The name of the repository may differ.
+fn is_same_resource(one: &Url, other: &Url) -> bool {
+    one.path().rsplit('/').take(2).eq(other.path().rsplit('/').take(2))
 }
 
 /// A registry behind a TLS proxy may return its own URLs with http. This restores https.

@@ -23,6 +23,7 @@ use super::transport::{
 /// The chunk sizes that are tried in turn if a proxy returns 413 and announces no limit. Cloudflare allows 100 MB
 /// in a request, and nginx 1 MiB by default.
 const CHUNK_SIZES_AFTER_REFUSAL: [u64; 5] = [64 << 20, 16 << 20, 5 << 20, 1 << 20, 256 << 10];
+const BLOB_CONTENT_TYPE: &str = "application/octet-stream";
 
 impl Registry {
     /// Uploads a blob if the repository does not have it, and returns its digest.
@@ -43,6 +44,33 @@ impl Registry {
         let digest = Digest::of(&bytes);
         self.upload_payload(repository, RequestPayload::Bytes(bytes.into()), digest).await?;
         Ok(digest)
+    }
+
+    /// Uploads a small blob with one request if the registry supports that (distribution-spec, "Single POST").
+    pub(super) async fn upload_small_blob(
+        &self,
+        repository: &Repository,
+        bytes: &[u8],
+    ) -> Result<(), RegistryError> {
+        let host = self.host_for(repository)?;
+        let digest = Digest::of(bytes);
+        let payload = RequestPayload::Bytes(Bytes::copy_from_slice(bytes));
+        let endpoint = format!("blobs/uploads/?digest={digest}");
+        let begin = RegistryRequest {
+            body: Some((BLOB_CONTENT_TYPE.to_owned(), payload.clone())),
+            ..host.new_request(Method::POST, repository.path(), &endpoint, Access::Push)?
+        };
+
+        match Box::pin(self.send_upload(&host, repository.path(), begin, payload.clone(), digest)).await {
+            Ok(()) => Ok(()),
+            Err(error @ (RegistryError::Timeout { .. } | RegistryError::Credentials { .. })) => Err(error),
+            Err(error @ RegistryError::Throttled { .. })
+                if !self.new_backoff().wait_for_retry(error.retry_advice_for_write()).await =>
+            {
+                Err(error)
+            }
+            Err(_) => self.upload_payload(repository, payload, digest).await,
+        }
     }
 
     /// Uploads a part of a file as a blob, without checking whether it exists.
@@ -68,6 +96,7 @@ impl Registry {
             .request_line(&host);
         let explain = |error| blame_upload_redirect(error, &host, &first_request_line);
         let mut backoff = self.new_backoff();
+        let mut last_failure = None;
         loop {
             let largest_request = payload.length().min(host.upload_limit().unwrap_or(u64::MAX));
             // A failed PUT may have ended the upload session, so each attempt begins with a new POST.
@@ -91,11 +120,12 @@ impl Registry {
                     }
                     error
                 }
-                Err(error) => return Err(explain(error)),
+                Err(error) => return Err(explain(error.or_earlier_failure(last_failure))),
             };
             if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
                 return Err(explain(error));
             }
+            last_failure = Some(error);
         }
     }
 
@@ -147,6 +177,18 @@ impl Registry {
         digest: Digest,
     ) -> Result<(), RegistryError> {
         let begin = host.new_request(Method::POST, path, "blobs/uploads/", Access::Push)?;
+        self.send_upload(host, path, begin, payload, digest).await
+    }
+
+    /// Sends the first request of an upload, and then the blob, unless the registry has it by then.
+    async fn send_upload(
+        &self,
+        host: &RegistryHost,
+        path: &str,
+        begin: RegistryRequest,
+        payload: RequestPayload,
+        digest: Digest,
+    ) -> Result<(), RegistryError> {
         let begin = RegistryRequest { redirects: FollowRedirects::Anywhere, ..begin };
         let (own_authorization, first_request_line) = (begin.authorization.clone(), begin.request_line(host));
         let response = self.send(host, begin).await?;
@@ -169,7 +211,7 @@ impl Registry {
             } else {
                 own_authorization.clone()
             };
-            let body = Some(("application/octet-stream".to_owned(), payload));
+            let body = Some((BLOB_CONTENT_TYPE.to_owned(), payload));
             RegistryRequest {
                 body,
                 is_named_by_registry,

@@ -8,7 +8,7 @@ use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Repository};
 use quorate_types::reason::WeakSpotCode;
 use quorate_verify::policy::model::time_values::{PolicyDuration, PolicyTimestamp};
-use quorate_verify::policy::parser::error::{check_text, line_at_offset, table_error};
+use quorate_verify::policy::parser::error::{check_text, line_at_offset, parse_toml, table_error};
 use quorate_verify::policy::{ImageRule, Policy, PolicyError, WeakSpot};
 use serde::Deserialize;
 use toml::Spanned;
@@ -114,7 +114,7 @@ struct RawExemption {
 
 impl RawClusterSettings {
     fn parse(file: &str) -> Result<Self, PolicyError> {
-        let raw: Self = toml::from_str(file)?;
+        let raw: Self = parse_toml(file)?;
         match raw.version {
             1 => Ok(raw),
             other => Err(table_error("version", format!("version {other} is not supported; use version 1"))),

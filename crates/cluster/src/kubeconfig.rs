@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_types::text::to_printable_line;
 
 use crate::document::{DocumentError, DocumentNode};
-use crate::yaml_reader::parse_yaml_with_keys;
+use crate::yaml_reader::parse_kubeconfig_yaml;
 
 /// Fields of a user that would change the identity, and that only `kubectl` supports.
 const UNSUPPORTED_USER_FIELDS: [&str; 3] = ["as", "username", "auth-provider"];
@@ -117,8 +117,8 @@ pub enum KubeconfigError {
 pub fn select_context(files: &[KubeconfigFile], name: Option<&str>) -> Result<KubeContext, KubeconfigError> {
     let mut documents = Vec::new();
     for KubeconfigFile { path, text } in files {
-        let parsed = parse_yaml_with_keys(text, |_| true)
-            .map_err(|error| KubeconfigError::Malformed(path.clone(), error))?;
+        let parsed =
+            parse_kubeconfig_yaml(text).map_err(|error| KubeconfigError::Malformed(path.clone(), error))?;
         documents.extend(parsed.into_iter().next().map(|document| (document, path.parent().unwrap_or(path))));
     }
     let roots: Vec<KubeconfigObject<'_>> =
@@ -269,6 +269,23 @@ users:
         };
         let files: Vec<_> = texts.iter().enumerate().map(file).collect();
         select_context(&files, name).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn too_many_keys_or_values_are_refused() {
+        let select = |more: String| {
+            select_context(
+                &[KubeconfigFile { path: "config".into(), text: format!("{more}\n{KUBECONFIG}") }],
+                None,
+            )
+        };
+        let keys = |count: usize| (0..count).map(|key| format!("k{key}: 1")).collect::<Vec<_>>().join("\n");
+        let list = |count: usize| format!("list:{}", "\n- a".repeat(count));
+
+        assert!(select(keys(150)).is_ok());
+        assert!(select(list(10_000)).is_ok());
+        assert!(matches!(select(keys(80_000)), Err(KubeconfigError::Malformed(..))));
+        assert!(matches!(select(list(200_000)), Err(KubeconfigError::Malformed(..))));
     }
 
     #[test]

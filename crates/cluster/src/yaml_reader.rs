@@ -10,6 +10,7 @@ use std::str::MatchIndices;
 use granit_parser::{Event, Options, Parser, ScalarStyle, Span, StructureStyle, Tag, options};
 
 use crate::document::{DocumentError, DocumentNode, MapEntries, ScalarNode, contains_key, is_parsed_key};
+use quorate_types::limits::{MAX_KUBECONFIG_NODES, MAX_YAML_KEYS};
 
 /// The deepest nesting that is read.
 const MAX_DEPTH: usize = 100;
@@ -22,13 +23,18 @@ const YAML_1_1_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 /// # Errors
 /// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
 pub(super) fn parse_yaml_documents(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
-    parse_yaml_with_keys(text, is_parsed_key)
+    parse_yaml_with_keys(text, is_parsed_key, usize::MAX)
 }
 
-/// Like [`parse_yaml_documents`], with the values of the keys that `keeps_key` selects.
-pub(super) fn parse_yaml_with_keys(
+/// Like [`parse_yaml_documents`], with the values of all keys.
+pub(super) fn parse_kubeconfig_yaml(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
+    parse_yaml_with_keys(text, |_| true, MAX_KUBECONFIG_NODES)
+}
+
+fn parse_yaml_with_keys(
     text: &str,
     keeps_key: fn(&str) -> bool,
+    max_nodes: usize,
 ) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
     let start = text.trim_start_matches('\u{feff}');
     let object = start.trim_start();
@@ -39,6 +45,8 @@ pub(super) fn parse_yaml_with_keys(
     let mut reader = YamlDocumentReader {
         text,
         keeps_key,
+        max_nodes,
+        nodes: 0,
         yaml_1_1_breaks: text.match_indices(YAML_1_1_LINE_BREAKS).peekable(),
         line: 0,
         open_collections: Vec::new(),
@@ -54,6 +62,7 @@ pub(super) fn parse_yaml_with_keys(
             before.err().unwrap_or_else(|| DocumentError(error.to_string()))
         })?;
         reader.handle_event(event, &span)?;
+        reader.check_size()?;
     }
     reader.check_line_breaks(text.len())?;
     Ok(reader.documents)
@@ -88,6 +97,9 @@ enum ExpectedMapItem {
 struct YamlDocumentReader<'a> {
     text: &'a str,
     keeps_key: fn(&str) -> bool,
+    max_nodes: usize,
+    /// The nodes so far. A merged object counts as the largest object.
+    nodes: usize,
     yaml_1_1_breaks: Peekable<MatchIndices<'a, [char; 3]>>,
     line: usize,
     open_collections: Vec<OpenCollection>,
@@ -155,6 +167,19 @@ impl YamlDocumentReader<'_> {
                 }
             }
             _ => {}
+        }
+        Ok(())
+    }
+
+    fn check_size(&self) -> Result<(), DocumentError> {
+        if self.nodes > self.max_nodes {
+            return Err(self.error_at_line(&format!("it has more than {} keys and values", self.max_nodes)));
+        }
+        if let Some(OpenCollection { content: CollectionContent::Map { entries, merged, .. }, .. }) =
+            self.open_collections.last()
+            && entries.len() + merged.len() > MAX_YAML_KEYS
+        {
+            return Err(self.error_at_line(&format!("an object has more than {MAX_YAML_KEYS} keys")));
         }
         Ok(())
     }
@@ -290,6 +315,7 @@ impl YamlDocumentReader<'_> {
 
     /// Puts a complete node where it belongs.
     fn add_node(&mut self, node: Rc<DocumentNode>, anchor: usize) -> Result<(), DocumentError> {
+        self.nodes += 1;
         if anchor != 0 {
             self.anchors.insert(anchor, node.clone());
         }
@@ -322,6 +348,12 @@ impl YamlDocumentReader<'_> {
                         None
                     }
                     ExpectedMapItem::MergeValue => {
+                        self.nodes =
+                            self.nodes.saturating_add(node.as_list().map_or(1, <[_]>::len) * MAX_YAML_KEYS);
+                        if self.nodes > self.max_nodes {
+                            return self.check_size();
+                        }
+
                         let inherited = entries_to_merge(&node);
                         let replaced = inherited
                             .iter()
@@ -332,6 +364,7 @@ impl YamlDocumentReader<'_> {
                              first in its object"
                         )
                     });
+
                         merged.extend(inherited);
                         doubt
                     }
@@ -363,7 +396,10 @@ fn entries_to_merge(node: &DocumentNode) -> MapEntries {
     match node {
         DocumentNode::Map(entries) => entries.clone(),
         DocumentNode::List(items) => items.iter().fold(Vec::new(), |merged, node| match &**node {
-            DocumentNode::Map(entries) => add_missing_entries(merged, entries),
+            // More keys are refused.
+            DocumentNode::Map(entries) if merged.len() <= MAX_YAML_KEYS => {
+                add_missing_entries(merged, entries)
+            }
             _ => merged,
         }),
         _ => Vec::new(),

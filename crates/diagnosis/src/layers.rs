@@ -53,7 +53,7 @@ impl<'a> LayerComparison<'a> {
         self.next_path_batch.clone().filter(|_| self.batches < MAX_BATCHES)
     }
 
-    /// Compares two listings. The second one was read with the selection of the first one.
+    /// Compares two listings of [`Self::next_path_batch`], up to the path at which the shorter one ends.
     pub fn add_path_batch(&mut self, listings: [&LayerListing; 2]) {
         let rules = EntryRules::new(listings, self.images.has_other_tools());
         let (mut last_path, mut last_folder) = ("", "");

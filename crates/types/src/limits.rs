@@ -47,6 +47,12 @@ limits! {
     MAX_PACK_BYTES: usize = 4 << 20, "offline bundle";
     /// The most entries of one kind that a comparison lists. It counts all of them.
     MAX_LISTED_DIFFERENCES: usize = 2_000, "listed differences of one kind, such as unexplained programs";
+    /// A kubeconfig has about 30 keys and values for each cluster.
+    MAX_KUBECONFIG_NODES: usize = 200_000, "keys and values in a kubeconfig";
+    MAX_YAML_KEYS: usize = 200, "keys of one object in a kubeconfig";
+    /// `init` names the files that it leaves out.
+    MAX_SEARCHED_BYTES: usize = 1 << 20, "CI files, or Nix files, that `init` searches";
+    MAX_DOCKERFILE_BYTES: u64 = 1 << 20, "Dockerfile or list of requirements, for `rebuild --check`";
     /// The most output of zstd for each further byte of input, similar to DEFLATE. Callers only check their deadline
     /// between two pieces, so no piece may take minutes.
     MAX_ZSTD_RATIO: u64 = 1_100, "decompressed zstd layer above 1 GiB, in multiples of the layer";

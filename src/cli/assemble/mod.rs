@@ -286,7 +286,7 @@ impl CliCommand for AssembleArgs {
         let stores = || request.sources.iter().map(|source| source.place.store());
         // Layers may be large.
         let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
-        let registry = session.registry_client(if reads_layers {
+        let registry = session.patient_registry_client(if reads_layers {
             timeouts::TRANSFER_SECONDS
         } else {
             timeouts::CHECK_SECONDS

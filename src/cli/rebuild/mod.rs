@@ -431,7 +431,7 @@ impl RebuildArgs {
         policy: Option<&Policy>,
         session: &CommandSession,
     ) -> Result<Vec<report::attest::AttestOutcome>, Error> {
-        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
         registry.announce_access(&request.image.repository, Access::Pull)?;
         registry.announce_access(&request.store, Access::Push)?;
 

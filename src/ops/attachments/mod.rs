@@ -15,7 +15,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 use quorate_verify::attestation::summary::SUMMARY_V1;
 
-use self::search::{AttachmentSearch, is_quorate_artifact, to_obstacle};
+use self::search::{AttachmentSearch, FoundAttachment, is_quorate_artifact, to_obstacle};
 use super::context::JudgingContext;
 use super::image_parts::{GatheredImage, accepted_predicate_types};
 use crate::image::images;
@@ -28,13 +28,35 @@ const MAX_CONCURRENT_WRITES: usize = 4;
 /// The most bytes of an attachment that `promote --record` would download to look for its record.
 const MAX_RECORD_BYTES: u64 = 64 << 10;
 
-/// Copies everything that is attached to a release and to its images, and the attachments of these attachments. The
-/// target must have the release.
+/// The attachments of a release and of its images, and the search that goes on with their own attachments.
+pub(super) struct ReleaseAttachments {
+    search: AttachmentSearch,
+    subjects: Vec<Digest>,
+    found: Vec<FoundAttachment>,
+}
+
+/// Reads only the source, so it can run while the release is copied.
+pub(super) async fn find_release_attachments(
+    registry: &Registry,
+    source: &Repository,
+    release: &GatheredImage,
+) -> ReleaseAttachments {
+    let mut subjects = vec![release.candidate.digest()];
+    subjects.extend(release.candidate.parsed_manifests().map(Manifest::digest));
+    subjects.dedup();
+
+    let mut search = AttachmentSearch::default();
+    let found = search.find_attached(&with_half_time_left(registry), source, &subjects).await;
+    ReleaseAttachments { search, subjects, found }
+}
+
+/// Copies the attachments of a release, and the attachments of these attachments. The destination must have the release.
 pub(super) async fn copy_attachments(
     context: &JudgingContext<'_>,
     source: &Repository,
     destination: &Repository,
     release: &GatheredImage,
+    ReleaseAttachments { mut search, subjects, mut found }: ReleaseAttachments,
 ) -> Vec<AttachmentResult> {
     let registry = &with_half_time_left(&context.registry);
     let images: Vec<Digest> = release.candidate.parsed_manifests().map(Manifest::digest).collect();
@@ -52,17 +74,12 @@ pub(super) async fn copy_attachments(
         is_quorate_artifact(&to_referrer_descriptor(attachment.manifest()))
             || attachment.blobs().any(|blob| votes.contains(&blob.digest))
     };
-    let mut search = AttachmentSearch::new(registry);
+
     let mut results = Vec::new();
-    let mut subjects: Vec<Digest> = [release.candidate.digest()].into_iter().chain(images.clone()).collect();
-    let mut searched = BTreeSet::new();
-    loop {
-        subjects.retain(|subject| searched.insert(*subject));
-        if subjects.is_empty() {
-            return results;
-        }
+    let mut searched = BTreeSet::from_iter(subjects);
+    while !found.is_empty() {
         let mut attachments = Vec::new();
-        for found in search.find_attached(source, &subjects).await {
+        for found in found {
             match found {
                 Ok(attachment) if is_copied_elsewhere(&attachment) => {}
                 Ok(attachment) => attachments.push((source_store.clone(), attachment)),
@@ -70,9 +87,13 @@ pub(super) async fn copy_attachments(
             }
         }
         let written = target.write_all(&attachments).await;
-        subjects = written.iter().filter_map(AttachmentResult::digest_at_target).collect();
+
+        let mut subjects: Vec<_> = written.iter().filter_map(AttachmentResult::digest_at_target).collect();
+        subjects.retain(|subject| searched.insert(*subject));
+        found = search.find_attached(registry, source, &subjects).await;
         results.extend(written);
     }
+    results
 }
 
 /// Keeps the `artifacts` of source indexes as referrers of their `images`. The target must have the images.
@@ -85,7 +106,7 @@ pub(super) async fn attach_index_artifacts(
 ) -> Vec<AttachmentResult> {
     let registry = &with_half_time_left(registry);
     let (mut attachments, mut results) = (Vec::new(), Vec::new());
-    for (source, found) in AttachmentSearch::new(registry).find_in_index(artifacts, images).await {
+    for (source, found) in AttachmentSearch::default().find_in_index(registry, artifacts, images).await {
         match found {
             Ok(attachment) if dry_run => {
                 results.push(AttachmentResult::new(&attachment, AttachmentAction::Planned));

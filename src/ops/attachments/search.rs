@@ -18,24 +18,25 @@ use crate::report::attachments::{AttachmentAction, AttachmentIdentity, Attachmen
 pub(super) type FoundAttachment = Result<Attachment, Box<AttachmentResult>>;
 
 /// A search for attachments. It keeps the limits of one run on their number and size.
-pub(super) struct AttachmentSearch<'a> {
-    registry: &'a Registry,
+pub(super) struct AttachmentSearch {
     attachments_left: usize,
     bytes_left: u64,
 }
 
-impl<'a> AttachmentSearch<'a> {
-    pub(super) fn new(registry: &'a Registry) -> Self {
-        Self { registry, attachments_left: MAX_ATTACHMENTS, bytes_left: MAX_ATTACHMENT_BYTES }
+impl Default for AttachmentSearch {
+    fn default() -> Self {
+        Self { attachments_left: MAX_ATTACHMENTS, bytes_left: MAX_ATTACHMENT_BYTES }
     }
+}
 
+impl AttachmentSearch {
     /// Finds the referrers and cosign's tags of `subjects`, without the votes and other artifacts of `quorate`.
     pub(super) async fn find_attached(
         &mut self,
+        registry: &Registry,
         repository: &Repository,
         subjects: &[Digest],
     ) -> Vec<FoundAttachment> {
-        let registry = self.registry;
         let lists =
             join_all(subjects.iter().map(|subject| registry.list_all_referrers(repository, *subject)));
         let tagged =
@@ -75,10 +76,10 @@ impl<'a> AttachmentSearch<'a> {
     /// of its blobs.
     pub(super) async fn find_in_index(
         &mut self,
+        registry: &Registry,
         artifacts: &[(ImageStore, Descriptor)],
         images: &[Descriptor],
     ) -> Vec<(ImageStore, FoundAttachment)> {
-        let registry = self.registry;
         let artifacts: Vec<_> =
             artifacts.iter().filter(|(_, entry)| media_type::is_manifest(&entry.media_type)).collect();
         let allowed = self.reserve_attachments(artifacts.len());

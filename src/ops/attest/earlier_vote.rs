@@ -14,8 +14,7 @@ use crate::report::attest::{BuildMismatch, SignedVoteReport};
 
 /// The earlier statement of this signer about a manifest.
 pub(super) enum EarlierVote {
-    /// There is none. `is_first_bundle`: no other bundle is attached either.
-    Absent { is_first_bundle: bool },
+    Absent,
     /// An equal statement, in this bundle.
     Same(Box<SignedVoteReport>, Vec<u8>),
     /// Another result of the same build.
@@ -45,10 +44,8 @@ pub(super) fn find_earlier_vote(
         }
         strip_run_details(&statement)
     };
-    let is_bundle = |found: &Descriptor| found.artifact_type.as_deref() == Some(media_type::BUNDLE);
-    let mut earlier_vote = EarlierVote::Absent {
-        is_first_bundle: attached_votes.bundles.is_empty() && !attached_votes.others.iter().any(is_bundle),
-    };
+
+    let mut earlier_vote = EarlierVote::Absent;
     for bytes in &attached_votes.bundles {
         let Ok(bundle) = Bundle::parse(bytes) else { continue };
         let Ok(attestation) = verify_attestation(&bundle, signers.iter().copied()) else { continue };

@@ -1,5 +1,6 @@
 //! `attest`: signs and attaches the votes of a builder, after comparing its builds with the pushed image.
 
+mod attached_votes;
 mod build_check;
 mod earlier_vote;
 mod new_bundle;
@@ -20,13 +21,14 @@ use quorate_verify::policy::decision::vote::predict_signer_rejection;
 use quorate_verify::policy::{AgreementLevel, Policy};
 use sigstore_crypto::KeyAlgorithm;
 
+use self::attached_votes::fetch_attached_votes;
 use self::build_check::compare_build_with_image;
 pub(super) use self::build_check::fetch_platform_manifest;
 use self::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use self::new_bundle::{sign_and_store_vote, write_bundle_file};
 pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
 use super::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
-use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
+use super::sign::{BundleTarget, SigningSetup, attach_bundle};
 use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::attest::*;
@@ -71,6 +73,8 @@ struct PreparedVote {
     repository: Repository,
     subject: Descriptor,
     attached_votes: CollectedBundles,
+    /// To be printed before the vote is attached.
+    warnings: Vec<String>,
 }
 
 /// The result of comparing a build with the pushed image.
@@ -126,17 +130,12 @@ pub(crate) async fn attest_under_policy(
 
     let may_sign = AcceptedSigner::from(&signer);
     let own_votes = OwnVoteRules { signers: &[(&may_sign, signing.trust)], agreement: request.agree, policy };
-    let warn = request.attach.then_some(&warn);
-    try_join_all(prepared_votes.iter_mut().map(|prepared| {
-        prepared.add_unlisted_votes(registry, &request.store, &request.slot, own_votes, warn)
-    }))
-    .await?;
 
     let mut to_sign = Vec::new();
     let mut reports = Vec::new();
     for prepared in prepared_votes {
         match find_earlier_vote(&prepared.attached_votes, own_votes, &prepared.statement) {
-            EarlierVote::Absent { .. } => to_sign.push(prepared),
+            EarlierVote::Absent => to_sign.push(prepared),
             EarlierVote::Same(..) if request.again => to_sign.push(prepared),
             EarlierVote::Same(attested, bundle) => {
                 write_bundle_file(request, &bundle)?;
@@ -152,6 +151,7 @@ pub(crate) async fn attest_under_policy(
     }
 
     if request.attach {
+        to_sign.iter().flat_map(|vote| &vote.warnings).for_each(|warning| warn(warning));
         let platforms = room::count_platforms(&image, &request.image.repository, policy);
         try_join_all(to_sign.iter().map(|vote| vote.make_room(registry, &request.store, platforms))).await?;
     }
@@ -175,12 +175,7 @@ async fn prepare_vote(
     let (subject, manifest) = fetch_platform_manifest(registry, &request.image, image, build.system).await?;
     let (compared, attached_votes) = join(
         compare_build_with_image(registry, repository, build, &manifest, cache),
-        registry.collect_bundles(
-            &request.store,
-            subject.digest,
-            std::slice::from_ref(&request.slot),
-            &VOTE_PREDICATE_TYPES,
-        ),
+        Box::pin(fetch_attached_votes(registry, &request.store, subject.digest, &request.slot)),
     )
     .await;
     let claim = match (compared?, request.record_dissent) {
@@ -206,11 +201,13 @@ async fn prepare_vote(
     // A placeholder: the signature is added when the statement is signed.
     statement.build.remarks.vote =
         hash_image_leaf(&statement).filter(|_| request.votes).map(|_| String::new());
+    let (attached_votes, warnings) = attached_votes?;
     Ok(VotePreparation::Ready(PreparedVote {
         statement,
         repository: repository.clone(),
         subject,
-        attached_votes: attached_votes?,
+        attached_votes,
+        warnings,
     }))
 }
 
@@ -225,42 +222,6 @@ pub(crate) fn needs_contract_signature(
 }
 
 impl PreparedVote {
-    /// Before this signer makes a new statement, searches for votes that the registry does not list,
-    /// and warns of older signatures.
-    async fn add_unlisted_votes(
-        &mut self,
-        registry: &Registry,
-        vote_repository: &Repository,
-        slot: &Slot,
-        own_votes: OwnVoteRules<'_>,
-        warn: Option<&impl Fn(&str)>,
-    ) -> Result<(), Error> {
-        let EarlierVote::Absent { is_first_bundle } =
-            find_earlier_vote(&self.attached_votes, own_votes, &self.statement)
-        else {
-            return Ok(());
-        };
-        let subject = self.subject.digest;
-        let unlisted = async {
-            Ok(registry
-                .collect_unlisted_bundles(
-                    vote_repository,
-                    subject,
-                    std::slice::from_ref(slot),
-                    &VOTE_PREDICATE_TYPES,
-                )
-                .await?)
-        };
-        let warned = async {
-            match warn.filter(|_| is_first_bundle) {
-                Some(warn) => warn_of_legacy_signatures(registry, vote_repository, subject, warn).await,
-                None => Ok(()),
-            }
-        };
-        self.attached_votes.bundles.extend(try_join(unlisted, warned).await?.0.bundles);
-        Ok(())
-    }
-
     async fn attach_vote(
         &self,
         registry: &Registry,

@@ -1,5 +1,6 @@
 //! Restores lost votes from an offline bundle.
 
+use crate::ops::vote_copy::TargetImageState;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, Repository};
@@ -44,7 +45,7 @@ pub(crate) async fn restore_votes(
         let target = VoteCopyTarget {
             repository: vote_repository,
             image: child.digest,
-            may_have_unlisted_votes: true,
+            state: TargetImageState::Existing,
         };
         let places = attach_missing_votes(context, target, &votes).await?;
         outcomes.extend(votes.into_iter().zip(places).filter_map(|(vote, place)| to_outcome(vote, place)));

@@ -9,6 +9,7 @@ use quorate_verify::attestation::{AcceptedSigner, SigstoreTrust, StatementClaim}
 use quorate_verify::policy::decision::collected_votes::RECOMPRESSED_HINT;
 use quorate_verify::policy::{AgreementLevel, Policy};
 
+use super::attached_votes::fetch_attached_votes;
 use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::room::count_platforms;
@@ -97,24 +98,23 @@ pub async fn attach_signed_bundle(
                 .hint("sign a statement that approves the image: `quorate attest`"));
         }
     }
-    let attached_votes = registry
-        .collect_bundles(vote_repository, subject.digest, std::slice::from_ref(&slot), &VOTE_PREDICATE_TYPES)
-        .await?;
+    let (attached_votes, warnings) =
+        fetch_attached_votes(registry, vote_repository, subject.digest, &slot).await?;
     let same_signer = AcceptedSigner::from(signer);
     let own_signers = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
     let own_signers: Vec<_> = own_signers.map(|(_, trust)| (&same_signer, *trust)).collect();
-    let mut prepared = PreparedVote {
+    let prepared = PreparedVote {
         repository: request.image.repository.clone(),
         statement: statement.clone(),
         subject,
         attached_votes,
+        warnings,
     };
     let agreement =
         request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
     let own_votes = OwnVoteRules { signers: &own_signers, agreement, policy: request.policy };
-    prepared.add_unlisted_votes(registry, vote_repository, &slot, own_votes, Some(&warn)).await?;
     match find_earlier_vote(&prepared.attached_votes, own_votes, statement) {
-        EarlierVote::Absent { .. } => {}
+        EarlierVote::Absent => {}
         EarlierVote::Same(..)
             if request.again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
         EarlierVote::Same(attested, _) => return Ok(AttestOutcome::Already(*attested)),
@@ -127,6 +127,7 @@ pub async fn attach_signed_bundle(
             )));
         }
     }
+    prepared.warnings.iter().for_each(|warning| warn(warning));
     prepared
         .make_room(registry, vote_repository, count_platforms(&image, repository, request.policy))
         .await?;

@@ -7,6 +7,7 @@ use quorate_init::{ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFor
 use quorate_types::text::decode_byte_order_mark;
 
 use crate::files;
+use quorate_types::limits::MAX_SEARCHED_BYTES;
 
 /// Larger files, and further files and folders, are not searched.
 const MAX_FILE_BYTES: usize = 256 << 10;
@@ -73,15 +74,26 @@ struct FileTexts {
 }
 
 fn read_text_files(top: &Path, paths: impl IntoIterator<Item = String>) -> FileTexts {
-    let (mut files, mut paths) = (FileTexts::default(), paths.into_iter());
-    for path in paths.by_ref().take(MAX_FILES) {
+    let mut files = FileTexts::default();
+    let mut bytes = 0;
+    for (number, path) in paths.into_iter().enumerate() {
+        if number == MAX_FILES || bytes >= MAX_SEARCHED_BYTES {
+            let why = format!(
+                "`init` only reads the first {MAX_FILES} files, and {} MiB",
+                MAX_SEARCHED_BYTES >> 20
+            );
+            files.unreadable.push((format!("{path} or a later file"), why));
+            break;
+        }
+
         match read_checkout_file(top, &path) {
-            Ok(text) => files.texts.extend([(path, text)]),
+            Ok(text) => {
+                bytes += text.len();
+                files.texts.insert(path, text);
+            }
             Err(why) => files.unreadable.push((path, why)),
         }
     }
-    let why = || format!("`init` only reads the first {MAX_FILES} files");
-    files.unreadable.extend(paths.next().map(|path| (format!("{path} or a later file"), why())));
     files
 }
 

@@ -12,11 +12,37 @@ use quorate_types::oci::{Manifest, Repository};
 use crate::image::images;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::{GatheredImage, VerifiedBundle};
+use crate::ops::vote_copy::TargetImageState;
 use crate::ops::vote_copy::{VoteCopyTarget, attach_missing_votes};
+use crate::registry::{RawManifest, Registry, RegistryError};
 use crate::report::promote::CopySummary;
+use futures_util::future::{try_join, try_join3};
+use quorate_types::limits::MAX_INDEX_MANIFESTS;
+use quorate_types::oci::{Digest, ImageIndex};
+use std::collections::BTreeSet;
 
-/// Copies the images of a release, all verified votes on them including dissents, and then the index.
-/// Existing content is not written again.
+/// The index and those of its manifests that the destination has.
+pub(super) async fn find_present_manifests(
+    registry: &Registry,
+    destination: &Repository,
+    image: &RawManifest,
+) -> Result<BTreeSet<Digest>, RegistryError> {
+    // The verdict refuses an index that is malformed or too long.
+    let children = ImageIndex::parse(image.bytes.clone()).map(|index| index.manifests).unwrap_or_default();
+    let mut checks = Vec::new();
+    for digest in
+        children.into_iter().take(MAX_INDEX_MANIFESTS).map(|child| child.digest).chain([image.digest])
+    {
+        checks.push(async move {
+            let exists = registry.has_manifest(&destination.at_digest(digest)).await?;
+            Ok::<_, RegistryError>(exists.then_some(digest))
+        });
+    }
+    Ok(try_join_all(checks).await?.into_iter().flatten().collect())
+}
+
+/// Copies the images of a release, and then its index and all verified votes, including dissents. The manifests that are
+/// `present` and the existing votes are not written again.
 ///
 /// # Errors
 /// If a part could not be read or written.
@@ -25,21 +51,39 @@ pub(super) async fn copy_release(
     source: &Repository,
     destination: &Repository,
     release: &GatheredImage,
+    present: &BTreeSet<Digest>,
 ) -> Result<CopySummary, Error> {
-    let children = try_join_all(release.candidate.parsed_manifests().map(|child| async move {
-        let proven: Vec<&VerifiedBundle> = release
-            .verified_bundles
-            .iter()
-            .filter(|proven| proven.subject.digest == child.digest())
-            .collect();
-        Box::pin(copy_platform_image(context, source, destination, child, &proven)).await
-    }))
-    .await?;
+    let registry = &context.registry;
     let image = &release.candidate;
-    let exists = context.registry.has_manifest(&destination.at_digest(image.digest())).await?;
-    if !exists {
-        context.registry.push_manifest(destination, image.media_type(), image.bytes()).await?;
+
+    let mut copies = Vec::new();
+    for child in image.parsed_manifests() {
+        let votes: Vec<_> =
+            release.verified_bundles.iter().filter(|vote| vote.subject.digest == child.digest()).collect();
+        copies.push(async move {
+            let state = if present.contains(&child.digest()) {
+                TargetImageState::Existing
+            } else {
+                Box::pin(copy_platform_image(registry, source, destination, child, &votes)).await?
+            };
+            Ok::<_, Error>((VoteCopyTarget { repository: destination, image: child.digest(), state }, votes))
+        });
     }
+    let children = try_join_all(copies).await?;
+
+    let mut vote_copies = Vec::new();
+    for (target, votes) in &children {
+        vote_copies.push(attach_missing_votes(context, *target, votes));
+    }
+    let push_index = async {
+        if !image.is_single() && !present.contains(&image.digest()) {
+            registry.push_manifest(destination, image.media_type(), image.bytes()).await?;
+            registry.record_new_image(&destination.at_digest(image.digest()), image.digest());
+        }
+        Ok(())
+    };
+    let (attached, ()) = try_join(try_join_all(vote_copies), push_index).await?;
+
     #[cfg(feature = "anchor-evm")]
     if !context.policy.contracts_for(destination).is_empty() {
         let image = Descriptor::from_content(image.media_type(), image.bytes());
@@ -48,41 +92,28 @@ pub(super) async fn copy_release(
     }
     Ok(CopySummary {
         from: source.clone(),
-        images: children.iter().filter(|copied| copied.was_missing).count(),
-        attestations: children.iter().map(|copied| copied.new_votes).sum(),
+        images: children.iter().filter(|(target, _)| target.state != TargetImageState::Existing).count(),
+        attestations: attached.iter().flatten().flatten().count(),
     })
 }
 
-/// The result of copying the image of one platform.
-struct PlatformCopy {
-    /// Whether the destination lacked the image.
-    was_missing: bool,
-    /// The number of votes and attestations that the destination lacked.
-    new_votes: usize,
-}
-
-/// Copies the image of one platform, and its votes.
+/// Copies the image of one platform, and the blobs of its votes. Their manifests must wait: some registries take no vote on
+/// an image that they do not have.
 async fn copy_platform_image(
-    context: &JudgingContext<'_>,
-    from: &Repository,
+    registry: &Registry,
+    source: &Repository,
     destination: &Repository,
-    child: &Manifest,
+    image: &Manifest,
     votes: &[&VerifiedBundle],
-) -> Result<PlatformCopy, Error> {
-    let exists = context.registry.has_manifest(&destination.at_digest(child.digest())).await?;
-    if !exists {
-        let source = ImageStore::Repository(from.clone());
-        images::copy_images(
-            &context.registry,
-            &[(source, child)],
-            &ImageStore::Repository(destination.clone()),
-        )
-        .await?;
-    }
+) -> Result<TargetImageState, Error> {
+    let bundles: Vec<&[u8]> = votes.iter().map(|vote| &*vote.bundle_bytes).collect();
+    let ((), (), has_no_votes) = try_join3(
+        images::copy_images(registry, &[(source.into(), image)], &destination.into()),
+        async { Ok(registry.upload_bundles(destination, &bundles).await?) },
+        async { Ok(registry.lists_no_referrers(destination, image.digest()).await) },
+    )
+    .await?;
 
-    // This comes after the image: some registries do not list votes on an image that they do not have.
-    let target =
-        VoteCopyTarget { repository: destination, image: child.digest(), may_have_unlisted_votes: exists };
-    let attached = attach_missing_votes(context, target, votes).await?;
-    Ok(PlatformCopy { was_missing: !exists, new_votes: attached.iter().flatten().count() })
+    registry.record_new_image(&destination.at_digest(image.digest()), image.digest());
+    Ok(if has_no_votes { TargetImageState::CopiedWithoutVotes } else { TargetImageState::Copied })
 }

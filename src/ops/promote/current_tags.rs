@@ -38,6 +38,9 @@ pub(super) struct CurrentTags {
     pub(super) searches: BTreeMap<Tag, Result<Option<NewerRelease>, Error>>,
 }
 
+/// The tags of the request, if they were read during the verdict.
+pub(super) type EarlyTags = Option<Result<CurrentTags, Error>>;
+
 impl CurrentTags {
     /// The input of the plan.
     pub(super) fn to_plan_input(&self) -> Vec<CurrentTag> {
@@ -48,11 +51,8 @@ impl CurrentTags {
 impl PromotionRun<'_> {
     /// Reads the tags of the request while the image is judged, which saves round trips. `None` if the tags are not known
     /// yet, or if the verdict can take long.
-    pub(super) async fn read_named_tags_early(
-        &self,
-        image: &RawManifest,
-    ) -> Option<Result<CurrentTags, Error>> {
-        if self.named_tags.is_empty() || self.request.wait.is_some() || self.request.to.is_some() {
+    pub(super) async fn read_named_tags_early(&self, image: &RawManifest) -> EarlyTags {
+        if self.named_tags.is_empty() || self.request.wait.is_some() {
             return None;
         }
         Some(self.fetch_tag_targets_and_tag_list(image.clone(), &self.named_tags).await)
@@ -62,14 +62,14 @@ impl PromotionRun<'_> {
     pub(super) async fn read_tags(
         &self,
         image: &ApprovedImage,
-        read_early: Option<Result<CurrentTags, Error>>,
+        read_early: EarlyTags,
     ) -> Result<CurrentTags, Error> {
         let mut tags = match read_early {
             Some(tags) => tags?,
             None => self.fetch_tag_targets_and_tag_list(image.manifest(), &self.release_tags(image)).await?,
         };
         let options = self.request.tag_options();
-        self.check_logs_of_kept_releases(image, &mut tags, &options).await?;
+        Box::pin(self.check_logs_of_kept_releases(image, &mut tags, &options)).await?;
         self.find_higher_version_tags(image, &mut tags, &options).await?;
         self.search_newer_releases(image, &mut tags, &options).await;
         Ok(tags)

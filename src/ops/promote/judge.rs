@@ -1,6 +1,8 @@
 //! The first step of a promotion: the verdict. A release from another repository is judged there, copied, and judged again
 //! at the destination.
 
+use crate::report::attachments::AttachmentResult;
+use crate::report::promote::CopySummary;
 use std::sync::Arc;
 
 use quorate_types::error::Error;
@@ -10,11 +12,13 @@ use quorate_verify::policy::{ImageEvidence, ReleaseExpectations, Verdict, Verdic
 use quorate_verify::unread_votes::is_valid_without_unread_votes;
 use serde_json::json;
 
+use super::current_tags::EarlyTags;
 use super::version_tags::VersionTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::clock;
 use crate::files::journal::Journal;
 use crate::ops::attachments::copy_attachments;
+use crate::ops::attachments::find_release_attachments;
 use crate::ops::context::{ImageRepositories, JudgedImage, JudgingContext};
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::promote::copy;
@@ -23,7 +27,11 @@ use crate::registry::RawManifest;
 use crate::registry::RegistryError;
 use crate::report::promote::PromoteReport;
 use crate::report::verdict::VerdictNoteCode;
+use futures_util::future::{Either, join, ready, select, try_join};
+use quorate_types::oci::Digest;
 use quorate_verify::unread_votes::lacks_votes;
+use std::collections::BTreeSet;
+use std::pin::pin;
 
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {
@@ -32,38 +40,117 @@ pub(super) struct JudgedRelease {
     pub(super) report: PromoteReport,
 }
 
+/// A verdict, and what else the first step has read and written.
+struct Judgement {
+    judged: JudgedImage,
+    version_tags: VersionTags,
+    remarks: Vec<String>,
+    copied: Option<CopySummary>,
+    attachments: Vec<AttachmentResult>,
+}
+
 impl PromotionRun<'_> {
     pub(super) async fn judge_release(
         &self,
         image: &RawManifest,
         journal: &mut Journal,
-    ) -> Result<JudgedRelease, PromotionEarlyEnd> {
-        let (source, destination) = (&self.request.image.repository, self.request.destination());
+    ) -> Result<(JudgedRelease, EarlyTags), PromotionEarlyEnd> {
+        let (judgement, named_tags) = if self.request.is_copy() {
+            Box::pin(self.judge_and_copy(image, journal)).await?
+        } else {
+            let (judgement, named_tags) =
+                join(self.judge_with_version_tags(image), self.read_named_tags_early(image)).await;
+            (judgement?, named_tags)
+        };
+
+        Ok((self.require_approval(judgement, journal)?, named_tags))
+    }
+
+    async fn judge_with_version_tags(&self, image: &RawManifest) -> Result<Judgement, Error> {
         let judged = self.judge_at_source(image).await?;
         let version_tags = self.read_version_tags(&judged.gathered).await?;
-        let mut judged = self.decide_with_version_tags(judged, &version_tags)?;
+        let judged = self.decide_with_version_tags(judged, &version_tags)?;
 
-        let mut remarks = Vec::from_iter(
-            judged.is_approved_without_origin().then(|| VerdictNoteCode::OriginUnread.text().to_owned()),
-        );
-        remarks.extend(self.describe_other_versions(&judged, &version_tags));
-
-        let (mut copied, mut attachments) = (None, Vec::new());
-        if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
-            journal.append_step("copying", json!({ "from": source.to_string() }))?;
-            let context = self.context.with_deadline(self.request.copy_timeout);
-            copied = Some(copy::copy_release(&context, source, destination, &judged.gathered).await?);
-            if !self.request.no_attachments {
-                attachments =
-                    Box::pin(copy_attachments(&context, source, destination, &judged.gathered)).await;
-            }
-            // The destination must return a quorum itself: its readers may not reach the source.
-            let context = self.release_context();
-            let copy =
-                fetch_required_manifest(&context.registry, &destination.at_digest(image.digest)).await?;
-            let at_destination = context.judge_without_origins(destination, copy, &self.expected).await?;
-            judged = self.decide_with_version_tags(at_destination, &version_tags)?;
+        let mut remarks = Vec::new();
+        if judged.is_approved_without_origin() {
+            remarks.push(VerdictNoteCode::OriginUnread.text().to_owned());
         }
+        remarks.extend(self.describe_other_versions(&judged, &version_tags));
+        Ok(Judgement { judged, version_tags, remarks, copied: None, attachments: Vec::new() })
+    }
+
+    async fn judge_and_copy(
+        &self,
+        image: &RawManifest,
+        journal: &mut Journal,
+    ) -> Result<(Judgement, EarlyTags), Error> {
+        // This runs during the verdict, and a refusal does not wait for it.
+        let registry = self.context.registry.with_deadline(self.request.copy_timeout);
+        let presence = pin!(copy::find_present_manifests(&registry, self.request.destination(), image));
+        let (mut judgement, presence) =
+            match select(Box::pin(self.judge_with_version_tags(image)), presence).await {
+                Either::Left((judgement, presence)) => (judgement?, Either::Left(presence)),
+                Either::Right((present, judgement)) => (judgement.await?, Either::Right(ready(present))),
+            };
+        if judgement.judged.verdict.approval().is_none() {
+            return Ok((judgement, None));
+        }
+
+        journal.append_step("copying", json!({ "from": self.request.image.repository.to_string() }))?;
+        Box::pin(self.copy_with_attachments(&mut judgement, &presence.await?)).await?;
+
+        let (at_destination, named_tags) =
+            join(self.judge_at_destination(image), self.read_named_tags_early(image)).await;
+        judgement.judged = self.decide_with_version_tags(at_destination?, &judgement.version_tags)?;
+        Ok((judgement, named_tags))
+    }
+
+    async fn copy_with_attachments(
+        &self,
+        judgement: &mut Judgement,
+        present: &BTreeSet<Digest>,
+    ) -> Result<(), Error> {
+        let source = &self.request.image.repository;
+        let destination = self.request.destination();
+        let release = &judgement.judged.gathered;
+        let context = self.context.with_deadline(self.request.copy_timeout);
+
+        let search = async {
+            if self.request.no_attachments {
+                return Ok(None);
+            }
+            Ok(Some(find_release_attachments(&context.registry, source, release).await))
+        };
+        let (copied, found) =
+            try_join(copy::copy_release(&context, source, destination, release, present), search).await?;
+
+        judgement.copied = Some(copied);
+        if let Some(found) = found {
+            judgement.attachments = copy_attachments(&context, source, destination, release, found).await;
+        }
+        Ok(())
+    }
+
+    /// The destination must return the index and a quorum itself: its readers may not reach the source.
+    async fn judge_at_destination(&self, image: &RawManifest) -> Result<JudgedImage, Error> {
+        let destination = self.request.destination();
+        let context = self.release_context();
+        let (_, judged) = try_join(
+            fetch_required_manifest(&context.registry, &destination.at_digest(image.digest)),
+            Box::pin(context.judge_without_origins(destination, image.clone(), &self.expected)),
+        )
+        .await?;
+        Ok(judged)
+    }
+
+    fn require_approval(
+        &self,
+        judgement: Judgement,
+        journal: &mut Journal,
+    ) -> Result<JudgedRelease, PromotionEarlyEnd> {
+        let Judgement { judged, remarks, copied, attachments, .. } = judgement;
+        let source = &self.request.image.repository;
+        let destination = self.request.destination();
         refuse_quorum_below_policy(self.context.policy, destination, &self.expected, &judged.verdict)?;
         journal.append_step("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
         let JudgedImage { gathered, verdict, .. } = judged;

@@ -104,6 +104,10 @@ pub(crate) async fn promote_release(
         commit_hints: request.commit_hints(),
         progress,
     };
+    if request.is_copy() && request.destination().host() != request.image.repository.host() {
+        registry.start_login(request.destination());
+    }
+
     let mut wait = PromotionWait::new(request, progress);
     let image = promotion.wait_for_image(&mut wait).await?;
     let mut journal = promotion.open_journal(&image)?;
@@ -124,9 +128,7 @@ impl PromotionRun<'_> {
         image: &RawManifest,
         journal: &mut Journal,
     ) -> Result<PromoteReport, PromotionEarlyEnd> {
-        let (judged, named_tags) =
-            join(self.judge_release(image, journal), self.read_named_tags_early(image)).await;
-        let judged = judged?;
+        let (judged, named_tags) = self.judge_release(image, journal).await?;
         let tags = Box::pin(self.read_tags(&judged.image, named_tags)).await?;
         let planned = self.plan_tag_writes(judged, tags, journal)?;
         let recorded = self.record_release(planned, journal).await?;

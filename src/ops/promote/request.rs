@@ -68,6 +68,11 @@ pub(crate) struct PromoteRequest<'a> {
 }
 
 impl PromoteRequest<'_> {
+    /// Whether an approved release is copied before its tags move.
+    pub(super) fn is_copy(&self) -> bool {
+        *self.destination() != self.image.repository && !self.dry_run
+    }
+
     /// The repository of the release tags.
     pub(super) fn destination(&self) -> &Repository {
         self.to.as_ref().unwrap_or(&self.image.repository)

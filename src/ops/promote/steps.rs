@@ -220,7 +220,8 @@ impl PromotionRun<'_> {
         let subject = Descriptor::from_content(image.candidate.media_type(), image.candidate.bytes());
         let (context, verdict, anchoring) = (self.step_context(), &release.report.verdict, request.log_keys);
         release.report.anchored =
-            ensure_release_logged(&context, verdict, &others, &subject, anchoring, request.dry_run).await?;
+            Box::pin(ensure_release_logged(&context, verdict, &others, &subject, anchoring, request.dry_run))
+                .await?;
         // `--allow-rollback` applies only to the images that the tags named at the start.
         if !request.dry_run && !request.allow_rollback {
             let tags = Box::pin(self.read_tags(&image, None)).await?;

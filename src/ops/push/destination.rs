@@ -86,7 +86,8 @@ impl<'a> PushDestination<'a> {
         .await?;
         let (media_type, bytes) = (&manifest.media_type, manifest.bytes());
         if self.tags.is_empty() {
-            registry.push_manifest(repository, media_type, bytes).await?;
+            let digest = registry.push_manifest(repository, media_type, bytes).await?;
+            registry.record_new_image(&repository.at_digest(digest), digest);
             return Ok(Vec::new());
         }
         // Gitea deletes a manifest with its last tag, unless it was pushed by digest too.

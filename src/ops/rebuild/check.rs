@@ -52,6 +52,8 @@ impl CheckoutCheck<'_> {
         self.machine.check(self.progress).await?;
         let folders = [1, 2].map(|number| BuildFolder::new(self.builds, "last", number));
         self.machine.remove_folder(&self.builds.join("last")).await?;
+        let warnings = self.check_dockerfiles().await?;
+
         let interval = tokio::time::sleep(BUILD_INTERVAL);
         self.build(&folders[0], BuildAttempt::First, BuildConditions::Usual).await?;
         interval.await;
@@ -85,7 +87,7 @@ impl CheckoutCheck<'_> {
                     .hint("remove imports from derivations, and content-addressed derivations"));
             }
         };
-        let warnings = self.find_drift(&registry, &first).await?;
+        let warnings = self.find_drift(&registry, &first, warnings).await?;
         if is_same {
             self.machine.remove_folder(&self.builds.join("last")).await?;
         }
@@ -113,19 +115,31 @@ impl CheckoutCheck<'_> {
         folder.read_result(&self.registry.with_deadline(self.timeout), system).await
     }
 
-    /// The warnings about the Dockerfiles, and about the image of the first build.
-    async fn find_drift(
-        &self,
-        registry: &Registry,
-        image: &ComparedImage,
-    ) -> Result<Vec<FileWarning>, Error> {
+    /// The warnings about the Dockerfiles.
+    async fn check_dockerfiles(&self) -> Result<Vec<FileWarning>, Error> {
         let BuildRecipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
-        let (mut warnings, files) = (Vec::new(), read_dependency_files().await?);
+        let files = read_dependency_files().await?;
+
+        let mut warnings = Vec::new();
         for path in find_dockerfiles(command).await? {
             let dockerfile = read_committed_file(&path).await?.unwrap_or_default();
             let found = find_drifting_inputs(&dockerfile, &files).into_iter();
             warnings.extend(found.map(|warning| FileWarning { file: Some(path.clone()), warning }));
         }
+        Ok(warnings)
+    }
+
+    /// Completes the `warnings` about the Dockerfiles, and adds those about the image of the first build.
+    async fn find_drift(
+        &self,
+        registry: &Registry,
+        image: &ComparedImage,
+        mut warnings: Vec<FileWarning>,
+    ) -> Result<Vec<FileWarning>, Error> {
+        if !matches!(self.machine.recipe, BuildRecipe::Command(_)) {
+            return Ok(warnings);
+        }
+
         let layers =
             image.list_layers(registry, find_own_layers(image.as_built()), PathSelection::of_shadow_file());
         let late_day = layers.await?.and_then(|layers| check_shadow_day(&layers, self.head.committer_time));

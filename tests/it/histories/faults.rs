@@ -171,8 +171,16 @@ impl Injector {
         let fault = self.fault;
         match fault {
             Some(Fault::Failure { trigger, failure, attempts }) if self.is_triggered(trigger, request) => {
-                if self.count_failure(request) == attempts {
+                let failures = self.count_failure(request);
+                if failures == attempts {
                     self.end_fault();
+                }
+                // A command waits for a rate limit until its time limit. An outage ends the command sooner.
+                if attempts == LASTING
+                    && failures > 1
+                    && matches!(failure, Failure::TooManyRequests | Failure::SecondaryRateLimit)
+                {
+                    return Failure::BadGateway.respond(request, store);
                 }
                 return failure.respond(request, store);
             }

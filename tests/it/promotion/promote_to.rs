@@ -257,7 +257,7 @@ fn both_registries_may_require_credentials() {
         let mut too_deep = Vec::new();
         // The release is judged, copied and judged again, and two tags are written. A
         // second run finds everything there.
-        for (to, first, again) in [(&near, (94, 26), (63, 14)), (&far, (108, 30), (65, 16))] {
+        for (to, first, again) in [(&near, (94, 19), (63, 12)), (&far, (108, 20), (66, 12))] {
             write_policy_for(&env, to);
             for (requests, depth) in [first, again] {
                 other.clear_requests();

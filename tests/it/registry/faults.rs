@@ -63,7 +63,7 @@ fn errors_of_a_registry_with_the_referrers_api() {
             // The image.
             ("/manifests/candidate", FaultAction::Html, "registry-malformed"),
             ("/manifests/candidate", FaultAction::Truncate, "registry-digest-mismatch"),
-            ("/manifests/candidate", status_with_header(302, "Location", stranger), "registry-redirect"),
+            ("/manifests/candidate", status_with_header(302, "Location", "file:///v2/"), "registry-redirect"),
             ("/manifests/candidate", status(403), "registry-denied"),
             ("/manifests/candidate", status_with_header(429, "Retry-After", "9999"), "registry-throttled"),
             (&manifest, FaultAction::Replace(b"{}".to_vec()), "registry-digest-mismatch"),

@@ -174,7 +174,7 @@ fn attest_and_inspect() {
         // With the referrers API, votes that are not listed are searched for at the same time as older
         // signatures: this is one more request, but no more round trip.
         // `inspect` also reads cosign's three tags, and the referrers tag.
-        for (referrers, attest, list) in [(true, (13, 9), (6 + 4, 4)), (false, (20, 14), (12 + 3, 4))] {
+        for (referrers, attest, list) in [(true, (12, 8), (6 + 4, 4)), (false, (20, 14), (12 + 3, 4))] {
             let env = start_bearer_env(referrers);
             let release = env.assemble_candidate("git-1", "hello");
             let image = &release.images[0];

@@ -136,7 +136,7 @@ fn parse_buildx_metadata(value: Value, repository: &Repository) -> Result<ImageS
     }
     json::check_shape(&value, &BUILDX_METADATA_SHAPE).map_err(HandoverFileError::new)?;
     let RawBuildxMetadata { digest, descriptor } =
-        serde_json::from_value(value).map_err(HandoverFileError::new)?;
+        serde_path_to_error::deserialize(value).map_err(HandoverFileError::new)?;
     let descriptor = descriptor.map(parse_local_descriptor).transpose()?;
     match (digest, descriptor) {
         (Some(digest), Some(descriptor)) if digest != descriptor.digest => Err(HandoverFileError::new(

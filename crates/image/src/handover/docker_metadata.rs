@@ -45,7 +45,8 @@ impl DockerMetadata {
     /// When the output is malformed, or has no tag in `repository`.
     pub fn parse(bytes: &[u8], repository: &Repository) -> Result<Self, HandoverFileError> {
         let value = json::parse_strict(bytes, &DOCKER_METADATA_SHAPE).map_err(HandoverFileError::new)?;
-        let output: RawDockerMetadata = serde_json::from_value(value).map_err(HandoverFileError::new)?;
+        let output: RawDockerMetadata =
+            serde_path_to_error::deserialize(value).map_err(HandoverFileError::new)?;
         let mut metadata = Self::default();
         let (mut foreign_tags, mut manifest_annotations, mut created_annotations) = (0, 0, 0);
         for name in &output.tags {

@@ -63,7 +63,8 @@ impl AssemblyPlan {
         tag: Option<&Tag>,
     ) -> Result<Self, HandoverFileError> {
         let value = json::parse_strict(bytes, &PLAN_SHAPE).map_err(HandoverFileError::new)?;
-        let file: RawAssemblyPlan = serde_json::from_value(value).map_err(HandoverFileError::new)?;
+        let file: RawAssemblyPlan =
+            serde_path_to_error::deserialize(value).map_err(HandoverFileError::new)?;
         if file.version != 1 {
             return Err(HandoverFileError::new(format!(
                 "version {} is not supported; use version 1",
@@ -121,6 +122,12 @@ mod tests {
     fn parse_plan(text: &str, tag: Option<&str>) -> Result<AssemblyPlan, HandoverFileError> {
         let tag = tag.map(|tag| tag.parse::<Tag>().unwrap());
         AssemblyPlan::parse(text.as_bytes(), &"r.example/app".parse().unwrap(), tag.as_ref())
+    }
+
+    #[test]
+    fn a_value_of_the_wrong_type_is_named() {
+        let error = parse_plan(&PLAN.replace(r#""arm""#, "64"), None).unwrap_err().to_string();
+        assert!(error.starts_with("images[1].tag: "), "{error}");
     }
 
     #[test]

@@ -43,7 +43,7 @@ impl PushedImageId {
             return Err(HandoverFileError::new(NOT_PUSHED_MESSAGE));
         }
         let RawPushMetadata { config, digest, names } =
-            serde_json::from_value(value).map_err(HandoverFileError::new)?;
+            serde_path_to_error::deserialize(value).map_err(HandoverFileError::new)?;
         if let Some(config) = config {
             return Ok(Self::Config(config));
         }

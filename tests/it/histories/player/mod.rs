@@ -155,6 +155,11 @@ impl<'a> Player<'a> {
         self.output.clear();
         let mut command = self.project.command(arguments);
         command.env("QUORATE_TIMEOUT", LONG_TIMEOUT.to_string());
+
+        // Minutes pass between two steps, so no command waits for a deleted image.
+        let home = command.get_envs().find(|(name, _)| *name == "HOME").and_then(|(_, home)| home).unwrap();
+        let _ = std::fs::remove_dir_all(std::path::Path::new(home).join(".local/state/quorate/new-images"));
+
         self.switchboard.spawn(command, fault)
     }
 

@@ -517,17 +517,24 @@ async fn only_blobs_may_be_redirected_to_another_host() {
     bed.clear_faults();
     stranger.clear_requests();
 
-    // Manifests, lists and writes may not be redirected to another host.
+    // Another page of another host is no list, and writes of manifests follow no redirect.
     let elsewhere = format!("http://{}/v2/", stranger.host());
     bed.add_fault(redirect_fault(307, &elsewhere));
-    let fetched = registry.fetch_manifest(&tag_reference(&bed, "v1")).await;
-    assert_eq!(error_reason(fetched), "registry-redirect");
+
     let listed = registry.fetch_referrers(&repository, subject.digest).await;
     assert_eq!(error_reason(listed), "registry-redirect");
     let pushed = registry.push_manifest(&repository, media_type::MANIFEST, b"{}");
     assert_eq!(error_reason(pushed.await), "registry-redirect");
     assert!(stranger.requests().is_empty());
     bed.clear_faults();
+
+    // The 404 of another page does not mean that a manifest is absent.
+    bed.add_fault(redirect_fault(307, &format!("http://{}/v2/acme/app/manifests/login", stranger.host())));
+    assert_eq!(error_reason(registry.fetch_manifest(&tag_reference(&bed, "v1")).await), "registry-redirect");
+    assert_eq!(error_reason(registry.has_manifest(&tag_reference(&bed, "v1")).await), "registry-redirect");
+    assert!(stranger.requests().iter().all(|request| !request.authorization));
+    bed.clear_faults();
+    stranger.clear_requests();
 
     // Redirects in circles, to private addresses, to files, and with credentials.
     for to in [

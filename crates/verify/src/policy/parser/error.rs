@@ -25,6 +25,27 @@ pub fn line_at_offset(text: &str, offset: usize) -> Option<usize> {
     text.get(..offset).map(|before| before.matches('\n').count() + 1)
 }
 
+/// Parses TOML. If an invisible character causes the error, as in text from a web page, the error names it.
+///
+/// # Errors
+/// When the text is not TOML, or does not have the fields of `T`.
+pub fn parse_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, PolicyError> {
+    toml::from_str(text).map_err(|error| find_invisible_character(text).unwrap_or(PolicyError::Toml(error)))
+}
+
+fn find_invisible_character(text: &str) -> Option<PolicyError> {
+    let syntax_error = toml::from_str::<serde::de::IgnoredAny>(text).err()?;
+    let number = line_at_offset(text, syntax_error.span()?.start)?;
+    let line = text.trim_start_matches('\u{feff}').lines().nth(number - 1)?;
+    let code = line.split('#').next()?;
+    let (column, character) =
+        (1..).zip(code.chars()).find(|(_, c)| !c.is_ascii() && (c.is_whitespace() || is_hidden_char(*c)))?;
+
+    let name = if character == '\u{a0}' { "a no-break space" } else { "an invisible character" };
+    let why = format!("this is {name} (U+{:04X}); replace it with a plain space", u32::from(character));
+    Some(PolicyError::Rule { line: Some(number), place: format!("column {column}"), why })
+}
+
 pub fn table_error(table: &str, why: impl Into<String>) -> PolicyError {
     PolicyError::Rule { line: None, place: table.to_owned(), why: why.into() }
 }
@@ -70,4 +91,19 @@ pub fn check_text(table: &str, field: &str, text: &str, max_bytes: usize) -> Res
         ));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_no_break_space_is_named_only_if_it_breaks_the_syntax() {
+        let parse = parse_toml::<std::collections::BTreeMap<String, u8>>;
+        let error = parse("a = 1\nb =\u{a0}2\n").unwrap_err().to_string();
+
+        assert!(error.starts_with("line 2: column 4: this is a no-break space"), "{error}");
+        assert!(parse("a = 1 # one\u{a0}vote\n").is_ok());
+        assert!(matches!(parse("a = \"\u{a0}\"\n"), Err(PolicyError::Toml(_))));
+    }
 }

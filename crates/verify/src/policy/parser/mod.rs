@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use anchor::RawAnchor;
 use builder::RawBuilder;
-use error::{PolicyError, check_name, line_at_offset, table_error};
+use error::{PolicyError, check_name, line_at_offset, parse_toml, table_error};
 use image::RawImageRule;
 use quorate_types::oci::Digest;
 use serde::Deserialize;
@@ -70,7 +70,7 @@ impl Policy {
         text: &str,
         mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, PolicyError> {
-        let file: RawPolicy = toml::from_str(text)?;
+        let file: RawPolicy = parse_toml(text)?;
         if file.version != 1 {
             return Err(table_error(
                 "version",
