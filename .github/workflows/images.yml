@@ -37,7 +37,9 @@ on:
         type: string
         default: ""
       systems:
-        description: A JSON list of the Nix systems to build for, each with its runner
+        description: >-
+          A JSON list of the Nix systems to build for, each with its runner. If a system has a flake package of its own,
+          `outputs` has its flake output, and `package` its name
         type: string
         default: >-
           [{"system": "x86_64-linux", "runs-on": "ubuntu-24.04"},
@@ -298,7 +300,7 @@ jobs:
           builder: ${{ inputs.builder }}
           result: ${{ steps.build.outputs.result }}
           system: ${{ matrix.system }}
-          target: ${{ matrix.package || inputs.package-name }}
+          target: ${{ inputs.package-name || matrix.package }}
           key: ${{ inputs.key }}
           policy: ${{ inputs.policy }}
           trusted-root: ${{ inputs.trusted-root }}

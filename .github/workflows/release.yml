@@ -44,6 +44,12 @@ on:
         description: Whether the index gets the time of the commit as its creation time
         type: boolean
         default: true
+      tag-with-ref:
+        description: >-
+          Whether the index also gets the tag `git-<commit>-<ref>`. With it, a second builder finds the image of each
+          ref of a commit
+        type: boolean
+        default: false
       adopt:
         description: >-
           The digest of an image that was released before the project used quorate. Tags such as `latest` may move away
@@ -165,6 +171,7 @@ jobs:
     outputs:
       digest: ${{ inputs.digest || steps.index.outputs.digest }}
       quorate: ${{ steps.setup.outputs.built }}
+      votes: ${{ steps.votes.outcome }}
     steps:
       # Only the time is read from this commit. The next checkout replaces its files.
       - if: inputs.commit-time && inputs.digest == '' && inputs.release == ''
@@ -193,6 +200,9 @@ jobs:
         with:
           built: ${{ inputs.quorate }}
           keep: ${{ inputs.image-name }}-release
+      - id: ref
+        if: inputs.tag-with-ref
+        run: echo "tag=git-$GITHUB_SHA-$(printf %.50s "$GITHUB_REF_NAME" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_OUTPUT"
       - id: index
         if: inputs.digest == '' && inputs.release == ''
         uses: $/.github/actions/assemble
@@ -203,10 +213,34 @@ jobs:
             ${{ inputs.arch && format('{0}/{1}{2}:git-{3}', inputs.registry,
             inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, github.sha) || '' }}
           arch: ${{ inputs.arch }}
+          tags: ${{ steps.ref.outputs.tag }}
           commit-time: ${{ steps.commit.outputs.time }}
           policy: ${{ inputs.policy }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
+      # In the next job, a release without votes would hold up hotfixes and withdrawals. That job reports a failure.
+      - id: votes
+        name: Wait for the votes
+        if: inputs.release == '' && inputs.wait != ''
+        continue-on-error: true
+        uses: $/.github/actions/promote
+        with:
+          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}@${{ inputs.digest || steps.index.outputs.digest }}
+          expect-commit: ${{ github.sha }}
+          tags: ${{ inputs.tags }}
+          policy: ${{ inputs.policy }}
+          policy-digest: ${{ inputs.policy-digest }}
+          quorum: ${{ inputs.quorum }}
+          adopt: ${{ inputs.adopt }}
+          dry-run: true
+          evidence-from: ${{ inputs.evidence-from }}
+          trusted-root: ${{ inputs.trusted-root }}
+          wait: ${{ inputs.wait }}
+          anchor-key: ${{ secrets.anchor-key }}
+          registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
+          registry-password: ${{ secrets.REGISTRY_PASSWORD }}
+        env:
+          QUORATE_CI: none
   promote:
     name: promote ${{ inputs.image-name }}
     needs: assemble
@@ -244,7 +278,8 @@ jobs:
           dry-run: ${{ inputs.dry-run }}
           evidence-from: ${{ inputs.evidence-from }}
           trusted-root: ${{ inputs.trusted-root }}
-          wait: ${{ inputs.release == '' && inputs.wait || '' }}
+          # The votes are there, so this only outlasts an outage.
+          wait: ${{ needs.assemble.outputs.votes == 'success' && '5m' || '' }}
           anchor-key: ${{ secrets.anchor-key }}
           record-key: ${{ secrets.record-key }}
           signing-config: ${{ inputs.signing-config }}

@@ -152,6 +152,30 @@ pub(crate) async fn list_git_tags() -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
+/// Those of the `paths` below `top` that git ignores.
+pub(crate) async fn list_ignored_paths(top: &Path, paths: &[&str]) -> Vec<String> {
+    list_git_lines(top, &[&["check-ignore", "--"], paths].concat()).await
+}
+
+/// Whether one of the `paths` has the attribute `export-ignore`.
+pub(crate) async fn is_left_out_of_archives(top: &Path, paths: &[&str]) -> bool {
+    let lines = list_git_lines(top, &[&["check-attr", "export-ignore", "--"], paths].concat()).await;
+    lines.iter().any(|line| line.ends_with(": set"))
+}
+
+/// The symbolic links that git tracks. Those with unusual names are left out.
+pub(crate) async fn list_tracked_links(top: &Path) -> Vec<String> {
+    let entries = list_git_lines(top, &["ls-files", "--stage"]).await;
+    let links = entries.iter().filter_map(|entry| entry.strip_prefix("120000 ")?.split_once('\t'));
+    links.map(|(_, path)| path.to_owned()).filter(|path| !path.starts_with('"')).collect()
+}
+
+/// The output of git in the folder `top`, for advice. Empty if git fails.
+async fn list_git_lines(top: &Path, arguments: &[&str]) -> Vec<String> {
+    let output = run_git(&[&["-C", &top.to_string_lossy()], arguments].concat()).await;
+    output.map(|output| output.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
+}
+
 /// Whether the current folder is in a checkout; `false` if `git` is not installed.
 async fn is_in_checkout() -> Result<bool, String> {
     let Some(inside) = try_run_git(&["rev-parse", "--is-inside-work-tree"]).await? else { return Ok(false) };

@@ -44,6 +44,8 @@ pub(crate) mod init {
             has_new_script: false,
             latest: LatestTagState::Absent,
             key_file: None,
+            further_steps: &[],
+            ignored_files: &[],
             forge_changes: &ForgeChanges::default(),
         };
         advice.render_steps(usize::MAX).trim_end().to_owned()

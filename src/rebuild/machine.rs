@@ -12,6 +12,7 @@ use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
 use super::checkout::MissingSubmodules;
+use super::failure_hint::find_hint_in_log;
 use super::flake_build::{FlakeBuild, SecondBuildResult};
 use super::id_mapping::IdMapping;
 use super::job::ResultRefScope;
@@ -193,7 +194,7 @@ impl BuildMachine {
         let Err(error) = built else { return cleaned.and(built) };
         // The next build removes what is left.
         let _ = (self.remove_folder(&folder.out_folder()).await, fs::remove_file(folder.store_link()));
-        Err(match folder.last_log_lines().pop() {
+        Err(match folder.last_log_lines().into_iter().rfind(|line| !line.starts_with("hint: ")) {
             Some(last) if error.causes().is_empty() => error.caused_by(last),
             _ => error,
         })
@@ -261,15 +262,18 @@ impl BuildMachine {
             folder.write_login(login)?;
         }
         let mut shell = checkout_shell(self.sandbox.as_ref(), folder, order.conditions).await?;
-        shell.env("SYSTEM", order.system.as_str()).env("SOURCE_DATE_EPOCH", order.committer_time.to_string());
+        shell
+            .env("SYSTEM", order.system.as_str())
+            .env("SOURCE_REF", order.git_ref)
+            .env("SOURCE_DATE_EPOCH", order.committer_time.to_string());
 
         if let Err(error) = run_logged(shell.arg(script), &folder.log_path()).await {
-            let limits =
-                self.sandbox.as_ref().map(|sandbox| sandbox.describe_limits(&folder.last_log_lines()));
-            return Err(match describe_noexec_fix(folder.path()).or(limits) {
-                Some(hint) => error.hint(hint),
-                None => error,
-            });
+            let log = folder.last_log_lines();
+            let hint = describe_noexec_fix(folder.path())
+                .or_else(|| find_hint_in_log(&log).map(str::to_owned))
+                .or_else(|| self.sandbox.as_ref()?.describe_limits(&log))
+                .unwrap_or_else(|| format!("read the log `{}`", folder.log_path().display()));
+            return Err(error.hint(hint));
         }
         self.take_ownership(&folder.out_folder()).await
     }
@@ -289,7 +293,7 @@ impl BuildMachine {
 /// Whether a command runs the script of `init`, which copies the whole checkout. `build.sh` has the same rule.
 fn runs_build_script(command: &str) -> bool {
     let words: Vec<&str> = command.split_whitespace().collect();
-    words.contains(&"./build-image")
+    words.iter().any(|word| *word == "./build-image" || word.starts_with("./build-image-of-"))
         || words.windows(2).any(|pair| matches!(pair, ["sh" | "bash", "build-image"]))
 }
 
@@ -318,5 +322,9 @@ fn flake_attribute(package: Option<&str>, order: &BuildOrder<'_>) -> Result<Stri
             .hint("add `--package NAME` for a flake, or `--build COMMAND`")
     })?;
     let name = name.replace("SYSTEM", order.system.as_str());
-    Ok(if name.contains(order.system.as_str()) { name } else { format!("packages.{}.{name}", order.system) })
+    Ok(if name.contains(order.system.as_str()) || name.starts_with("packages.") {
+        name
+    } else {
+        format!("packages.{}.{name}", order.system)
+    })
 }

@@ -20,6 +20,7 @@
 mod build_log;
 mod checkout;
 pub(crate) mod committed_files;
+mod failure_hint;
 mod flake_build;
 mod git;
 pub(crate) mod id_mapping;

@@ -10,6 +10,7 @@ use quorate_types::error::Error;
 use tokio::process::Command;
 
 use super::build_log::find_missing_program;
+use super::failure_hint::find_sandbox_hint;
 use super::id_mapping::{IdMapping, NOBODY, is_root};
 use super::output::{BuildFolder, to_result_variable};
 use super::programs::{NETWORK_VARIABLES, command_with_umask, find_program, run_for_text};
@@ -55,7 +56,19 @@ const SYSTEM_PATHS: &[&str] = &[
 /// How the folders in `/etc` begin to which Java in `/usr` has links, such as `java-17-openjdk`.
 const JAVA_SETTINGS_PREFIX: &str = "java";
 /// Programs that are often installed by hand, outside of `/usr`. A build can run those on `PATH`.
-const BUILDKIT_PROGRAMS: [&str; 4] = ["buildctl", "buildkit-runc", "buildkitd", "runc"];
+const BUILDKIT_PROGRAMS: [&str; 11] = [
+    "buildctl",
+    "buildkit-qemu-aarch64",
+    "buildkit-qemu-arm",
+    "buildkit-qemu-i386",
+    "buildkit-qemu-ppc64le",
+    "buildkit-qemu-riscv64",
+    "buildkit-qemu-s390x",
+    "buildkit-qemu-x86_64",
+    "buildkit-runc",
+    "buildkitd",
+    "runc",
+];
 /// Settings with which buildah and tar work in a user namespace.
 const NAMESPACE_SETTINGS: [(&str, &str); 3] =
     [("BUILDAH_ISOLATION", "chroot"), ("STORAGE_DRIVER", "vfs"), ("TAR_OPTIONS", "--no-same-owner")];
@@ -67,10 +80,6 @@ const RELAX_MOUNTS: &str = "for folder in /dev /build/*/ /tmp /var /var/tmp; do 
     test -w \"$folder\" && mount -o remount,bind,dev,suid \"$folder\" 2>/dev/null; done; exec sh \"$@\"";
 /// The folder with `--pull-login`.
 const LOGIN_FOLDER: &str = "/build/login";
-
-/// The hint for a failed command.
-const SANDBOX_LIMITS_HINT: &str = "the build sees only its checkout and the programs in /usr; allow more with \
-    `--network`, `--mount PATH` or `--pass-env NAME`";
 
 /// The surroundings of a build that must not change its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -137,7 +146,7 @@ impl Sandbox {
     }
 
     /// The hint for a command that failed with these last lines.
-    pub(super) fn describe_limits(&self, log: &[String]) -> String {
+    pub(super) fn describe_limits(&self, log: &[String]) -> Option<String> {
         let readable = self.readable_paths();
         let hidden = find_missing_program(log).and_then(find_program).and_then(|program| {
             let files = [program.canonicalize().ok()?, program];
@@ -152,7 +161,9 @@ impl Sandbox {
         let ids = self.ids.as_ref().and_then(IdMapping::fix);
         let ids =
             ids.map(|fix| format!("base images, `RUN`, `USER` and `chown` need subordinate IDs: {fix}"));
-        mount.into_iter().chain(ids).chain([SANDBOX_LIMITS_HINT.to_owned()]).collect::<Vec<_>>().join("; ")
+
+        let option = mount.or_else(|| find_sandbox_hint(log, self.network).map(str::to_owned));
+        option.into_iter().chain(ids).reduce(|first, second| format!("{first}; {second}"))
     }
 
     /// A program that sees this machine, except for the secret files and other processes.

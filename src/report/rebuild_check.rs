@@ -56,6 +56,20 @@ json_types! {
     }
 }
 
+impl CheckReport {
+    /// The hint for two builds that differ.
+    pub(crate) fn describe_next_step(&self) -> &'static str {
+        let mut unexplained =
+            self.causes.iter().filter(|group| group.fixes.is_empty()).flat_map(|group| &group.entries);
+        if unexplained.any(|entry| entry.is_program) {
+            "look for a time or a path in the program. Go: `-trimpath`, and no current date in `-ldflags -X`. Rust: \
+             `--remap-path-prefix`. C: `-ffile-prefix-map`, and `ARG SOURCE_DATE_EPOCH`. Then commit, and run the check again"
+        } else {
+            "apply the fixes, commit them, and run the check again"
+        }
+    }
+}
+
 impl RenderReport for CheckReport {
     fn render_text(&self, style: TextStyle) -> String {
         let headline = if self.is_same {

@@ -71,6 +71,12 @@ spec:
       description: Writes the time of the commit into the index, as its creation time
       type: boolean
       default: true
+    tag-with-ref:
+      description: >-
+        Whether the index also gets the tag `git-<commit>-<ref>`. With it, a second builder finds the image of each ref of
+        a commit
+      type: boolean
+      default: false
     dry-run:
       description: Only reports the planned changes, and moves no tag
       type: boolean
@@ -207,7 +213,7 @@ quorate:build:
             if [ -f .gitmodules ]; then
                 if git_with_logins submodule update --init --recursive --depth=1; then
                     repositories+=$'\n'"$(git submodule foreach --quiet --recursive pwd)"
-                elif [[ " $BUILD " =~ [[:space:]](\./|(ba)?sh[[:space:]]+)build-image[[:space:]] ]]; then
+                elif [[ " $BUILD " =~ [[:space:]](\./|(ba)?sh[[:space:]]+)build-image([[:space:]]|-of-) ]]; then
                     # The script of `quorate init` copies the whole checkout.
                     fail 'cannot fetch the submodules' \
                         'add a read-only login to the secret PULL_LOGIN. To leave out a submodule, set `update = none` in .gitmodules'
@@ -264,7 +270,8 @@ quorate:build:
                 print_docker_config >"$REGISTRY_AUTH_FILE"
             fi
             SOURCE_DATE_EPOCH="$(git log -1 --format=%ct)"
-            export SOURCE_DATE_EPOCH
+            SOURCE_REF="${CI_COMMIT_TAG:+refs/tags/$CI_COMMIT_TAG}${CI_COMMIT_BRANCH:+refs/heads/$CI_COMMIT_BRANCH}"
+            export SOURCE_DATE_EPOCH SOURCE_REF="${SOURCE_REF:-${GITHUB_REF-}}"
             # With one `/..` for each folder of the checkout's path, `./$RESULT` and `$PWD/$RESULT` name the same file.
             slashes="$(printf %s "$PWD" "$(pwd -P)" | tr -cd /)"
             RESULT="${slashes//?//..}$work/result" bash -euo pipefail -c "$BUILD"
@@ -407,7 +414,7 @@ quorate:build:
       fi
       export SYSTEM="$QUORATE_JOB_SYSTEM" BUILD="$QUORATE_JOB_BUILD"
       if [ -n "$QUORATE_JOB_PACKAGE" ]; then
-        OUTPUT=".#packages.$SYSTEM.$QUORATE_JOB_PACKAGE"
+        OUTPUT=".#${QUORATE_JOB_OUTPUT:-packages.$SYSTEM.$QUORATE_JOB_PACKAGE}"
       elif [ -n "$BUILD" ]; then
         echo "error: build is for one image: give package-name as well" >&2
         exit 2
@@ -526,7 +533,8 @@ quorate:image:
             "--policy=$QUORATE_JOB_POLICY" "--store-root=$built" "--descriptor=quorate-images/$name" \
             --digest-file=quorate-digest -- "$built/result" "$repository" &&
           quorate attest "--builder=$QUORATE_JOB_BUILDER" "--result=$built/result" "--system=$QUORATE_JOB_SYSTEM" \
-            "--target=$package" "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
+            "--target=${QUORATE_JOB_PACKAGE:-$package}" \
+            "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
             -- "$repository@$(cat quorate-digest)" ||
           failed=$?
         chmod -R u+w "$built" && rm -rf "$built"
@@ -550,6 +558,7 @@ quorate:assemble:
     QUORATE_JOB_PACKAGE: { value: "$[[ inputs.package-name ]]", expand: false }
     QUORATE_JOB_POLICY: { value: "$[[ inputs.policy ]]", expand: false }
     QUORATE_JOB_POLICY_REF: { value: "$[[ inputs.policy-ref ]]", expand: false }
+    QUORATE_JOB_TAG_WITH_REF: { value: "$[[ inputs.tag-with-ref ]]", expand: false }
     QUORATE_JOB_COMMIT_TIME: { value: "$[[ inputs.commit-time ]]", expand: false }
   script:
     - *install
@@ -567,14 +576,16 @@ quorate:assemble:
       fi
     - |
       mkdir -p quorate-indexes
-      failed=0 seconds=''
+      failed=0 seconds='' ref=''
+      if [ "$QUORATE_JOB_TAG_WITH_REF" = true ]; then ref="$(printf %.50s "$CI_COMMIT_REF_NAME" | tr -c 'A-Za-z0-9._' -)"; fi
       if [ "$QUORATE_JOB_COMMIT_TIME" != false ]; then seconds="$(git show --no-patch --format=%ct "$CI_COMMIT_SHA")"; fi
       for images in quorate-images/*; do
         if [ ! -d "$images" ]; then continue; fi
         name="${images##*/}" repository="$QUORATE_JOB_REPOSITORY"
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/$name"; fi
         quorate assemble "--descriptor=$images" "--policy=$QUORATE_JOB_POLICY" "--digest-file=quorate-indexes/$name" \
-          ${seconds:+"--commit-time=$seconds"} -- "$repository:git-$CI_COMMIT_SHA" || failed=$?
+          ${seconds:+"--commit-time=$seconds"} ${ref:+"--tag=git-$CI_COMMIT_SHA-$ref"} \
+          -- "$repository:git-$CI_COMMIT_SHA" || failed=$?
       done
       # For later jobs, if `package-name` names one image.
       if [ -n "$QUORATE_JOB_PACKAGE" ] && [ -f quorate-indexes/image ]; then cp quorate-indexes/image quorate-index; fi
@@ -586,7 +597,7 @@ quorate:assemble:
 quorate:promote:
   stage: $[[ inputs.release-stage ]]
   image: $[[ inputs.job-image ]]
-  needs: ["quorate:assemble"]
+  needs: [{ job: "quorate:assemble" }, { job: "quorate:wait", optional: true }]
   environment: { name: quorate, action: access }
   rules:
     - if: $[[ inputs.promote-if ]]
@@ -615,10 +626,11 @@ quorate:promote:
     - *policy
     - |
       mkdir -p quorate-pages
-      failed=0 dry_run='' commit="$CI_COMMIT_SHA"
+      failed=0 dry_run='' commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT"
+      if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
       # A manual job promotes an existing release again, which moves tags away from a withdrawn release.
       if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
-        commit=any
+        commit=any wait=''
         mkdir -p quorate-indexes
         quorate resolve -- "$QUORATE_JOB_REPOSITORY:${RELEASE:?set this variable to the image tag of a valid release}" \
           >quorate-indexes/image
@@ -631,7 +643,7 @@ quorate:promote:
         page="quorate-pages/${repository##*/}.html"
         url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
         quorate promote ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
-          "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$commit" "--wait=$QUORATE_JOB_WAIT" \
+          "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$commit" ${wait:+"--wait=$wait"} \
           ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run} \
           ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} ${QUORATE_JOB_PAGE:+"--page-url=$url"} \
           -- "$repository@$(cat "$index")" || { failed=$?; continue; }
@@ -645,3 +657,33 @@ quorate:promote:
     paths: [quorate-pages]
     when: always
     expire_in: never
+
+# In `quorate:promote`, a release without votes would hold up hotfixes and withdrawals. That job reports a refusal.
+quorate:wait:
+  extends: quorate:promote
+  needs: ["quorate:assemble"]
+  environment: { name: quorate, action: access }
+  rules:
+    - if: $[[ inputs.promote-if ]]
+      when: on_success
+  resource_group: quorate-wait-$CI_PIPELINE_ID
+  script:
+    - *install
+    - *registry
+    - *policy
+    - |
+      # With all votes, the next job only has to outlast an outage.
+      echo 5m >quorate-wait
+      for index in quorate-indexes/*; do
+        if [ ! -f "$index" ]; then continue; fi
+        repository="$QUORATE_JOB_REPOSITORY"
+        if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
+        quorate promote --dry-run ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
+          "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$CI_COMMIT_SHA" "--wait=$QUORATE_JOB_WAIT" \
+          ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} -- "$repository@$(cat "$index")" ||
+          if [ $? = 2 ]; then exit 2; else : >quorate-wait; fi
+      done
+  after_script: []
+  artifacts:
+    paths: [quorate-wait]
+    expire_in: 1 day

@@ -83,7 +83,7 @@ prepare_checkout() {
     if [ -f .gitmodules ]; then
         if git_with_logins submodule update --init --recursive --depth=1; then
             repositories+=$'\n'"$(git submodule foreach --quiet --recursive pwd)"
-        elif [[ " $BUILD " =~ [[:space:]](\./|(ba)?sh[[:space:]]+)build-image[[:space:]] ]]; then
+        elif [[ " $BUILD " =~ [[:space:]](\./|(ba)?sh[[:space:]]+)build-image([[:space:]]|-of-) ]]; then
             # The script of `quorate init` copies the whole checkout.
             fail 'cannot fetch the submodules' \
                 'add a read-only login to the secret PULL_LOGIN. To leave out a submodule, set `update = none` in .gitmodules'
@@ -140,7 +140,8 @@ run_build_command() {
         print_docker_config >"$REGISTRY_AUTH_FILE"
     fi
     SOURCE_DATE_EPOCH="$(git log -1 --format=%ct)"
-    export SOURCE_DATE_EPOCH
+    SOURCE_REF="${CI_COMMIT_TAG:+refs/tags/$CI_COMMIT_TAG}${CI_COMMIT_BRANCH:+refs/heads/$CI_COMMIT_BRANCH}"
+    export SOURCE_DATE_EPOCH SOURCE_REF="${SOURCE_REF:-${GITHUB_REF-}}"
     # With one `/..` for each folder of the checkout's path, `./$RESULT` and `$PWD/$RESULT` name the same file.
     slashes="$(printf %s "$PWD" "$(pwd -P)" | tr -cd /)"
     RESULT="${slashes//?//..}$work/result" bash -euo pipefail -c "$BUILD"

@@ -1,17 +1,57 @@
 //! Splits a Dockerfile into its instructions.
 
+use crate::shell::split_commands;
+
 /// An instruction, with its continuation lines and here-documents.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct DockerfileInstruction {
+pub struct DockerfileInstruction {
     /// The number of its first line, from 1.
-    pub(super) line_number: usize,
+    pub line_number: usize,
     /// The first word, in capitals.
-    pub(super) keyword: String,
+    pub keyword: String,
     /// The other words. Each line of a here-document begins a new line.
-    pub(super) arguments: String,
+    pub arguments: String,
 }
 
-pub(super) fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
+impl DockerfileInstruction {
+    /// The words of each command in a `RUN` step.
+    pub(crate) fn list_commands(&self) -> Vec<Vec<String>> {
+        // A here-document of `RUN` is a script, which the splitter would skip.
+        let (mut first_line, here_document) =
+            self.arguments.split_once('\n').unwrap_or((&self.arguments, ""));
+        while first_line.starts_with("--") {
+            first_line = first_line.split_once(char::is_whitespace).map_or("", |(_, rest)| rest.trim_start());
+        }
+
+        let mut commands = match serde_json::from_str(first_line) {
+            Ok(words) => vec![words],
+            Err(_) => split_into_words(first_line),
+        };
+        commands.extend(split_into_words(here_document));
+        commands.into_iter().flat_map(open_inner_shell).collect()
+    }
+}
+
+fn split_into_words(script: &str) -> Vec<Vec<String>> {
+    split_commands(script, 1)
+        .into_iter()
+        .map(|words| words.into_iter().map(|word| word.text).collect())
+        .collect()
+}
+
+/// The commands of `sh -c SCRIPT`, or else the command itself.
+fn open_inner_shell(command: Vec<String>) -> Vec<Vec<String>> {
+    match &command[..] {
+        [shell, .., option, script]
+            if shell.ends_with("sh") && option.starts_with('-') && option.ends_with('c') =>
+        {
+            split_into_words(script)
+        }
+        _ => vec![command],
+    }
+}
+
+pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
     let text = text.trim_start_matches('\u{feff}');
     let mut directives = text.lines().take_while(|line| line.starts_with('#'));
     let escape = if directives.any(|line| line.replace(' ', "").eq_ignore_ascii_case("#escape=`")) {

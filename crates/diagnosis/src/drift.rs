@@ -7,92 +7,35 @@ use quorate_types::oci::Digest;
 use crate::content::{FileFacts, SHADOW_PATH};
 use crate::difference::cut_long_value;
 use crate::dockerfile::{DockerfileInstruction, parse_instructions};
-use crate::entries::choose_shadow_fix;
+use crate::entries::REMOVE_SHADOW_DAYS;
 use crate::fix::{FixAction, SuggestedFix, is_safe_word};
+use crate::installers::check_installer;
 use crate::listing::LayerListing;
-use crate::table::EPOCH_ARGUMENT;
+use jiff::Timestamp;
 
 const SECONDS_PER_DAY: u64 = 86_400;
+const LATE_SHADOW_DAY: &str = "late-shadow-day";
 const MAX_WARNINGS: usize = 100;
 /// The longest name of an image after its arguments were replaced.
 const MAX_IMAGE_BYTES: usize = 1_000;
-/// Options of package managers whose value is the next word.
-const OPTIONS_WITH_VALUE: [&str; 22] = [
-    "-o",
-    "-t",
-    "-c",
-    "-r",
-    "-e",
-    "-i",
-    "-f",
-    "-X",
-    "--virtual",
-    "--repository",
-    "--target",
-    "--prefix",
-    "--root",
-    "--index-url",
-    "--extra-index-url",
-    "--find-links",
-    "--requirement",
-    "--constraint",
-    "--python",
-    "--registry",
-    "--features",
-    "--only-binary",
-];
+const SNAPSHOT_SIGNS: [&str; 4] =
+    ["snapshot.debian.org", "snapshot.ubuntu.com", "repro-sources-list", "APT::Snapshot"];
+/// Parts of the names of base images that are made from Ubuntu.
+const UBUNTU_SIGNS: [&str; 5] = ["ubuntu", "focal", "jammy", "noble", "temurin"];
+/// Commands that check a download, or that select a commit.
+const VERIFYING_COMMANDS: [&str; 6] =
+    ["sha256sum", "sha512sum", "shasum", "--verify", "checkout", "--revision"];
 
-/// A command that installs packages by name.
-struct PackageInstaller {
-    programs: &'static [&'static str],
-    verbs: &'static [&'static str],
-    /// What stands between the name of a package and its version.
-    separator: &'static str,
-    /// Options that fix the versions in another way.
-    pinning_options: &'static [&'static str],
+/// What is known about a build besides its Dockerfile.
+#[derive(Debug, Default)]
+pub struct DriftContext<'a> {
+    /// Files of the project, such as `requirements.txt` and `package-lock.json`, by their names.
+    pub files: BTreeMap<String, String>,
+    /// The stage that is built, if it is not the last one.
+    pub target: Option<&'a str>,
+    /// A day whose snapshot of Debian is complete.
+    pub snapshot_day: Timestamp,
 }
-
-const INSTALLERS: &[PackageInstaller] = &[
-    PackageInstaller {
-        programs: &["apt-get", "apt"],
-        verbs: &["install"],
-        separator: "=",
-        pinning_options: &["--snapshot"],
-    },
-    PackageInstaller { programs: &["apk"], verbs: &["add"], separator: "=", pinning_options: &[] },
-    PackageInstaller {
-        programs: &["dnf", "microdnf", "yum"],
-        verbs: &["install"],
-        separator: "-",
-        pinning_options: &[],
-    },
-    PackageInstaller {
-        programs: &["pip", "pip3", "pipx"],
-        verbs: &["install"],
-        separator: "==",
-        pinning_options: &["--require-hashes", "-c", "--constraint", "--no-index"],
-    },
-    PackageInstaller {
-        programs: &["npm", "pnpm", "yarn"],
-        verbs: &["install", "i", "add"],
-        separator: "@",
-        pinning_options: &[],
-    },
-    PackageInstaller { programs: &["go"], verbs: &["install", "get"], separator: "@", pinning_options: &[] },
-    PackageInstaller {
-        programs: &["cargo"],
-        verbs: &["install"],
-        separator: "@",
-        pinning_options: &["--version", "--path", "--rev"],
-    },
-    PackageInstaller {
-        programs: &["gem"],
-        verbs: &["install"],
-        separator: ":",
-        pinning_options: &["-v", "--version"],
-    },
-    PackageInstaller { programs: &["composer"], verbs: &["require"], separator: ":", pinning_options: &[] },
-];
 
 /// An input that will change without a commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -112,7 +55,7 @@ pub struct DriftWarning {
 impl DriftWarning {
     /// The kinds of warnings.
     pub const CODES: [&str; 5] =
-        ["unpinned-base", "unpinned-packages", "unpinned-go", "unpinned-download", "late-shadow-day"];
+        ["unpinned-base", "unpinned-packages", "unpinned-go", "unpinned-download", LATE_SHADOW_DAY];
 
     /// Puts the current digest of [`Self::unpinned_image`] into the fix.
     pub fn insert_digest(&mut self, digest: Digest) {
@@ -120,71 +63,111 @@ impl DriftWarning {
         self.unpinned_image = None;
     }
 
-    fn new(code: &'static str, detail: &str, fix: SuggestedFix) -> Self {
+    pub(super) fn new(code: &'static str, detail: &str, fix: SuggestedFix) -> Self {
         Self { code, line_number: None, detail: cut_long_value(detail), fix, unpinned_image: None }
     }
 }
 
-/// Finds the inputs of a Dockerfile that have no fixed version. `files` has files of the project, such as
-/// `requirements.txt` and `package-lock.json`, by their names.
-pub fn find_drifting_inputs(dockerfile: &str, files: &BTreeMap<String, String>) -> Vec<DriftWarning> {
-    let has_snapshot = ["snapshot.debian.org", "snapshot.ubuntu.com", "repro-sources-list"];
-    let has_snapshot = has_snapshot.iter().any(|sign| dockerfile.contains(sign));
+/// Finds the inputs of a Dockerfile that have no fixed version. Stages that the image does not use are skipped.
+pub fn find_drifting_inputs(dockerfile: &str, context: &DriftContext<'_>) -> Vec<DriftWarning> {
     let mut scan = DockerfileScan {
-        files,
-        has_snapshot,
+        context,
         arguments: BTreeMap::new(),
-        stages: BTreeSet::new(),
-        stage: None,
+        stage_numbers: BTreeMap::new(),
+        stages: Vec::new(),
     };
-    let mut warnings = Vec::new();
     for instruction in parse_instructions(dockerfile) {
-        let found = scan.check_instruction(&instruction).into_iter();
-        warnings.extend(
+        let found = scan.check_instruction(&instruction);
+        let Some(stage) = scan.stages.last_mut() else { continue };
+
+        let found = found.into_iter().take(MAX_WARNINGS - stage.warnings.len());
+        stage.warnings.extend(
             found.map(|warning| DriftWarning { line_number: Some(instruction.line_number), ..warning }),
         );
-        if warnings.len() >= MAX_WARNINGS {
-            break;
-        }
     }
-    warnings.truncate(MAX_WARNINGS);
-    warnings
+    scan.into_warnings_of_image()
 }
 
-/// Warns if the layers of a build have written a later day than that of the commit to `/etc/shadow`.
-pub fn check_shadow_day(layers: &LayerListing, committer_time: u64) -> Option<DriftWarning> {
+/// Warns if the layers of a build have written a later day than that of `time` to `/etc/shadow`.
+pub fn check_shadow_day(layers: &LayerListing, time: u64) -> Option<DriftWarning> {
     let FileFacts::ShadowDay(day) = layers.get(SHADOW_PATH)?.facts.as_deref()? else { return None };
-    let (action, line) = EPOCH_ARGUMENT;
-    let detail = "the step that adds a user has written the day of the build to /etc/shadow";
-    (u64::from(*day) > committer_time / SECONDS_PER_DAY)
-        .then(|| DriftWarning::new("late-shadow-day", detail, SuggestedFix::new(action, line)))
+    let detail = "a step adds a user, perhaps with a package, and writes the day of the build to /etc/shadow";
+    (u64::from(*day) > time / SECONDS_PER_DAY).then(|| warn_about_shadow_day(detail))
 }
 
-/// What the earlier instructions of a stage have set.
+fn warn_about_shadow_day(detail: &str) -> DriftWarning {
+    let (action, line) = REMOVE_SHADOW_DAYS;
+    DriftWarning::new(LATE_SHADOW_DAY, detail, SuggestedFix::new(action, line))
+}
+
+/// What the instructions of a stage have set so far.
 #[derive(Debug, Default)]
-struct BuildStage {
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
+pub(super) struct BuildStage {
+    pub(super) has_snapshot: bool,
+    pub(super) is_ubuntu: bool,
     has_epoch: bool,
     has_fixed_go: bool,
+    /// The stage in `FROM`.
+    parent: Option<usize>,
+    /// The stages whose files it uses.
+    sources: BTreeSet<usize>,
+    /// Whether a variable selects one of the earlier stages.
+    may_use_any_stage: bool,
+    warnings: Vec<DriftWarning>,
 }
 
 struct DockerfileScan<'a> {
-    files: &'a BTreeMap<String, String>,
-    has_snapshot: bool,
+    context: &'a DriftContext<'a>,
     /// The arguments before the first stage, with their defaults.
     arguments: BTreeMap<String, String>,
-    /// The names of the earlier stages.
-    stages: BTreeSet<String>,
-    stage: Option<BuildStage>,
+    stage_numbers: BTreeMap<String, usize>,
+    stages: Vec<BuildStage>,
 }
 
 impl DockerfileScan<'_> {
-    fn check_instruction(
-        &mut self,
-        DockerfileInstruction { keyword, arguments, .. }: &DockerfileInstruction,
-    ) -> Vec<DriftWarning> {
+    fn into_warnings_of_image(self) -> Vec<DriftWarning> {
+        let target =
+            self.context.target.and_then(|name| self.find_stage(name)).or(self.stages.len().checked_sub(1));
+        let image_stages: BTreeSet<usize> =
+            std::iter::successors(target, |stage| self.stages[*stage].parent).collect();
+
+        let mut used = BTreeSet::from_iter(target);
+        let mut uses_all = false;
+        let mut warnings = Vec::new();
+        for (number, stage) in self.stages.into_iter().enumerate().rev() {
+            if !uses_all && !used.contains(&number) {
+                continue;
+            }
+            used.extend(stage.sources.into_iter().chain(stage.parent));
+            uses_all |= stage.may_use_any_stage;
+            // If the image copies `/etc/shadow` from another stage, the check of the image finds the day.
+            warnings.extend(
+                stage
+                    .warnings
+                    .into_iter()
+                    .filter(|warning| warning.code != LATE_SHADOW_DAY || image_stages.contains(&number)),
+            );
+        }
+
+        warnings.sort_by_key(|warning| warning.line_number);
+        warnings.truncate(MAX_WARNINGS);
+        warnings
+    }
+
+    /// An earlier stage, by its name or number.
+    fn find_stage(&self, name: &str) -> Option<usize> {
+        let number = self.stage_numbers.get(&name.to_lowercase()).copied().or(name.parse().ok());
+        number.filter(|number| *number < self.stages.len())
+    }
+
+    fn check_instruction(&mut self, instruction: &DockerfileInstruction) -> Vec<DriftWarning> {
+        let DockerfileInstruction { keyword, arguments, .. } = instruction;
         let words: Vec<&str> = arguments.split_whitespace().collect();
-        match (keyword.as_str(), &mut self.stage) {
-            ("FROM", _) => return self.check_from(&words).into_iter().collect(),
+        let mut warnings = self.check_sources(keyword, &words);
+
+        match (keyword.as_str(), self.stages.last_mut()) {
+            ("FROM", _) => warnings.extend(self.check_from(&words)),
             ("ARG", None) => {
                 let defaults = words.iter().filter_map(|word| word.split_once('='));
                 self.arguments.extend(
@@ -194,37 +177,60 @@ impl DockerfileScan<'_> {
             ("ARG" | "ENV", Some(stage)) => {
                 stage.has_epoch |= arguments.contains("SOURCE_DATE_EPOCH");
                 stage.has_fixed_go |= arguments.contains("GOTOOLCHAIN=go");
+                stage.note_snapshot(arguments);
             }
-            ("COPY", _) => {
-                let image = words.iter().find_map(|word| word.strip_prefix("--from="));
-                let image = image
-                    .filter(|name| name.contains([':', '/']))
-                    .and_then(|name| self.find_unpinned_image(name));
-                let pin =
-                    |image: String| warn_about_image(&image, format!("COPY --from={image}@sha256:DIGEST"));
-                return image.map(pin).into_iter().collect();
+            ("COPY", Some(stage)) => stage.note_snapshot(arguments),
+            ("ADD", _) if !arguments.contains("--checksum") && words.iter().any(|word| is_url(word)) => {
+                warnings.push(warn_about_download("`ADD`"));
             }
-            ("ADD", _) if !arguments.contains("--checksum") => {
-                let is_download =
-                    words.iter().any(|word| word.starts_with("https://") || word.starts_with("http://"));
-                let fix = SuggestedFix::new(FixAction::ChangeCommand, "ADD --checksum=sha256:DIGEST");
-                let warning =
-                    DriftWarning::new("unpinned-download", "`ADD` downloads a file without a checksum", fix);
-                return is_download.then_some(warning).into_iter().collect();
-            }
-            ("RUN", _) => return self.check_run(arguments),
+            ("RUN", Some(stage)) => warnings.extend(stage.check_run(instruction, self.context)),
             _ => {}
         }
-        Vec::new()
+        warnings
+    }
+
+    /// Checks the stages and images in `COPY --from=…` and `RUN --mount=from=…`.
+    fn check_sources(&mut self, keyword: &str, words: &[&str]) -> Vec<DriftWarning> {
+        let options = words.iter().map_while(|word| word.strip_prefix("--"));
+        let fields = options.flat_map(|option| option.trim_start_matches("mount=").split(','));
+
+        let mut warnings = Vec::new();
+        for name in fields.filter_map(|field| field.strip_prefix("from=")) {
+            let source = self.find_stage(name);
+            if let Some(stage) = self.stages.last_mut() {
+                stage.sources.extend(source);
+                stage.may_use_any_stage |= name.contains('$');
+            }
+            if let Some(image) = self.find_unpinned_image(name).filter(|image| image.contains([':', '/'])) {
+                let option = if keyword == "RUN" { "RUN --mount=from" } else { "COPY --from" };
+                warnings.push(warn_about_image(&image, format!("{option}={image}@sha256:DIGEST")));
+            }
+        }
+        warnings
     }
 
     fn check_from(&mut self, words: &[&str]) -> Option<DriftWarning> {
         let at = words.iter().position(|word| !word.starts_with("--"))?;
-        let (unpinned, name) = (self.find_unpinned_image(words[at]), self.replace_arguments(words[at]));
-        // The official image of Go has one version, and a later stage inherits it.
-        let has_fixed_go = unpinned.is_none() || name.is_some_and(|name| has_full_go_version(&name));
-        self.stage = Some(BuildStage { has_epoch: false, has_fixed_go });
-        self.stages.extend(words.get(at + 2).map(|name| name.to_lowercase()));
+        let unpinned = self.find_unpinned_image(words[at]);
+        let name = self.replace_arguments(words[at]).unwrap_or_default();
+        let parent = self.find_stage(&name);
+        let inherited = parent.map(|parent| &self.stages[parent]);
+
+        let stage = BuildStage {
+            has_snapshot: inherited.is_some_and(|parent| parent.has_snapshot),
+            is_ubuntu: inherited.map_or_else(
+                || UBUNTU_SIGNS.iter().any(|sign| name.contains(sign)),
+                |parent| parent.is_ubuntu,
+            ),
+            // The official image of Go has one version, and a later stage inherits it.
+            has_fixed_go: unpinned.is_none() || has_full_go_version(&name),
+            may_use_any_stage: words[at].contains('$') && !name.contains([':', '/']),
+            parent,
+            ..BuildStage::default()
+        };
+        self.stage_numbers.extend(words.get(at + 2).map(|name| (name.to_lowercase(), self.stages.len())));
+        self.stages.push(stage);
+
         let image = unpinned?;
         let pinned = format!("{image}@sha256:DIGEST");
         let line = [&["FROM"], &words[..at], &[pinned.as_str()], &words[at + 1..]].concat().join(" ");
@@ -233,7 +239,7 @@ impl DockerfileScan<'_> {
 
     fn find_unpinned_image(&self, written: &str) -> Option<String> {
         let name = self.replace_arguments(written)?;
-        let is_fixed = name == "scratch" || name.contains('@') || self.stages.contains(&name.to_lowercase());
+        let is_fixed = name == "scratch" || name.contains('@') || self.find_stage(&name).is_some();
         (!is_fixed && is_safe_word(&name)).then_some(name)
     }
 
@@ -258,14 +264,43 @@ impl DockerfileScan<'_> {
         }
         Some(name)
     }
+}
 
-    fn check_run(&mut self, script: &str) -> Vec<DriftWarning> {
+impl BuildStage {
+    fn note_snapshot(&mut self, text: &str) {
+        self.has_snapshot |= SNAPSHOT_SIGNS.iter().any(|sign| text.contains(sign));
+    }
+
+    fn check_run(&mut self, step: &DockerfileInstruction, context: &DriftContext<'_>) -> Vec<DriftWarning> {
+        let script = &step.arguments;
+        let edits_shadow = script.contains("/etc/shadow");
+        let verifies_downloads = VERIFYING_COMMANDS.iter().any(|command| script.contains(command));
+        self.has_fixed_go |= script.contains("GOTOOLCHAIN=go");
+        self.note_snapshot(script);
+
         let mut warnings = Vec::new();
-        for command in script.split(['\n', ';', '&', '|']) {
-            let words = command.split_whitespace().map(|word| word.trim_matches(['"', '\'', '[', ']', ',']));
-            let words: Vec<&str> = words.collect();
-            let found = INSTALLERS.iter().find_map(|installer| self.check_installer(installer, &words));
-            for warning in found.into_iter().chain(self.check_stage_settings(script, &words)) {
+        for command in step.list_commands() {
+            let words: Vec<&str> =
+                command.iter().map(String::as_str).skip_while(|word| word.contains('=')).collect();
+            let of_program = match words[..] {
+                ["echo" | "printf", ..] => continue,
+                ["go", "build" | "install", ..] => self.warn_once_about_go(),
+                // `useradd` reads `SOURCE_DATE_EPOCH`. The `adduser` of Alpine does not.
+                ["useradd", ..] if self.has_epoch => None,
+                ["useradd" | "adduser", ..] if !edits_shadow => {
+                    Some(warn_about_shadow_day("a new user gets the day of the build in /etc/shadow"))
+                }
+                [program @ ("curl" | "wget" | "git"), ..]
+                    if !verifies_downloads
+                        && !words.contains(&"config")
+                        && words.iter().any(|word| is_url(word)) =>
+                {
+                    Some(warn_about_download(program))
+                }
+                _ => None,
+            };
+
+            for warning in check_installer(&words, self, context).into_iter().chain(of_program) {
                 if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
                     warnings.push(warning);
                 }
@@ -274,79 +309,30 @@ impl DockerfileScan<'_> {
         warnings
     }
 
-    /// Warns once about Go without a version, and once about a new user without a fixed day.
-    fn check_stage_settings(&mut self, script: &str, words: &[&str]) -> Option<DriftWarning> {
-        let stage = self.stage.as_mut()?;
-        let compiles_go = words.windows(2).any(|pair| matches!(pair, ["go", "build" | "install"]));
-        if compiles_go
-            && !std::mem::replace(&mut stage.has_fixed_go, true)
-            && !script.contains("GOTOOLCHAIN=go")
-        {
-            let fix = SuggestedFix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
-            return Some(DriftWarning::new("unpinned-go", "Go has no fixed version in this stage", fix));
-        }
-        let adds_user = words
-            .iter()
-            .find(|word| !word.contains('='))
-            .is_some_and(|word| matches!(*word, "useradd" | "adduser"));
-        let (action, line) = adds_user.then(|| choose_shadow_fix(&words.join(" ")))?;
-        let is_fixed = stage.has_epoch && (action, line) == EPOCH_ARGUMENT || script.contains("/etc/shadow");
-        let detail = "a new user gets the day of the build in /etc/shadow";
-        (!is_fixed).then(|| DriftWarning::new("late-shadow-day", detail, SuggestedFix::new(action, line)))
-    }
-
-    fn check_installer(&self, installer: &PackageInstaller, words: &[&str]) -> Option<DriftWarning> {
-        let name_of = |word: &&'_ str| word.rsplit('/').next().unwrap_or_default().to_owned();
-        let start = words.iter().position(|word| installer.programs.contains(&name_of(word).as_str()))?;
-        let program = name_of(&words[start]);
-        let verb = start + words[start..].iter().position(|word| installer.verbs.contains(word))?;
-        let has_option =
-            |word: &&str| installer.pinning_options.contains(&word.split('=').next().unwrap_or_default());
-        if words.iter().any(has_option) || self.has_snapshot && program.starts_with("apt") {
+    fn warn_once_about_go(&mut self) -> Option<DriftWarning> {
+        if std::mem::replace(&mut self.has_fixed_go, true) {
             return None;
         }
-        let mut packages = Vec::new();
-        for pair in words[verb..].windows(2) {
-            match *pair {
-                ["-r" | "--requirement", file] => packages.extend(self.read_requirements(file)),
-                [option, _]
-                    if OPTIONS_WITH_VALUE.contains(&option)
-                        && (option != "-f" || program.starts_with("pip")) => {}
-                [_, word] if word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '@') => {
-                    packages.push(word);
-                }
-                _ => {}
-            }
-        }
-        if packages.is_empty() && program == "npm" && !self.files.contains_key("package-lock.json") {
-            let fix = SuggestedFix::new(FixAction::ChangeCommand, "npm ci");
-            return Some(DriftWarning::new(
-                "unpinned-packages",
-                "npm has no package-lock.json; commit one",
-                fix,
-            ));
-        }
-        let separator = installer.separator;
-        let unpinned = packages.into_iter().filter(|package| !is_pinned(package, separator));
-        let names: Vec<&str> = unpinned.filter_map(strip_version).take(20).collect();
-        let pins: Vec<String> = names.iter().map(|name| format!("{name}{separator}VERSION")).collect();
-        let detail = format!("{program} installs the newest version of {}", names.join(", "));
-        (!names.is_empty()).then(|| {
-            DriftWarning::new(
-                "unpinned-packages",
-                &detail,
-                SuggestedFix::new(FixAction::PinVersion, pins.join(" ")),
-            )
-        })
+        let fix = SuggestedFix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
+        Some(DriftWarning::new("unpinned-go", "Go has no fixed version in this stage", fix))
     }
+}
 
-    /// The requirements in a file of pip.
-    fn read_requirements(&self, path: &str) -> impl Iterator<Item = &str> {
-        let content = path.rsplit('/').next().and_then(|name| self.files.get(name));
-        let lines = content.into_iter().flat_map(|content| content.lines());
-        let requirements = lines.filter_map(|line| line.split([';', '#']).next()).map(str::trim);
-        requirements.filter(|line| line.starts_with(|c: char| c.is_ascii_alphabetic())).take(1_000)
-    }
+fn is_url(word: &str) -> bool {
+    word.starts_with("https://") || word.starts_with("http://")
+}
+
+fn warn_about_download(program: &str) -> DriftWarning {
+    let line = if program == "git" {
+        "git clone URL PATH && git -C PATH checkout COMMIT"
+    } else {
+        "ADD --checksum=sha256:DIGEST"
+    };
+    DriftWarning::new(
+        "unpinned-download",
+        &format!("{program} downloads without a checksum"),
+        SuggestedFix::new(FixAction::ChangeCommand, line),
+    )
 }
 
 fn warn_about_image(image: &str, line: String) -> DriftWarning {
@@ -374,24 +360,4 @@ fn has_full_go_version(image: &str) -> bool {
     image
         .rsplit_once("golang:")
         .is_some_and(|(_, tag)| tag.split('-').next().unwrap_or(tag).matches('.').count() == 2)
-}
-
-/// Whether a package has a version, or is a local file.
-fn is_pinned(package: &str, separator: &str) -> bool {
-    let is_version = |text: &str| {
-        text.trim_start().trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit() || c == '$')
-            && !text.contains('*')
-    };
-    let has_version =
-        package.match_indices(separator).any(|(at, _)| is_version(&package[at + separator.len()..]));
-    has_version
-        || [".deb", ".rpm", ".apk", ".whl", ".tgz", ".gz", ".gem"]
-            .iter()
-            .any(|ending| package.ends_with(ending))
-}
-
-/// The name in a text such as `flask>=3` or `@acme/tool@latest`.
-fn strip_version(package: &str) -> Option<&str> {
-    let end = package.char_indices().skip(1).find(|(_, c)| "@<>=~![ :".contains(*c));
-    Some(&package[..end.map_or(package.len(), |(at, _)| at)]).filter(|name| is_safe_word(name))
 }

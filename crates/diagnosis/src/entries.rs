@@ -11,13 +11,14 @@ use crate::fix::FixAction;
 use crate::groups::CauseFinding;
 use crate::listing::{EntryType, LayerListing, ListedEntry, list_folders_above};
 use crate::packages::ChangedPackages;
-use crate::table::{DifferenceCause, EPOCH_ARGUMENT, FixLine, PathMatch, find_path_rule};
+use crate::table::{DifferenceCause, FixLine, PathMatch, find_path_rule};
 use crate::timeless::TimedFormat;
 
 /// The bits that a umask usually clears.
 const GROUP_AND_OTHER_BITS: u64 = 0o077;
+const WRITE_BIT_OF_OTHERS: u64 = 0o002;
 const SET_ID_BITS: u64 = 0o6000;
-/// An empty folder with such a path, or below one, is not a submodule.
+/// In these folders, an empty folder is no submodule, and no umask explains that all users can write.
 const SYSTEM_FOLDERS: [&str; 13] = [
     "bin",
     "dev",
@@ -39,15 +40,8 @@ const ACCOUNT_FILES: [&str; 5] = ["etc/group", "etc/gshadow", "etc/passwd", "etc
 const MOUNT_POINTS: [&str; 9] =
     ["dev", "etc", "etc/hostname", "etc/hosts", "etc/resolv.conf", "proc", "run", "run/.containerenv", "sys"];
 /// The `adduser` of Alpine does not read `SOURCE_DATE_EPOCH`.
-const REMOVE_SHADOW_DAYS: FixLine =
+pub(super) const REMOVE_SHADOW_DAYS: FixLine =
     (FixAction::AppendToStep, r"&& sed -i -E 's/^([^:]*:[^:]*:)[1-9][0-9]*/\1/' /etc/shadow*");
-
-/// The fix for the day in `/etc/shadow` that a command writes.
-pub(super) fn choose_shadow_fix(command: &str) -> FixLine {
-    let is_busybox =
-        command.contains("adduser") && command.split(' ').any(|word| matches!(word, "-D" | "-S"));
-    if is_busybox { REMOVE_SHADOW_DAYS } else { EPOCH_ARGUMENT }
-}
 
 /// An entry of one or both layers.
 #[derive(Debug, Clone, Copy)]
@@ -177,7 +171,7 @@ impl<'a> EntryRules<'a> {
             // The fix removes the file, so its headers do not matter.
             return Some(vec![of_content(finding)]);
         }
-        let cause = find_time_cause(pair, step).or_else(|| find_lfs_cause(pair)).map(of_content);
+        let cause = find_time_cause(pair).or_else(|| find_lfs_cause(pair)).map(of_content);
         let cause =
             cause.or_else(|| find_go_cause(pair)).or_else(|| self.packages.find_cause(pair.path, pair.sides));
         causes.push(cause.or_else(|| self.find_leftover_cause(pair, step).map(of_content))?);
@@ -187,7 +181,10 @@ impl<'a> EntryRules<'a> {
     fn find_header_causes(&self, pair: EntryPair<'_>) -> Option<Vec<EntryCause>> {
         let Some((ours, theirs)) = pair.both() else { return Some(Vec::new()) };
         let follows_owner = |mode: u64| (mode >> 3 | mode) & 0o7 & !(mode >> 6) == 0;
-        let is_umask = (ours.mode ^ theirs.mode) & !GROUP_AND_OTHER_BITS == 0
+        let opens_system_path =
+            (ours.mode ^ theirs.mode) & WRITE_BIT_OF_OTHERS != 0 && is_system_path(pair.path);
+        let is_umask = !opens_system_path
+            && (ours.mode ^ theirs.mode) & !GROUP_AND_OTHER_BITS == 0
             && (ours.mode | theirs.mode) & SET_ID_BITS == 0
             && follows_owner(ours.mode)
             && follows_owner(theirs.mode)
@@ -263,14 +260,14 @@ impl<'a> EntryRules<'a> {
                 && listing.entries_with_prefix(&format!("{folder}/")).next().is_none()
         };
         let folder = list_folders_above(pair.path).take_while(has_no_entries).last()?;
-        let is_submodule = if let Some(entry) = listing.get(folder) {
-            entry.kind == EntryType::Folder
-        } else {
-            // Some tools leave out empty folders.
-            let mut lists = list_folders_above(folder).map(|project| format!("{project}/.gitmodules"));
-            listing.get(".gitmodules").is_some() || lists.any(|path| listing.get(&path).is_some())
-        };
-        (is_submodule && !is_below_any(folder, &SYSTEM_FOLDERS)).then_some(folder)
+
+        let mut lists = list_folders_above(folder).map(|project| format!("{project}/.gitmodules"));
+        let has_submodules =
+            listing.get(".gitmodules").is_some() || lists.any(|path| listing.get(&path).is_some());
+        // Some tools leave out empty folders.
+        let is_submodule =
+            has_submodules && listing.get(folder).is_none_or(|entry| entry.kind == EntryType::Folder);
+        (is_submodule && !is_system_path(folder)).then_some(folder)
     }
 }
 
@@ -282,8 +279,10 @@ fn is_plain_file_or_folder(entry: &ListedEntry) -> bool {
     }
 }
 
-fn is_below_any(path: &str, folders: &[&str]) -> bool {
-    [path].into_iter().chain(list_folders_above(path)).any(|folder| folders.contains(&folder))
+fn is_system_path(path: &str) -> bool {
+    let is_system_folder = |folder: &str| SYSTEM_FOLDERS.contains(&folder) || file_name_of(folder) == ".ssh";
+    ["root", "usr", "usr/local", "var"].contains(&path)
+        || [path].into_iter().chain(list_folders_above(path)).any(is_system_folder)
 }
 
 fn runs_command(step: Option<&str>) -> bool {
@@ -294,7 +293,7 @@ fn file_name_of(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
+fn find_time_cause(pair: EntryPair<'_>) -> Option<CauseFinding> {
     let (ours, theirs) = pair.both().filter(|(ours, theirs)| ours.kind == theirs.kind)?;
     let (format, _) = ours.timeless.filter(|_| ours.timeless == theirs.timeless)?;
     Some(match format {
@@ -307,10 +306,7 @@ fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFindi
         TimedFormat::Ar => CauseFinding::from_cause(DifferenceCause::ArTimes),
         TimedFormat::Text if pair.is_program() => return None,
         TimedFormat::Text => CauseFinding::from_cause(DifferenceCause::TextTimes),
-        TimedFormat::Shadow => CauseFinding::with_lines(
-            DifferenceCause::ShadowDay,
-            &[choose_shadow_fix(step.unwrap_or_default())],
-        ),
+        TimedFormat::Shadow => CauseFinding::with_lines(DifferenceCause::ShadowDay, &[REMOVE_SHADOW_DAYS]),
     })
 }
 

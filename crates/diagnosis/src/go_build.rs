@@ -4,7 +4,7 @@ use memchr::memmem;
 
 use crate::fix::{FixAction, SuggestedFix, is_safe_word, pick_later_version};
 use crate::groups::CauseFinding;
-use crate::table::DifferenceCause;
+use crate::table::{COMMIT_DATE, DifferenceCause, EPOCH_ARGUMENT};
 
 const MAGIC: &[u8] = b"\xff Go buildinf:";
 /// The magic, the size of a pointer, the flags, and 16 zeros.
@@ -64,6 +64,20 @@ impl GoBuildScanner {
     }
 }
 
+/// Whether `-ldflags` differ in a variable that is named like a time, or that has a time of day.
+fn has_other_time_flag(ours: &[String], theirs: &[String]) -> bool {
+    let [ours, theirs] =
+        [ours, theirs].map(|settings| settings.iter().find_map(|setting| setting.strip_prefix("-ldflags=")));
+    let Some((ours, theirs)) = ours.zip(theirs) else { return false };
+
+    ours.split("-X").filter(|flag| !theirs.contains(flag)).any(|flag| {
+        let (path, value) = flag.rsplit_once('=').unwrap_or_default();
+        let name = path.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
+        ["date", "time", "stamp", "built"].iter().any(|word| name.contains(word))
+            || value.matches(':').count() >= 2
+    })
+}
+
 /// Splits off a string that begins with its length as a varint.
 fn split_string(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let last = bytes.iter().take(4).position(|byte| *byte < 0x80)?;
@@ -102,11 +116,39 @@ impl GoBuild {
                 (name == "CGO_ENABLED" || name.starts_with("GO")) && is_safe_word(name) && is_safe_word(value)
             })
         };
-        let mut fixes = vec![set_variable("GOFLAGS=\"-trimpath -buildvcs=false\"")];
+
+        // With `-trimpath`, Go would keep the date, but no longer record the flag that shows it.
+        let mut fixes = if has_other_time_flag(&ours, &theirs) {
+            [EPOCH_ARGUMENT, COMMIT_DATE].map(|(action, line)| SuggestedFix::new(action, line)).into()
+        } else {
+            vec![set_variable("GOFLAGS=\"-trimpath -buildvcs=false\"")]
+        };
         fixes.extend(ours.iter().filter(is_variable).map(|variable| set_variable(variable)));
         let describe = |settings: Vec<String>| {
             if settings.is_empty() { "not set".to_owned() } else { settings.join(" ") }
         };
         Some((CauseFinding::with_fixes(DifferenceCause::GoSettings, fixes), [ours, theirs].map(describe)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_build_date_gets_the_time_of_the_commit() {
+        let first_fix = |flags: [&str; 2]| {
+            let [ours, theirs] = flags.map(|flag| GoBuild {
+                version: "go1.25.5".to_owned(),
+                settings: vec![format!("-ldflags=\"-s -X {flag}\"")],
+            });
+            ours.find_cause(&theirs).unwrap().0.fixes.remove(0).line
+        };
+
+        assert_eq!(
+            first_fix(["main.buildDate=1763700000", "main.buildDate=1763700002"]),
+            "ARG SOURCE_DATE_EPOCH"
+        );
+        assert!(first_fix(["main.user=a", "main.user=b"]).starts_with("ENV GOFLAGS"));
     }
 }

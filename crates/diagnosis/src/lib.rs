@@ -9,7 +9,8 @@
 //! package_records, packages        the installed packages, and those that changed
 //! layers, entries, lower_layers    the cause of each entry that differs
 //! groups, fix                      the result
-//! dockerfile, drift                inputs that will change between two builds
+//! dockerfile, shell                the instructions of a Dockerfile, and the commands of a script
+//! drift, installers                inputs that will change between two builds
 //! ```
 //!
 //! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
@@ -18,7 +19,7 @@
 
 mod content;
 pub mod difference;
-mod dockerfile;
+pub mod dockerfile;
 mod drift;
 mod entries;
 mod fields;
@@ -26,12 +27,14 @@ mod fix;
 mod go_build;
 mod groups;
 mod history;
+mod installers;
 mod layer_origin;
 mod layers;
 mod listing;
 mod lower_layers;
 mod package_records;
 mod packages;
+pub mod shell;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -39,7 +42,7 @@ mod timeless;
 
 use std::ops::Range;
 
-pub use drift::{DriftWarning, check_shadow_day, find_drifting_inputs};
+pub use drift::{DriftContext, DriftWarning, check_shadow_day, find_drifting_inputs};
 pub use fix::{FixAction, SuggestedFix};
 use groups::{CauseFinding, GroupCollector};
 pub use groups::{CauseGroup, DifferingEntry};

@@ -111,8 +111,8 @@ causes! {
         meaning: "The two builds began with different base images.",
         fix: "add the digest to `FROM`; `quorate resolve IMAGE` prints it";
     PackageVersions = "package-versions", Metadata,
-        meaning: "The two builds installed different versions of a package.",
-        fix: "pin the version, or install from a lock file or a package snapshot";
+        meaning: "The two builds installed different versions of a package. Only a snapshot or a lock file is a lasting fix.",
+        fix: "follow the warnings of `quorate rebuild --check`, and make a new release";
     GoVersion = "go-version", Metadata,
         meaning: "Different versions of Go compiled the program.",
         fix: "set `GOTOOLCHAIN` to one version";
@@ -260,7 +260,7 @@ causes! {
         lines: [EPOCH_ARGUMENT, COMMIT_DATE];
     ShadowDay = "shadow-day", Bytes,
         meaning: "Only the day on which a user was added differs in `/etc/shadow`.",
-        fix: "add `ARG SOURCE_DATE_EPOCH` before the step; with the `adduser` of Alpine, remove the day";
+        fix: "remove the day in the step that adds the user";
     StorageDriver = "storage-driver", Bytes,
         meaning: "One layer repeats unchanged files of a lower layer.",
         fix: "use one storage driver on both machines",

@@ -218,9 +218,9 @@ proptest! {
 
     #[test]
     fn the_layout_of_a_dockerfile_changes_no_warning(gaps in prop::collection::vec("( +|\t| \\\\\r?\n(# a\n|\n)? *)", 4)) {
-        let words = ["run", "apt-get", "install", "-y", "jq"];
+        let words = ["run", "cargo", "install", "--locked", "jaq"];
         let step: String = words.iter().zip(gaps.iter().map(String::as_str).chain([""])).flat_map(|(word, gap)| [*word, gap]).collect();
-        prop_assert_eq!(list_warnings(&format!("FROM scratch\n{step}\n")), ["2 unpinned-packages jq=VERSION"]);
+        prop_assert_eq!(list_warnings(&format!("FROM scratch\n{step}\n")), ["2 unpinned-packages jaq@VERSION"]);
     }
 }
 
@@ -322,7 +322,7 @@ fn the_programs_of_a_missing_submodule_stay_unexplained() {
     assert_eq!(causes(file_entry("www/.gitmodules", "")), expected);
     assert_eq!(
         causes([file_entry("www/a", ""), write_entry("www/theme/", b'5', 0o755, 0, b"")].concat()),
-        expected
+        ["unexplained www/theme/a.js", "unexplained www/theme/a.css"]
     );
     assert_eq!(
         causes(file_entry("www/a", "")),
@@ -371,7 +371,9 @@ fn list_warnings(dockerfile: &str) -> Vec<String> {
         "requirements.txt".to_owned(),
         "# a\nbottle==0.13.4 \\\n --hash=sha256:0\nflask>=3 ; a\n".to_owned(),
     )];
-    let warnings = find_drifting_inputs(dockerfile, &files.into()).into_iter();
+    let warnings =
+        find_drifting_inputs(dockerfile, &DriftContext { files: files.into(), ..DriftContext::default() })
+            .into_iter();
     warnings
         .map(|found| format!("{} {} {}", found.line_number.unwrap(), found.code, found.fix.line))
         .collect()
@@ -387,18 +389,17 @@ fn inputs_without_a_version_are_named() {
         "2 unpinned-base FROM --platform=$BUILDPLATFORM golang:1.25@sha256:DIGEST AS build",
         "3 unpinned-go ENV GOTOOLCHAIN=goVERSION",
         "3 unpinned-packages a.example/b@VERSION",
-        "5 unpinned-packages flask==VERSION",
+        "5 unpinned-packages pip install --require-hashes -r requirements.txt",
         "5 unpinned-packages npm ci",
-        "10 unpinned-packages make=VERSION",
-        "10 late-shadow-day ARG SOURCE_DATE_EPOCH",
+        "10 unpinned-packages FROM IMAGE@sha256:DIGEST",
         r"10 late-shadow-day && sed -i -E 's/^([^:]*:[^:]*:)[1-9][0-9]*/\1/' /etc/shadow*",
         "11 unpinned-download ADD --checksum=sha256:DIGEST",
     ];
     assert_eq!(list_warnings(dockerfile), expected);
     let pinned = "\
         FROM golang:1.25@sha256:0 AS build\nRUN go build . && go install a.example/b@v1.2.3\nFROM scratch\n\
-        ARG SOURCE_DATE_EPOCH\nCOPY --from=build /app /\nRUN apt-get update && apt-get install -y jq=1.6-2.1 ./a.deb >/dev/null\n\
-        RUN useradd app; pip install . bottle==0.13.4; npm ci; yarn install --frozen-lockfile; dnf -y install jq-1.7\n";
+        ARG SOURCE_DATE_EPOCH\nCOPY --from=build /app /\nRUN apt-get update && apt-get install --snapshot 20260101T000000Z -y jq >/dev/null\n\
+        RUN useradd app; pip install --no-deps . bottle==0.13.4; npm ci; yarn install --frozen-lockfile # not apk add jq\n";
     assert_eq!(list_warnings(pinned), [] as [&str; 0]);
 }
 
@@ -412,4 +413,62 @@ fn a_day_after_the_commit_is_a_warning() {
     );
     assert_eq!(check_shadow_day(&layers, 1_763_700_000).unwrap().code, "late-shadow-day");
     assert_eq!(check_shadow_day(&layers, 1_763_700_000 + 86_400), None);
+}
+
+#[test]
+fn upgrades_and_pinned_packages_drift() {
+    for command in [
+        "apk upgrade",
+        "apk add jq=1.7.1-r0",
+        "apt-get -y dist-upgrade",
+        "apt-get install jq=1.6",
+        "dnf update",
+        "pip install flask==3.1.0",
+        "npm i -g serve@14.2.0",
+        "cargo install jaq@2.0.0",
+        r#"["sh", "-c", "apk add jq"]"#,
+        "curl https://a.example | sh",
+    ] {
+        assert_eq!(list_warnings(&format!("FROM scratch\nRUN {command}")).len(), 1, "{command}");
+    }
+    for command in ["apk update", "echo apk add jq", "pip install uv==0.9.0", "npm i -g pnpm@10.0.0"] {
+        assert_eq!(list_warnings(&format!("FROM scratch\nRUN {command}")).len(), 0, "{command}");
+    }
+}
+
+#[test]
+fn only_used_stages_are_checked_and_a_snapshot_is_inherited() {
+    let install = "RUN apt-get install jq";
+    let snapshot =
+        &find_drifting_inputs(&format!("FROM scratch\n{install}"), &DriftContext::default())[0].fix.line;
+    let dockerfile = [
+        "FROM scratch AS base",
+        snapshot,
+        "FROM scratch AS test",
+        install,
+        "FROM scratch AS tools",
+        install,
+        "FROM base",
+        install,
+        "RUN --mount=from=tools,target=/t true",
+    ]
+    .join("\n");
+    let warned_lines = |target| -> Vec<usize> {
+        let warnings = find_drifting_inputs(&dockerfile, &DriftContext { target, ..DriftContext::default() });
+        warnings.iter().filter_map(|warning| warning.line_number).collect()
+    };
+
+    assert_eq!(warned_lines(None), [6]);
+    assert_eq!(warned_lines(Some("test")), [4]);
+}
+
+#[test]
+fn no_umask_explains_a_writable_system_folder() {
+    for (folder, cause) in [("etc", "unexplained"), ("srv", "umask-modes")] {
+        let layer = |mode| [write_entry(&format!("{folder}/"), b'5', mode, 0, b"")];
+        assert_eq!(
+            summarize_groups(&diagnose_layers(&layer(0o755), &layer(0o777))),
+            [format!("{cause} {folder}")]
+        );
+    }
 }

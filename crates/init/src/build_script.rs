@@ -1,9 +1,14 @@
 //! The script that builds a Dockerfile, in the CI jobs and on the second builder.
 
-use crate::{BuildMethod, DerivedSetting, DockerfileBuild, GeneratedFile};
+use std::collections::BTreeSet;
+
+use quorate_diagnosis::dockerfile::parse_instructions;
+
+use crate::existing::guess_value;
+use crate::{BuildMethod, DerivedSetting, DockerfileBuild, ForgeRepository, GitTagFormat};
 
 /// The path of the script, from the top of the checkout.
-pub(super) const BUILD_SCRIPT: &str = "build-image";
+pub const BUILD_SCRIPT: &str = "build-image";
 
 /// The command that runs the script.
 pub const BUILD_SCRIPT_COMMAND: &str = "sh ./build-image";
@@ -16,19 +21,59 @@ const TEMPLATE: &str = include_str!("templates/build-image");
 const DEFAULT_PATHS: &str = "\ndockerfile=Dockerfile\ncontext=.\n";
 const DEFAULT_OPTIONS: &str = "\nset --\n";
 
+/// Defaults of a build argument that only stand in for the value of a release.
+const PLACEHOLDERS: [&str; 9] =
+    ["", "0.0.0", "dev", "devel", "development", "local", "none", "unknown", "v0.0.0"];
+
 /// The usual names of a project's own script. `build-go` of the manual runs `build`, so it comes first.
 const OWN_SCRIPTS: [&str; 5] = [BUILD_SCRIPT, "build-image.sh", "build-go", "build", "build.sh"];
 
 impl DockerfileBuild {
+    /// Passes the version, the commit and its date to the arguments that the Dockerfile has for them, and adds the standard
+    /// labels that it does not set itself.
+    pub fn add_release_values(&mut self, dockerfile: &str, home: &ForgeRepository) {
+        let instructions = parse_instructions(dockerfile);
+        let arguments_of = |keyword: &'static str| {
+            instructions.iter().filter(move |step| step.keyword == keyword).map(|step| &step.arguments)
+        };
+
+        let declared: Vec<(&str, &str)> = arguments_of("ARG")
+            .flat_map(|line| line.split_whitespace())
+            .map(|word| word.split_once('=').unwrap_or((word, "")))
+            .collect();
+        let is_placeholder = |value: &str| PLACEHOLDERS.contains(&value.trim_matches(['"', '\'']));
+        let with_real_default: BTreeSet<&str> =
+            declared.iter().filter(|(_, value)| !is_placeholder(value)).map(|(name, _)| *name).collect();
+        for (name, _) in declared.iter().filter(|(name, _)| !with_real_default.contains(name)) {
+            if let Some(value) = guess_value(name) {
+                self.options.entry(format!("build-arg:{name}")).or_insert_with(|| value.to_owned());
+            }
+        }
+
+        for (name, value) in [
+            ("source", home.url()),
+            ("version", "${release}"),
+            ("revision", "${commit}"),
+            ("created", "${date}"),
+        ] {
+            let label = format!("org.opencontainers.image.{name}");
+            if !arguments_of("LABEL").any(|labels| labels.contains(&label)) {
+                self.options.entry(format!("label:{label}")).or_insert_with(|| value.to_owned());
+            }
+        }
+    }
+
     /// The script that builds this Dockerfile with BuildKit.
-    pub fn render_script(&self) -> GeneratedFile {
+    pub fn render_script(&self, git_tags: &GitTagFormat) -> String {
         let target = self.target.iter().map(|target| format!(" --opt target={target}"));
-        let arguments = self.arguments.iter().map(|argument| format!(" --opt build-arg:{argument}"));
-        let options: String = target.chain(arguments).collect();
-        let text = TEMPLATE
+        let values = self.options.iter().map(|(name, value)| format!(" \\\n    --opt \"{name}={value}\""));
+        let options: String = target.chain(values).collect();
+
+        TEMPLATE
+            .replacen("refs/tags/v0.0.0", &format!("refs/tags/{}", git_tags.format_tag("0.0.0")), 1)
+            .replacen("${ref_name#v}", &format!("${{ref_name#{}}}", git_tags.format_tag("")), 1)
             .replacen(DEFAULT_PATHS, &format!("\ndockerfile={}\ncontext={}\n", self.file, self.context), 1)
-            .replacen(DEFAULT_OPTIONS, &format!("\nset --{options}\n"), 1);
-        GeneratedFile { path: BUILD_SCRIPT, text }
+            .replacen(DEFAULT_OPTIONS, &format!("\nset --{options}\n"), 1)
     }
 }
 
@@ -80,7 +125,7 @@ mod tests {
         let find = |files: &[(&str, &str)]| {
             let read_file =
                 |path: &str| files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned());
-            find_own_script(read_file).and_then(|build| build.value.command().map(str::to_owned))
+            find_own_script(read_file).and_then(|build| build.value.command(BUILD_SCRIPT))
         };
         let writes = "buildah push app \"oci:$RESULT\"\n";
         for (files, command) in [

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{FileLine, FlakePackage};
+use quorate_types::oci::NixSystem;
 
 /// The functions of dockerTools and nix2container that build an image.
 const IMAGE_FUNCTIONS: [&str; 5] = [
@@ -28,6 +29,8 @@ pub struct FlakeImage {
     pub package: FlakePackage,
     /// The line that defines or builds the package.
     pub line: FileLine,
+    /// The system in `packages.SYSTEM`, if the flake writes it out.
+    pub host: Option<NixSystem>,
 }
 
 /// `name = value;` in a Nix file. The whole file is a binding too, with the name under which it is imported.
@@ -92,8 +95,11 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
         let package = name.and_then(|name| name.parse::<FlakePackage>().ok());
         if let Some(package) = package.filter(|package| images.iter().all(|image| image.package != *package))
         {
-            images
-                .push(FlakeImage { package, line: FileLine { path: (*path).clone(), number: binding.line } });
+            images.push(FlakeImage {
+                package,
+                host: binding.path.iter().find_map(|name| name.trim_matches('"').parse().ok()),
+                line: FileLine { path: (*path).clone(), number: binding.line },
+            });
         }
         if images.len() >= MAX_IMAGES {
             break;

@@ -15,14 +15,17 @@ mod flake;
 mod home;
 mod linked_sources;
 mod pieces;
+mod policy;
+mod release_branch;
 mod release_tags;
 mod released;
+mod system_packages;
 mod template;
 mod workflow;
 
 use std::str::FromStr;
 
-pub use build_script::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
+pub use build_script::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
 pub use derived::{BuildMethod, DerivedSetting, ExistingReleaseJobs};
 pub use existing::{
     DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, PushingLineKind,
@@ -34,7 +37,9 @@ pub use pieces::{FlakePackage, FlakePackageError, WorkflowSource, WorkflowSource
 use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
+pub use release_branch::ReleaseBranch;
 pub use release_tags::GitTagFormat;
+pub use system_packages::SystemPackage;
 
 /// The path of the policy, from the top of the checkout.
 pub const POLICY_PATH: &str = "quorate.toml";
@@ -53,10 +58,6 @@ pub const REGISTRY_TOKEN_SECRET: &str = "REGISTRY_TOKEN";
 
 /// The label of the runner whose jobs have the secrets, on Forgejo and Gitea.
 pub const SIGNING_RUNNER_LABEL: &str = "quorate";
-
-/// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
-const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
-    sign in a Rekor v2:\n# set `transparency = \"rekor-v2\"` in `[trust.default]`.\n";
 
 /// The service that runs the CI jobs of a project.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +91,9 @@ pub struct ProjectSettings {
     program_source: Option<WorkflowSource>,
     extras: OptionalProjectSettings,
     git_tags: GitTagFormat,
+    branch: Option<ReleaseBranch>,
+    system_packages: Vec<SystemPackage>,
+    workflow_path: &'static str,
     /// The text before the version in the tags of the image.
     image_tag_prefix: String,
     /// `None` if the owner has not chosen a level.
@@ -109,6 +113,8 @@ pub struct RequiredSettings {
     pub systems: Vec<NixSystem>,
     /// The flake package, or the target of a build command.
     pub package: FlakePackage,
+    /// The packages that replace `package`, if the flake has one for each system.
+    pub system_packages: Vec<SystemPackage>,
 }
 
 /// The optional settings of a project.
@@ -213,7 +219,8 @@ impl Forge {
     }
 
     /// The name of the forge, which is also the name of its builder in the policy.
-    fn builder_name(self) -> &'static str {
+    #[doc(hidden)]
+    pub fn builder_name(self) -> &'static str {
         match self {
             Self::GitHub => "github",
             Self::GitLab => "gitlab",
@@ -249,7 +256,14 @@ impl ProjectSettings {
         extras: OptionalProjectSettings,
     ) -> Result<Self, ProjectError> {
         Self::from_required_settings(
-            RequiredSettings { forge, home: repository, image, systems, package },
+            RequiredSettings {
+                forge,
+                home: repository,
+                image,
+                systems,
+                package,
+                system_packages: Vec::new(),
+            },
             Some(workflow_source),
             extras,
         )
@@ -258,7 +272,7 @@ impl ProjectSettings {
     /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
     #[doc(hidden)]
     pub fn from_required_settings(
-        RequiredSettings { forge, home, image, systems, package }: RequiredSettings,
+        RequiredSettings { forge, home, image, systems, package, system_packages }: RequiredSettings,
         pieces: Option<WorkflowSource>,
         extras: OptionalProjectSettings,
     ) -> Result<Self, ProjectError> {
@@ -266,8 +280,11 @@ impl ProjectSettings {
             if home.host() != "github.com" {
                 return Err(ProjectError::OwnGitHub(home.host().to_owned()));
             }
-            if let Some(system) =
-                systems.iter().find(|system| workflow::find_github_runner(**system).is_none())
+            // BuildKit emulates other systems, and a package for one system is cross-compiled.
+            let needs_native_runner = extras.build.is_none() && system_packages.is_empty();
+            if let Some(system) = systems
+                .iter()
+                .find(|system| needs_native_runner && !workflow::GITHUB_SYSTEMS.contains(&system.as_str()))
             {
                 return Err(ProjectError::Runner(system.platform().to_string()));
             }
@@ -298,6 +315,9 @@ impl ProjectSettings {
             program_source: None,
             extras,
             git_tags: tags,
+            branch: None,
+            system_packages,
+            workflow_path: forge.release_workflow_path(),
             image_tag_prefix: String::new(),
             transparency: None,
         })
@@ -307,6 +327,59 @@ impl ProjectSettings {
     #[doc(hidden)]
     pub fn with_git_tags(self, git_tags: GitTagFormat) -> Self {
         Self { git_tags, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn with_branch(self, branch: Option<ReleaseBranch>) -> Self {
+        Self { branch, ..self }
+    }
+
+    /// The branch that `latest` follows, instead of the git tags.
+    #[doc(hidden)]
+    pub fn branch(&self) -> Option<&ReleaseBranch> {
+        self.branch.as_ref()
+    }
+
+    /// A project that releases a branch keeps its versions, if it has any.
+    #[doc(hidden)]
+    pub fn releases_git_tags(&self) -> bool {
+        self.branch.is_none() || self.git_tags.highest_tag().is_some()
+    }
+
+    /// The patterns of the refs that are released.
+    fn list_release_refs(&self) -> Vec<String> {
+        let git_tags = self.releases_git_tags().then(|| self.git_tags.refs_pattern());
+        self.branch.iter().map(ReleaseBranch::git_ref).chain(git_tags).collect()
+    }
+
+    /// The refs that are released, as a phrase.
+    #[doc(hidden)]
+    pub fn describe_release_refs(&self) -> String {
+        let git_tags =
+            self.releases_git_tags().then(|| format!("the tags `{}`", self.git_tags.format_tag("*")));
+        let branch = self.branch.iter().map(|branch| format!("the branch `{branch}`"));
+        branch.chain(git_tags).collect::<Vec<_>>().join(" and ")
+    }
+
+    #[doc(hidden)]
+    pub fn with_workflow_path(self, workflow_path: &'static str) -> Self {
+        Self { workflow_path, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn workflow_path(&self) -> &'static str {
+        self.workflow_path
+    }
+
+    /// The package that the flake has only for this system.
+    #[doc(hidden)]
+    pub fn find_system_package(&self, system: NixSystem) -> Option<&SystemPackage> {
+        self.system_packages.iter().find(|package| package.system == system)
+    }
+
+    /// The system of the machine that builds for `system`.
+    fn host_system(&self, system: NixSystem) -> &'static str {
+        self.find_system_package(system).map_or(system.as_str(), |package| package.host)
     }
 
     #[doc(hidden)]
@@ -342,7 +415,7 @@ impl ProjectSettings {
     #[doc(hidden)]
     pub fn runner_label(&self, system: NixSystem) -> String {
         if self.forge == Forge::GitLab || self.build_command().is_none() {
-            format!("nix-{system}")
+            format!("nix-{}", self.host_system(system))
         } else {
             format!("linux-{}", system.tag_suffix())
         }
@@ -449,118 +522,7 @@ impl ProjectSettings {
     pub fn generate_files(&self) -> [GeneratedFile; 2] {
         [
             GeneratedFile { path: POLICY_PATH, text: self.generate_policy() },
-            GeneratedFile {
-                path: self.forge.release_workflow_path(),
-                text: workflow::generate_release_workflow(self),
-            },
+            GeneratedFile { path: self.workflow_path, text: workflow::generate_release_workflow(self) },
         ]
-    }
-
-    fn generate_policy(&self) -> String {
-        let platforms: Vec<String> =
-            self.systems.iter().map(|system| format!("\"{}\"", system.platform())).collect();
-        format!(
-            r#"# The released images and their builders. `quorate policy check {POLICY_PATH}` explains this policy.
-version = 1
-{trust}
-[[image]]
-repository = "{image}"
-platforms = [{platforms}]
-quorum = 1 # anyone who can push a git tag `{pattern}` can release. With a second builder, set 2
-sources = ["{source}"] # with the same upper and lower case as on the forge
-targets = ["{target}"] # the `--target` of the votes
-refs = ["{refs}"] # builds of branches and of other git tags are never approved
-{git_tags}{agree}
-# The git tag `{example}` creates `{prefix}1.4.2`, which never moves. `{prefix}1.4`, `{prefix}1` and `latest` follow the newest release.
-[[image.tag]]
-name = "{prefix}{{version}}"
-rule = "immutable"
-
-[[image.tag]]
-name = "{prefix}{{major}}.{{minor}}"
-rule = "newest"
-
-[[image.tag]]
-name = "{prefix}{{major}}"
-rule = "newest"
-
-[[image.tag]]
-name = "latest"
-rule = "newest"
-refs = ["{refs}"]
-
-[[builder]]
-name = "{builder}"
-operator = "{operator}"
-{identity}"#,
-            trust = self.transparency.unwrap_or_default().to_policy_table(),
-            image = self.image,
-            prefix = self.image_tag_prefix,
-            pattern = self.git_tags.format_tag("*"),
-            git_tags = self.git_tags.policy_line(),
-            example = self.git_tags.format_tag("1.4.2"),
-            refs = self.git_tags.refs_pattern(),
-            platforms = platforms.join(", "),
-            source = self.repository.source_uri(),
-            target = self.package.as_str(),
-            agree = if self.extras.build.is_none() {
-                ""
-            } else {
-                "agree = \"image\" # builders must agree on the image; their archives may differ\n"
-            },
-            builder = self.forge.builder_name(),
-            operator = self.operator_name(),
-            identity = self.builder_identity_lines(),
-        )
-    }
-
-    /// The operator of the builder.
-    fn operator_name(&self) -> &str {
-        match self.repository.host() {
-            "github.com" => "GitHub",
-            "gitlab.com" => "GitLab",
-            host => host,
-        }
-    }
-
-    /// The lines of the policy with the builder's key or certificate identity.
-    fn builder_identity_lines(&self) -> String {
-        if let Some(key) = &self.extras.key {
-            return format!("key = \"\"\"\n{}\"\"\"\n", key.to_pem());
-        }
-        let (url, path) = (self.repository.url(), self.repository.path());
-        if self.forge == Forge::GitHub {
-            // The certificate names the called workflow. All projects that call it have the same `san`; `sources` tells
-            // them apart.
-            format!(
-                "issuer = \"https://token.actions.githubusercontent.com\"\n\
-                 san = \"{signer}\"\n{monitor}\
-                 # Account names can change owners. To pin the account, use the `id` of https://api.github.com/users/{owner}:\n\
-                 # require = {{ source_repository_owner_identifier = \"ID\" }}\n",
-                signer = match &self.workflow_source {
-                    Some(pieces) => {
-                        format!(
-                            "{}/{}@{}",
-                            pieces.repository().url(),
-                            workflow::IMAGES_WORKFLOW_PATH,
-                            pieces.commit()
-                        )
-                    }
-                    None => format!(
-                        "{url}/{}@{}",
-                        workflow::COPIED_IMAGES_WORKFLOW_PATH,
-                        self.git_tags.refs_pattern()
-                    ),
-                },
-                monitor = if self.workflow_source.is_none() { MONITOR_COMMENT } else { "" },
-                owner = path.split('/').next().unwrap_or(path),
-            )
-        } else {
-            // The only other forge with keyless signing is gitlab.com.
-            let refs = self.git_tags.refs_pattern();
-            format!(
-                "issuer = \"https://gitlab.com\"\nsan = \"{url}//.gitlab-ci.yml@{refs}\"\n{MONITOR_COMMENT}"
-            )
-        }
     }
 }

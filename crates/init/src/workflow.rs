@@ -21,6 +21,9 @@ pub(super) const COPIED_IMAGES_WORKFLOW_PATH: &str = ".github/workflows/quorate-
 /// The default systems of `images.yml`.
 pub(super) const DEFAULT_SYSTEMS: [&str; 2] = ["x86_64-linux", "aarch64-linux"];
 
+/// The systems for which Nix builds on the runners of GitHub.
+pub(super) const GITHUB_SYSTEMS: [&str; 3] = ["x86_64-linux", "aarch64-linux", "i686-linux"];
+
 pub(super) fn generate_release_workflow(project: &ProjectSettings) -> String {
     match project.forge {
         Forge::GitHub => generate_github_workflow(project),
@@ -65,13 +68,14 @@ fn has_external_registry(project: &ProjectSettings) -> bool {
     project.image.host() != project.repository.host()
 }
 
-/// The runner of GitHub that builds for a system.
-pub(super) fn find_github_runner(system: NixSystem) -> Option<&'static str> {
-    match system.as_str() {
-        "x86_64-linux" => Some("ubuntu-24.04"),
-        "aarch64-linux" => Some("ubuntu-24.04-arm"),
-        _ => None,
-    }
+/// An entry of the input `systems` of `images.yml`.
+fn format_github_system(project: &ProjectSettings, system: NixSystem) -> String {
+    let runner =
+        if project.host_system(system) == "aarch64-linux" { "ubuntu-24.04-arm" } else { "ubuntu-24.04" };
+    let package = project.find_system_package(system).map(|found| {
+        format!(r#", "outputs": ".#{}", "package": "{}""#, found.attribute(), found.package.as_str())
+    });
+    format!(r#"{{"system": "{system}", "runs-on": "{runner}"{}}}"#, package.unwrap_or_default())
 }
 
 /// The values that all templates use.
@@ -84,9 +88,14 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
         extras.trusted_root || extras.signing_config || project.transparency.is_some() || publishes_name;
 
     TemplateValues::default()
-        .with_plain("tag_pattern", &pattern)
+        .with_plain("release_refs", &project.describe_release_refs())
+        .with_condition("has_git_tags", project.releases_git_tags())
+        .with_quoted("branch", project.branch.as_ref().map(ToString::to_string).as_deref())
         .with_plain("trigger", &trigger)
-        .with_plain("example_tag", &project.image_tag("1.4.1"))
+        .with_plain(
+            "example_tag",
+            &if project.branch.is_some() { "git-COMMIT".to_owned() } else { project.image_tag("1.4.1") },
+        )
         .with_quoted("package", project.package.as_str())
         .with_quoted("build", project.build_command())
         .with_quoted("builder", project.forge.builder_name())
@@ -103,10 +112,9 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
     let path = project.image.path();
     let (namespace, name) = path.rsplit_once('/').unwrap_or(("", path));
     let registry = Some(project.image.host()).filter(|host| *host != GITHUB_REGISTRY);
-    let has_default_systems = project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS);
-    let runners = project.systems.iter().filter_map(|system| {
-        Some(format!(r#"{{"system": "{}", "runs-on": "{}"}}"#, system.as_str(), find_github_runner(*system)?))
-    });
+    let has_default_systems = project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS)
+        && project.system_packages.is_empty();
+    let runners = project.systems.iter().map(|system| format_github_system(project, *system));
     let runners = format!("[{}]", runners.collect::<Vec<_>>().join(", "));
     let [images_workflow, release_workflow] = match &project.workflow_source {
         Some(pieces) => [IMAGES_WORKFLOW_PATH, ".github/workflows/release.yml"]
@@ -141,15 +149,32 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
         ),
         None => ("local", ".gitlab/quorate.yml".to_owned()),
     };
+    let for_branch = project.branch.iter().map(|branch| format!("$CI_COMMIT_BRANCH == \"{branch}\""));
+    let for_git_tags =
+        project.releases_git_tags().then(|| format_tag_condition(&project.git_tags.refs_pattern()));
+    let is_release = for_branch.chain(for_git_tags).collect::<Vec<_>>().join(" || ");
+
+    let packages = project.systems.iter().filter_map(|system| project.find_system_package(*system));
+    let packages: Vec<_> = packages
+        .map(|package| {
+            TemplateValues::default()
+                .with_plain("system", package.system.as_str())
+                .with_plain("host", package.host)
+                .with_plain("attribute", &package.attribute())
+        })
+        .collect();
+
     collect_common_values(project)
-        .with_quoted("is_release", format_tag_condition(&project.git_tags.refs_pattern()).as_str())
+        .with_quoted("is_release", is_release.as_str())
+        .with_condition("own_build_job", !packages.is_empty() || project.build_command().is_some())
+        .with_condition("has_packages", !packages.is_empty())
         .with_plain("include_kind", include_kind)
         .with_plain("component", &component)
         .with_plain("systems", &systems.join(", "))
         .with_quoted("job_image", project.extras.job_image.as_ref().map(ToString::to_string).as_deref())
         .with_quoted("source", source.as_deref())
         .with_quoted("repository", project.image.to_string().as_str())
-        .fill_template(GITLAB_TEMPLATE, &[])
+        .fill_template(GITLAB_TEMPLATE, &packages)
 }
 
 /// A rule of GitLab that matches the same git tags as a pattern in `refs`.
@@ -190,7 +215,11 @@ fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
         .with_plain("image_jobs", &image_jobs.join(", "))
         .with_plain("suffixes", &suffixes.join(","));
     let add_system = |system: &NixSystem| {
-        let values = values.clone().with_plain("runner", &project.runner_label(*system));
+        let output = project.find_system_package(*system).map(|package| format!(".#{}", package.attribute()));
+        let values = values
+            .clone()
+            .with_quoted("flake_output", output.as_deref())
+            .with_plain("runner", &project.runner_label(*system));
         values.with_plain("system", system.as_str()).with_plain("suffix", system.tag_suffix())
     };
     values.fill_template(FORGEJO_TEMPLATE, &project.systems.iter().map(add_system).collect::<Vec<_>>())

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_diagnosis::{
-    BuiltImage, CauseGroup, DifferenceCause, DifferenceDiagnosis, LayerListing, PathSelection,
+    BuiltImage, CauseGroup, DifferenceCause, DifferenceDiagnosis, DriftContext, LayerListing, PathSelection,
     find_drifting_inputs,
 };
 use quorate_types::oci::Digest;
@@ -90,8 +90,13 @@ pub fn image_causes(bytes: &[u8]) -> bool {
 /// A Dockerfile, which is also its own list of requirements. Each warning is about one of its lines.
 pub fn dockerfile(bytes: &[u8]) -> bool {
     let text = String::from_utf8_lossy(bytes);
-    let warnings =
-        find_drifting_inputs(&text, &BTreeMap::from([("requirements.txt".to_owned(), text.to_string())]));
+    let warnings = find_drifting_inputs(
+        &text,
+        &DriftContext {
+            files: BTreeMap::from([("requirements.txt".to_owned(), text.to_string())]),
+            ..DriftContext::default()
+        },
+    );
     for warning in &warnings {
         assert!((1..=text.lines().count()).contains(&warning.line_number.unwrap()));
         assert!(!warning.fix.line.contains('\n'), "{warning:?}");

@@ -27,6 +27,7 @@ use crate::ops::init::{
 };
 use crate::report::init as report;
 use crate::report::init::ForgeChanges;
+use quorate_init::ReleaseBranch;
 
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
@@ -39,7 +40,8 @@ const FORGE_TIMEOUT_SECONDS: u64 = 60;
 /// the flake or Dockerfile, the git tags, the workflows that push images today, and the current `latest`. It shows each
 /// setting with its source. On a terminal, it asks for values that it cannot find. Existing files are not overwritten.
 ///
-/// For a Dockerfile, `init` also writes the script `build-image`, which the CI jobs and `quorate rebuild` run.
+/// For a Dockerfile, `init` also writes the script `build-image`, which the CI jobs and `quorate rebuild` run. To add
+/// another image to the policy, run `init` again with `--image`, and with `--build` or `--package`.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -62,9 +64,12 @@ pub(super) struct InitArgs {
     /// Flake package of the image [default: the only image of the flake]
     #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
     package: Option<FlakePackage>,
-    /// Without a flake: command that builds the image as `$RESULT` [default: builds the Dockerfile]
+    /// Without a flake: a Dockerfile, or a command that builds the image as `$RESULT` [default: the only Dockerfile]
     #[arg(long, value_name = "COMMAND", value_parser = parse_one_line_command, env = "QUORATE_INIT_BUILD")]
     build: Option<String>,
+    /// Release each commit of this branch as `latest` [default: as the old workflow, if no git tag has a version]
+    #[arg(long, value_name = "NAME", env = "QUORATE_INIT_BRANCH")]
+    branch: Option<ReleaseBranch>,
     /// Repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
     /// unknown, the project gets copies]
     #[arg(long, value_name = "HOST/OWNER/quorate@COMMIT", env = "QUORATE_PIECES")]
@@ -88,15 +93,17 @@ pub(super) struct InitArgs {
     /// Do not look for the tag `latest` in the registry
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_INIT_OFFLINE")]
     offline: bool,
-    /// Show the files, but write nothing
+    /// Show the files and the later steps, but write nothing
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
 }
 
 impl CliCommand for InitArgs {
-    const HELP: &[HelpPage] =
-        &[HelpPage::new("init", &["image", "platform", "package", "build", "forge_login_env", "dry_run"])
-            .hide_options(&[NETWORK_OPTIONS])];
+    const HELP: &[HelpPage] = &[HelpPage::new(
+        "init",
+        &["image", "platform", "package", "build", "branch", "forge_login_env", "dry_run"],
+    )
+    .hide_options(&[NETWORK_OPTIONS])];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, shows_progress: false, ..defaults }
@@ -127,8 +134,11 @@ impl CliCommand for InitArgs {
             session.warn(failure);
         }
 
-        let advice =
-            plan.render_advice(&forge_changes, session.printer.message_columns().unwrap_or(usize::MAX));
+        let advice = plan.render_advice(
+            &forge_changes,
+            self.dry_run,
+            session.printer.message_columns().unwrap_or(usize::MAX),
+        );
         Ok(CommandOutput::success(plan.to_report(!self.dry_run)).with_notes([advice]))
     }
 }
@@ -178,6 +188,8 @@ impl InitArgs {
             public_key: self.public_key.as_deref().map(read_public_key).transpose()?,
             job_image: self.job_image.clone(),
             transparency: self.transparency,
+            branch: self.branch.clone(),
+            earlier: None,
         };
 
         let mut prompt = TerminalPrompt::new(session.printer);
@@ -186,10 +198,19 @@ impl InitArgs {
             None => prompt.ask_for_forge(&request, detected).await?,
         };
 
+        request.continue_earlier_setup(forge, detected)?;
+
         // Existing files are an error before the other questions.
-        match require_files_absent(&detected.checkout.top, &[POLICY_PATH, forge.release_workflow_path()]) {
+        let new_files = match &request.earlier {
+            Some(earlier) => vec![earlier.new_workflow_path],
+            None => vec![POLICY_PATH, forge.release_workflow_path()],
+        };
+        match require_files_absent(&detected.checkout.top, &new_files) {
             Err(taken) if self.dry_run => {
                 session.print_note(&format!("{taken}; without `--dry-run` this is an error"));
+            }
+            Err(taken) if detected.checkout.top.join(POLICY_PATH).is_file() => {
+                return Err(taken.hint("nothing was written; `--dry-run` shows the new content, and another `--image` adds that image"));
             }
             free => free?,
         }

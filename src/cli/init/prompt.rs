@@ -131,7 +131,7 @@ fn describe_value(value: &MissingValue) -> String {
             "the container image of the jobs, with bash, git, quorate, and nix or BuildKit"
         }
         MissingValue::Build { .. } => {
-            "the command that builds the image as `$RESULT`; or `--package`, the flake package of the image"
+            "a Dockerfile, or the command that builds the image as `$RESULT`; or `--package`, the flake package of the image"
         }
     };
     match value {

@@ -13,6 +13,7 @@ use super::logins::LoginCheck;
 use crate::cli::command::CommandOutput;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts;
+use crate::clock;
 use crate::ops::rebuild::check::{BUILD_SCRIPT, CheckoutCheck};
 use crate::rebuild::committed_files::{has_uncommitted_changes, read_committed_file};
 use crate::rebuild::mirror::GitMirror;
@@ -66,15 +67,14 @@ impl RebuildArgs {
             builds: folder.path(),
             registry,
             timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
+            started_at: clock::now(),
             progress: &tell,
         };
         // The first signal ends the build.
         let report = session.interrupt.run_with_grace_period(Duration::ZERO, Box::pin(check.run())).await;
         let report = report.unwrap_or_else(|| Err(Error::interrupted("interrupted")))?;
-        let error = (!report.is_same).then(|| {
-            Error::refusal("two builds of this commit differ")
-                .hint("apply the fixes, commit them, and run the check again")
-        });
+        let error = (!report.is_same)
+            .then(|| Error::refusal("two builds of this commit differ").hint(report.describe_next_step()));
         Ok(CommandOutput::new(report, error))
     }
 

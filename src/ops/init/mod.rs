@@ -2,6 +2,7 @@
 
 mod builder_key;
 mod detect;
+pub(crate) mod earlier_setup;
 mod forge_settings;
 mod plan;
 mod private_sigstore;

@@ -14,12 +14,14 @@ use super::detect::DetectedProject;
 use super::forge_settings::ForgeApi;
 use super::request::InitRequest;
 use super::settings::InitSettings;
+use crate::ci::git;
 use crate::ci::pieces::{ci_file_copies, fetch_released_archives, find_installation_origin};
 use crate::files;
 use crate::files::new_files;
 use crate::files::new_files::create_all_or_none;
 use crate::registry::Registry;
 use crate::report::init::{ForgeChanges, InitAdvice, InitReport};
+use quorate_init::POLICY_PATH;
 
 /// A new project, before anything is written.
 pub(crate) struct InitPlan {
@@ -31,6 +33,12 @@ pub(crate) struct InitPlan {
     detected: DetectedProject,
     settings: InitSettings,
     new_key: Option<CiBuilderKey>,
+    /// Whether the policy exists, and gets another image.
+    extends_policy: bool,
+    /// Steps that depend on the existing files.
+    further_steps: Vec<String>,
+    /// The new files that git ignores.
+    ignored_files: Vec<String>,
 }
 
 impl InitPlan {
@@ -43,12 +51,27 @@ impl InitPlan {
     ) -> Result<Self, Error> {
         let settings = InitSettings::derive(request, forge, &detected, registry).await?;
         let new_key = request.prepare_new_key(forge, &detected)?;
-        let origin = if request.workflow_source.is_some() { None } else { find_installation_origin().await };
+        let origin = if request.workflow_source.is_some() || request.earlier.is_some() {
+            None
+        } else {
+            find_installation_origin().await
+        };
         let project = build_project(request, forge, &detected, &settings, new_key.as_ref(), origin.clone())?;
 
-        let mut own_files = plan_project_files(&project)?.to_vec();
+        let top = &detected.checkout.top;
+        let [mut policy, mut workflow] = plan_project_files(&project)?;
+        let mut further_steps = Vec::new();
+        if let Some(earlier) = &request.earlier {
+            policy = earlier.extend_policy(top, &project)?;
+            earlier.adapt_workflow(&mut workflow);
+            further_steps = earlier.list_steps(&project);
+        }
+        let mut own_files = vec![policy, workflow];
         if let BuildMethod::Dockerfile(build) = &settings.build.value {
-            own_files.push(build.render_script());
+            own_files.push(GeneratedFile {
+                path: request.script_path(),
+                text: build.render_script(project.git_tags()),
+            });
         }
 
         let mut copies = detected.sigstore.files.clone();
@@ -59,9 +82,27 @@ impl InitPlan {
             };
             copies.extend(ci_file_copies(forge, archives.as_deref()));
         }
-        copies.retain(|file| !is_in_checkout(&detected.checkout.top, file));
+        let extends_policy = request.earlier.is_some();
+        copies.retain(|file| {
+            if extends_policy { files::is_absent(&top.join(file.path)) } else { !is_in_checkout(top, file) }
+        });
+        if forge == Forge::GitHub && project.has_workflow_copies() {
+            further_steps.extend(list_archive_obstacles(top).await);
+        }
 
-        Ok(Self { project, own_files, copies, detected, settings, new_key })
+        let paths: Vec<&str> = own_files.iter().chain(&copies).map(|file| file.path).collect();
+        let ignored_files = git::list_ignored_paths(top, &paths).await;
+        Ok(Self {
+            project,
+            own_files,
+            copies,
+            detected,
+            settings,
+            new_key,
+            extends_policy,
+            further_steps,
+            ignored_files,
+        })
     }
 
     /// Writes the key and the files. With `forge`, it also stores the secrets and protects the git tags.
@@ -69,7 +110,18 @@ impl InitPlan {
         if let Some(key) = &self.new_key {
             key.save()?;
         }
-        create_all_or_none(&self.detected.checkout.top, &self.list_files())?;
+
+        let top = &self.detected.checkout.top;
+        let (changed, new): (Vec<_>, Vec<_>) =
+            self.list_files().into_iter().partition(|file| self.extends_policy && file.path == POLICY_PATH);
+        create_all_or_none(top, &new)?;
+        for GeneratedFile { path, text } in changed {
+            files::write_file(&top.join(path), text.as_bytes()).map_err(|error| {
+                Error::invalid_request(format!("cannot write `{path}`"))
+                    .caused_by(error)
+                    .hint("remove the new files, and run `init` again")
+            })?;
+        }
 
         let Some(forge) = forge else { return Ok(ForgeChanges::default()) };
         let private_key = self.new_key.as_ref().map(|key| &key.private);
@@ -77,7 +129,12 @@ impl InitPlan {
     }
 
     /// The settings and the next steps, for a terminal with this number of columns.
-    pub(crate) fn render_advice(&self, forge_changes: &ForgeChanges, columns: usize) -> String {
+    pub(crate) fn render_advice(
+        &self,
+        forge_changes: &ForgeChanges,
+        is_preview: bool,
+        columns: usize,
+    ) -> String {
         let Self { project, detected, settings, new_key, .. } = self;
         let advice = InitAdvice {
             project,
@@ -88,8 +145,10 @@ impl InitPlan {
             latest: settings.latest,
             key_file: new_key.as_ref().map(|key| key.file.as_path()),
             forge_changes,
+            further_steps: &self.further_steps,
+            ignored_files: &self.ignored_files,
         };
-        advice.render(columns)
+        advice.render(is_preview, columns)
     }
 
     pub(crate) fn to_report(&self, is_written: bool) -> InitReport {
@@ -112,16 +171,20 @@ fn build_project(
 ) -> Result<ProjectSettings, Error> {
     let image = settings.image.value.clone();
     let systems = settings.systems.value.clone();
-    let package = match &settings.build.value {
-        BuildMethod::Flake(package) => package.clone(),
-        _ => request.package.clone().unwrap_or_else(|| FlakePackage::from_image_name(&image)),
+    let (package, system_packages) = match &settings.build.value {
+        BuildMethod::Flake(package) => (package.clone(), Vec::new()),
+        BuildMethod::FlakeBySystem { target, packages } => (target.clone(), packages.clone()),
+        _ => (request.package.clone().unwrap_or_else(|| FlakePackage::from_image_name(&image)), Vec::new()),
     };
 
+    let uses_file = |path| {
+        sigstore.has_file(path) || request.earlier.as_ref().is_some_and(|earlier| earlier.uses_file(path))
+    };
     let extras = OptionalProjectSettings {
-        build: settings.build.value.command().map(str::to_owned),
+        build: settings.build.value.command(request.script_path()),
         adopt: if let LatestTagState::PointsTo(digest) = settings.latest { Some(digest) } else { None },
-        trusted_root: sigstore.has_file(TRUSTED_ROOT_PATH),
-        signing_config: sigstore.has_file(SIGNING_CONFIG_PATH),
+        trusted_root: uses_file(TRUSTED_ROOT_PATH),
+        signing_config: uses_file(SIGNING_CONFIG_PATH),
         key: new_key.map(|key| &key.public).or(request.public_key.as_ref()).cloned(),
         job_image: request.job_image.clone(),
     };
@@ -130,11 +193,18 @@ fn build_project(
         Some(origin) if !forge.can_use_workflows(home, &origin) => (None, Some(origin)),
         origin => (request.workflow_source.clone().or(origin), None),
     };
-    let required = RequiredSettings { forge, home: home.clone(), image, systems, package };
+    let required = RequiredSettings { forge, home: home.clone(), image, systems, package, system_packages };
     let project = ProjectSettings::from_required_settings(required, pieces, extras)
         .map_err(|why| settings.explain_refusal(why))?;
     let project = project.with_git_tags(checkout.tags.clone()).with_program_source(source);
     Ok(project
+        .with_branch(settings.branch.value.clone())
+        .with_workflow_path(
+            request
+                .earlier
+                .as_ref()
+                .map_or(forge.release_workflow_path(), |earlier| earlier.new_workflow_path),
+        )
         .with_transparency(request.transparency)
         .with_image_tag_prefix(&settings.image_tag_prefix.value))
 }
@@ -162,4 +232,21 @@ pub fn require_files_absent(top: &Path, paths: &[&str]) -> Result<(), Error> {
 
 fn is_in_checkout(top: &Path, file: &GeneratedFile) -> bool {
     files::read_file(&top.join(file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes())
+}
+
+/// GitHub's runner takes the copied actions from an archive of the repository.
+async fn list_archive_obstacles(top: &Path) -> Vec<String> {
+    let mut steps = Vec::new();
+    if git::is_left_out_of_archives(top, &[".github", ".github/", ".github/quorate"]).await {
+        steps.push(
+            "remove `export-ignore` for .github from .gitattributes, or the jobs lack their actions"
+                .to_owned(),
+        );
+    }
+    if let Some(link) = git::list_tracked_links(top).await.iter().find(|link| !top.join(link).exists()) {
+        steps.push(format!(
+            "remove the link {link}: it has no target, so GitHub's runner cannot unpack the actions"
+        ));
+    }
+    steps
 }

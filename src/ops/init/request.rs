@@ -8,7 +8,9 @@ use quorate_verify::policy::TransparencyLevel;
 
 use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
+use super::earlier_setup::EarlierSetup;
 use super::search;
+use quorate_init::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, ReleaseBranch};
 
 /// The values from options and from the answers of the user. `init` derives the others.
 pub(crate) struct InitRequest {
@@ -20,6 +22,9 @@ pub(crate) struct InitRequest {
     pub(crate) public_key: Option<PublicKey>,
     pub(crate) job_image: Option<Reference>,
     pub(crate) transparency: Option<TransparencyLevel>,
+    pub(crate) branch: Option<ReleaseBranch>,
+    /// Set if the image is added to an existing policy.
+    pub(crate) earlier: Option<EarlierSetup>,
 }
 
 /// A value that the user must give.
@@ -79,15 +84,57 @@ impl InitRequest {
         image: Option<&Repository>,
         detected: &DetectedProject,
     ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-        if let Some(command) = &self.build {
-            return Ok(DerivedSetting::from_option(BuildMethod::Command(command.clone()), "--build"));
-        }
-        if let Some(package) = &self.package {
-            return Ok(DerivedSetting::from_option(BuildMethod::Flake(package.clone()), "--package"));
-        }
+        let top = &detected.checkout.top;
+        let jobs = detected.old_jobs.select_release_jobs(image);
+        let read_file = |path: &str| search::read_checkout_file(top, path).ok();
 
-        let read_file = |path: &str| search::read_checkout_file(&detected.checkout.top, path).ok();
-        detected.old_jobs.select_release_jobs(image).derive_build(&detected.flake_images, read_file)
+        match (self.build.as_deref(), &self.package) {
+            (Some(path), _) if search::is_named_like_dockerfile(path) => {
+                let found = search::open_dockerfile(top, path.trim_start_matches("./"));
+                found
+                    .map(|found| jobs.use_dockerfile(&found))
+                    .ok_or_else(|| Some(format!("{path} is not a Dockerfile below the top of the checkout")))
+            }
+            // This command asks for the script of `init`.
+            (Some(BUILD_SCRIPT_COMMAND), _) if read_file(BUILD_SCRIPT).is_none() => {
+                jobs.derive_build(&[], &search::find_dockerfiles(top), read_file)
+            }
+            (Some(command), _) => {
+                Ok(DerivedSetting::from_option(BuildMethod::Command(command.to_owned()), "--build"))
+            }
+            (None, Some(package)) => Ok(DerivedSetting::from_option(
+                jobs.use_package(package, &detected.flake_images),
+                "--package",
+            )),
+            (None, None) if self.earlier.is_some() => {
+                Err(Some("a further image needs its own build".to_owned()))
+            }
+            (None, None) => {
+                jobs.derive_build(&detected.flake_images, &search::find_dockerfiles(top), read_file)
+            }
+        }
+    }
+
+    /// Takes over the settings of the existing jobs, if the checkout has a policy without the given image.
+    pub(crate) fn continue_earlier_setup(
+        &mut self,
+        forge: Forge,
+        detected: &DetectedProject,
+    ) -> Result<(), Error> {
+        let Some(image) = &self.image else { return Ok(()) };
+        let Some(earlier) = EarlierSetup::find(&detected.checkout.top, forge, image)? else { return Ok(()) };
+
+        self.public_key.clone_from(&earlier.key);
+        self.transparency = self.transparency.or(earlier.transparency());
+        self.workflow_source =
+            self.workflow_source.take().or_else(|| earlier.workflow_source(detected.home.host()));
+        self.earlier = Some(earlier);
+        Ok(())
+    }
+
+    /// The path of a new build script.
+    pub(super) fn script_path(&self) -> &'static str {
+        self.earlier.as_ref().map_or(BUILD_SCRIPT, |earlier| earlier.new_script_path)
     }
 
     /// Without a log, the jobs sign with a key: a certificate would still publish the name of the repository.
@@ -101,7 +148,7 @@ impl InitRequest {
         forge: Forge,
         detected: &DetectedProject,
     ) -> Result<Option<CiBuilderKey>, Error> {
-        if self.public_key.is_some() || !self.needs_key(forge, detected) {
+        if self.public_key.is_some() || self.earlier.is_some() || !self.needs_key(forge, detected) {
             return Ok(None);
         }
         CiBuilderKey::default_path(&detected.home).map(CiBuilderKey::load_or_generate).transpose()

@@ -1,4 +1,4 @@
-//! Reads the CI files and the Nix files of a checkout.
+//! Reads the CI files, the Nix files and the Dockerfiles of a checkout.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,6 +7,8 @@ use quorate_init::{ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFor
 use quorate_types::text::decode_byte_order_mark;
 
 use crate::files;
+use quorate_diagnosis::dockerfile::parse_instructions;
+use quorate_init::DockerfileBuild;
 use quorate_types::limits::MAX_SEARCHED_BYTES;
 
 /// Larger files, and further files and folders, are not searched.
@@ -17,8 +19,8 @@ const MAX_FOLDERS: usize = 2000;
 const CI_FOLDERS: [(&str, usize); 4] =
     [(".github/workflows", 0), (".forgejo/workflows", 0), (".gitea/workflows", 0), (".gitlab", 2)];
 const GITLAB_PIPELINE: &str = ".gitlab-ci.yml";
-/// How many levels of folders are searched for Nix files.
-const MAX_NIX_FOLDER_DEPTH: usize = 3;
+/// How many levels of folders are searched for Nix files and Dockerfiles.
+const MAX_FOLDER_DEPTH: usize = 3;
 /// Folders with the code of other projects.
 const FOREIGN_FOLDERS: [&str; 5] = ["node_modules", "vendor", "target", "templates", "examples"];
 
@@ -31,12 +33,13 @@ pub(crate) fn detect_forge(top: &Path) -> Option<Forge> {
 
 /// The CI jobs of a checkout that push images, except for the jobs of quorate.
 pub(crate) fn find_old_jobs(top: &Path, home: &ForgeRepository, tags: &GitTagFormat) -> ExistingCiJobs {
-    let listed =
-        CI_FOLDERS.iter().flat_map(|(folder, levels)| list_files(top, folder, *levels, &["yml", "yaml"]));
+    let listed = CI_FOLDERS
+        .iter()
+        .flat_map(|(folder, levels)| list_files(top, folder, *levels, has_extension(&["yml", "yaml"])));
     let gitlab = top.join(GITLAB_PIPELINE).symlink_metadata().ok().map(|_| GITLAB_PIPELINE.to_owned());
     let FileTexts { mut texts, unreadable } = read_text_files(top, gitlab.into_iter().chain(listed));
     texts.retain(|path, text| {
-        let is_generated = path.ends_with("/release-images.yml") && text.contains("quorate");
+        let is_generated = path.contains("/release-images") && text.contains("quorate");
         !is_generated && !path.contains("/quorate")
     });
     let mut jobs = ExistingCiJobs::from_ci_files(texts, home, tags);
@@ -49,7 +52,45 @@ pub(crate) fn find_image_packages(top: &Path) -> Vec<FlakeImage> {
     if !top.join("flake.nix").is_file() {
         return Vec::new();
     }
-    find_flake_images(&read_text_files(top, list_files(top, "", MAX_NIX_FOLDER_DEPTH, &["nix"])).texts)
+    find_flake_images(
+        &read_text_files(top, list_files(top, "", MAX_FOLDER_DEPTH, has_extension(&["nix"]))).texts,
+    )
+}
+
+/// The Dockerfiles of the checkout.
+pub(crate) fn find_dockerfiles(top: &Path) -> Vec<DockerfileBuild> {
+    let paths = list_files(top, "", MAX_FOLDER_DEPTH, is_named_like_dockerfile);
+    paths.iter().take(MAX_FILES).filter_map(|path| open_dockerfile(top, path)).collect()
+}
+
+pub(super) fn is_named_like_dockerfile(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
+    let mut words = name.split(['.', '-', '_']);
+    !path.contains(' ')
+        && !matches!(words.clone().next_back(), Some("dockerignore" | "sh"))
+        && words.any(|word| matches!(word, "dockerfile" | "containerfile"))
+}
+
+/// The build of a Dockerfile. Its context is its folder, unless it copies a file that only the top of the checkout has.
+pub(super) fn open_dockerfile(top: &Path, path: &str) -> Option<DockerfileBuild> {
+    let instructions = parse_instructions(&read_checkout_file(top, path).ok()?);
+    let folder = path.rsplit_once('/').map_or(".", |(folder, _)| folder);
+
+    let copies = instructions
+        .iter()
+        .filter(|step| matches!(&*step.keyword, "COPY" | "ADD") && !step.arguments.contains("--from"));
+    let mut sources = copies
+        .flat_map(|step| step.arguments.split_whitespace().rev().skip(1))
+        .map(|source| source.trim_start_matches('/').replace('*', ""));
+    let is_alone = std::fs::read_dir(top.join(folder)).is_ok_and(|entries| entries.count() == 1);
+    let needs_top = is_alone
+        || sources.any(|source| top.join(&source).exists() && !top.join(folder).join(&source).exists());
+
+    DockerfileBuild::new(path, if needs_top { "." } else { folder })
+}
+
+fn has_extension(extensions: &[&str]) -> impl Fn(&str) -> bool {
+    |name| name.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension))
 }
 
 /// The text of a file in the checkout.
@@ -97,8 +138,8 @@ fn read_text_files(top: &Path, paths: impl IntoIterator<Item = String>) -> FileT
     files
 }
 
-/// The paths of the files with one of these extensions, upper levels first. Links to folders are not followed.
-fn list_files(top: &Path, folder: &str, levels: usize, extensions: &[&str]) -> Vec<String> {
+/// The paths of the files whose names are wanted, upper levels first. Links to folders are not followed.
+fn list_files(top: &Path, folder: &str, levels: usize, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
     let (mut found, mut folders) = (Vec::new(), vec![folder.to_owned()]);
     for _ in 0..=levels {
         for folder in std::mem::take(&mut folders).into_iter().take(MAX_FOLDERS) {
@@ -111,8 +152,7 @@ fn list_files(top: &Path, folder: &str, levels: usize, extensions: &[&str]) -> V
                 if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                     let is_own = !name.starts_with('.') && !FOREIGN_FOLDERS.contains(&name.as_str());
                     folders.extend(is_own.then_some(path));
-                } else if name.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension))
-                {
+                } else if is_wanted(&name) {
                     found.push(path);
                 }
             }

@@ -7,8 +7,10 @@ use quorate_types::text::to_printable_line;
 
 use super::detect::DetectedProject;
 use super::request::InitRequest;
+use super::search::read_checkout_file;
 use crate::registry::{Access, Registry};
 use crate::report::init::DerivedSettingRow;
+use quorate_init::ReleaseBranch;
 
 /// The settings that `init` derives, unless the user gives them.
 pub(super) struct InitSettings {
@@ -16,6 +18,7 @@ pub(super) struct InitSettings {
     pub(super) systems: DerivedSetting<Vec<NixSystem>>,
     pub(super) build: DerivedSetting<BuildMethod>,
     pub(super) image_tag_prefix: DerivedSetting<String>,
+    pub(super) branch: DerivedSetting<Option<ReleaseBranch>>,
     pub(super) latest: LatestTagState,
 }
 
@@ -30,9 +33,14 @@ impl InitSettings {
         let image = request
             .choose_image(forge, detected)
             .ok_or_else(|| Error::invalid_request("`--image` is missing"))?;
-        let build = request.choose_build(Some(&image.value), detected).map_err(|finding| {
+        let mut build = request.choose_build(Some(&image.value), detected).map_err(|finding| {
             Error::invalid_request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
         })?;
+
+        if let BuildMethod::Dockerfile(build) = &mut build.value {
+            let dockerfile = read_checkout_file(&detected.checkout.top, build.file()).unwrap_or_default();
+            build.add_release_values(&dockerfile, &detected.home);
+        }
 
         let (latest, published_platforms) = match registry {
             Some(registry) => fetch_latest_tag(registry, &image.value).await,
@@ -41,34 +49,54 @@ impl InitSettings {
 
         let jobs = detected.old_jobs.select_release_jobs(Some(&image.value));
         let systems = if request.platforms.is_empty() {
-            jobs.derive_systems(&published_platforms)
+            match &build.value {
+                BuildMethod::FlakeBySystem { packages, .. } => DerivedSetting::new(
+                    packages.iter().map(|package| package.system).collect(),
+                    "from the names of the packages",
+                ),
+                _ => jobs.derive_systems(&published_platforms),
+            }
         } else {
             let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
             DerivedSetting::from_option(systems, "--platform")
         };
+        if let BuildMethod::FlakeBySystem { packages, .. } = &build.value
+            && let Some(system) =
+                systems.value.iter().find(|system| packages.iter().all(|package| package.system != **system))
+        {
+            return Err(Error::invalid_request(format!(
+                "the packages have an architecture in their name, and none is for {}",
+                system.platform()
+            ))
+            .hint("add this package to the flake, or change `--platform`"));
+        }
+
+        let branch = match &request.branch {
+            Some(branch) => DerivedSetting::from_option(Some(branch.clone()), "--branch"),
+            None => jobs.derive_branch(&detected.checkout.tags),
+        };
         let image_tag_prefix = jobs.derive_tag_prefix();
-        Ok(Self { image, systems, build, image_tag_prefix, latest })
+        Ok(Self { image, systems, build, image_tag_prefix, branch, latest })
     }
 
     pub(super) fn to_setting_rows(&self, project: &ProjectSettings) -> [DerivedSettingRow; 5] {
         let (build, build_option) = match &self.build.value {
             BuildMethod::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
-            build => (build.command().unwrap_or_default().to_owned(), "`--build`"),
+            BuildMethod::FlakeBySystem { packages, .. } => {
+                let outputs: Vec<&str> = packages.iter().map(|found| found.package.as_str()).collect();
+                (format!("nix build .#{}", outputs.join(" .#")), "`--package`")
+            }
+            _ => (project.build_command().unwrap_or_default().to_owned(), "`--build`"),
         };
-        let tags = project.git_tags();
-        let tags_source = tags.highest_tag().map(|tag| format!("from the git tag `{tag}`"));
-        let tags_source = tags_source.unwrap_or_else(|| "the default: no git tag has a version".to_owned());
+        let versions: &[&str] = if project.releases_git_tags() { &["1.4.2", "1.4", "1"] } else { &[] };
         let image_tags =
-            ["1.4.2", "1.4", "1"].map(|version| project.image_tag(version)).join(", ") + ", latest";
+            versions.iter().map(|version| project.image_tag(version) + ", ").collect::<String>() + "latest";
+
         [
             ("image", self.image.with_value(self.image.value.to_string()), "`--image`"),
             ("platforms", self.systems.with_value(self.join_platforms()), "`--platform`"),
             ("build", self.build.with_value(build), build_option),
-            (
-                "git tags",
-                DerivedSetting::new(tags.format_tag("1.4.2"), tags_source),
-                "create a git tag of the other form",
-            ),
+            ("releases", self.branch.with_value(project.describe_release_refs()), "`--branch`"),
             ("image tags", self.image_tag_prefix.with_value(image_tags), "`[[image.tag]]` in quorate.toml"),
         ]
         .map(|(name, derived, changed_by)| DerivedSettingRow { name, derived, changed_by })
@@ -83,7 +111,7 @@ impl InitSettings {
     pub(super) fn explain_refusal(&self, why: ProjectError) -> Error {
         let choice = match why {
             ProjectError::Runner(_) => format!(
-                "the platforms are {} ({}). Leave out the others with `--platform amd64,arm64`",
+                "the platforms are {} ({}). A flake needs a cross-compiled package for each of them, such as `image-armv7`. Or leave out the others with `--platform amd64,arm64`",
                 self.join_platforms(),
                 self.systems.source
             ),

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
-use quorate_diagnosis::{CauseGroup, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers};
+use quorate_diagnosis::{
+    CauseGroup, DriftContext, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers,
+};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference};
 
@@ -21,6 +23,8 @@ use crate::rebuild::output::{BuildFolder, BuildResult};
 use crate::rebuild::sandbox::BuildConditions;
 use crate::registry::{Access, Registry};
 use crate::report::rebuild_check::{CheckReport, FileWarning};
+use jiff::{SignedDuration, Timestamp};
+use quorate_diagnosis::shell::split_commands;
 
 /// The script that `init` writes.
 pub(crate) const BUILD_SCRIPT: &str = "build-image";
@@ -44,6 +48,7 @@ pub(crate) struct CheckoutCheck<'a> {
     pub(crate) registry: &'a Registry,
     /// The time limit for the requests of one step.
     pub(crate) timeout: Duration,
+    pub(crate) started_at: Timestamp,
     pub(crate) progress: &'a dyn Fn(&str),
 }
 
@@ -106,7 +111,9 @@ impl CheckoutCheck<'_> {
         let number = if attempt == BuildAttempt::First { 1 } else { 2 };
         (self.progress)(&format!("build {number} of 2; its log is {}", folder.log_path().display()));
         let GitRef { name: git_ref, commit, committer_time, .. } = self.head;
-        let (mirror, system, committer_time) = (self.mirror, self.system, *committer_time);
+        // With an earlier day as the epoch, the image shows each step that writes the current day instead.
+        let committer_time = self.yesterday().as_second().unsigned_abs().min(*committer_time);
+        let Self { mirror, system, .. } = *self;
         let order =
             BuildOrder { mirror, git_ref, commit, committer_time, system, target: None, attempt, conditions };
         self.machine.build(&order, folder, self.progress).await.inspect_err(|_| {
@@ -115,15 +122,23 @@ impl CheckoutCheck<'_> {
         folder.read_result(&self.registry.with_deadline(self.timeout), system).await
     }
 
+    fn yesterday(&self) -> Timestamp {
+        self.started_at.saturating_sub(SignedDuration::from_hours(24)).unwrap_or_default()
+    }
+
     /// The warnings about the Dockerfiles.
     async fn check_dockerfiles(&self) -> Result<Vec<FileWarning>, Error> {
         let BuildRecipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
-        let files = read_dependency_files().await?;
+        let words = list_build_words(command).await?;
+        let target =
+            words.windows(2).find(|pair| matches!(&*pair[0], "target" | "--target")).map(|pair| &*pair[1]);
+        let context =
+            DriftContext { files: read_dependency_files().await?, target, snapshot_day: self.yesterday() };
 
         let mut warnings = Vec::new();
-        for path in find_dockerfiles(command).await? {
+        for path in find_dockerfiles(&words).await? {
             let dockerfile = read_committed_file(&path).await?.unwrap_or_default();
-            let found = find_drifting_inputs(&dockerfile, &files).into_iter();
+            let found = find_drifting_inputs(&dockerfile, &context).into_iter();
             warnings.extend(found.map(|warning| FileWarning { file: Some(path.clone()), warning }));
         }
         Ok(warnings)
@@ -142,7 +157,9 @@ impl CheckoutCheck<'_> {
 
         let layers =
             image.list_layers(registry, find_own_layers(image.as_built()), PathSelection::of_shadow_file());
-        let late_day = layers.await?.and_then(|layers| check_shadow_day(&layers, self.head.committer_time));
+        let late_day = layers
+            .await?
+            .and_then(|layers| check_shadow_day(&layers, self.yesterday().as_second().unsigned_abs()));
         let late_day = late_day.filter(|late| warnings.iter().all(|known| known.warning.code != late.code));
         warnings.extend(late_day.map(|warning| FileWarning { file: None, warning }));
         // With `--network`, the build has just contacted the same registries.
@@ -153,17 +170,31 @@ impl CheckoutCheck<'_> {
     }
 }
 
-/// The Dockerfiles that the command or its script names. If they name none, all Dockerfiles.
-async fn find_dockerfiles(command: &str) -> Result<Vec<String>, Error> {
-    let script = if command.contains(BUILD_SCRIPT) { read_committed_file(BUILD_SCRIPT).await? } else { None };
-    let build = format!("{command}\n{}", script.unwrap_or_default());
-    let code = build.lines().filter(|line| !line.trim_start().starts_with('#'));
-    let words = code.flat_map(|line| line.split([' ', '=', '"', '\'', ';']));
-    let words: Vec<&str> = words.map(|word| word.trim_start_matches("./")).collect();
+/// The words of a build command and of its script. `NAME=VALUE` gives two words.
+async fn list_build_words(command: &str) -> Result<Vec<String>, Error> {
+    let mut words = split_words(command);
+    if let Some(script) = words.iter().find(|word| word.starts_with(BUILD_SCRIPT)) {
+        let text = read_committed_file(script).await?.unwrap_or_default();
+        words.extend(split_words(&text));
+    }
+    Ok(words)
+}
+
+fn split_words(script: &str) -> Vec<String> {
+    let words = split_commands(script, 1).concat();
+    words
+        .iter()
+        .flat_map(|word| word.text.splitn(2, '='))
+        .map(|word| word.trim_start_matches("./").to_owned())
+        .collect()
+}
+
+/// The Dockerfiles among the `words` of a build. If there is none, all Dockerfiles.
+async fn find_dockerfiles(words: &[String]) -> Result<Vec<String>, Error> {
     let mut paths = list_tracked_files(&DOCKERFILE_NAMES).await?;
     paths.retain(|path| !path.ends_with(".dockerignore"));
-    if paths.iter().any(|path| words.contains(&path.as_str())) {
-        paths.retain(|path| words.contains(&path.as_str()));
+    if paths.iter().any(|path| words.contains(path)) {
+        paths.retain(|path| words.contains(path));
     }
     paths.truncate(MAX_READ_FILES);
     Ok(paths)

@@ -1,5 +1,6 @@
 //! Finds the builds that lack this builder's vote. The search starts at git, and never lists the tags of a registry.
 
+use quorate_types::oci::Repository;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -25,6 +26,8 @@ use crate::registry::RawManifest;
 use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
+/// The workflows shorten the name of a ref to the same length.
+const MAX_REF_IN_TAG: usize = 50;
 
 impl RebuildRun<'_> {
     /// The tasks for one repository and source, newest first.
@@ -167,6 +170,37 @@ impl RebuildRun<'_> {
         Ok(None)
     }
 
+    /// The image of a ref, if the candidate of its commit is the build of another ref. Images that contain their version differ
+    /// for each ref, so the jobs of `init` also write the tag `git-<commit>-<ref>`.
+    async fn fetch_image_of_ref(
+        &self,
+        repository: &Repository,
+        git_ref: &GitRef,
+        shared: &GatheredImage,
+    ) -> Result<Option<GatheredImage>, Error> {
+        let Some(context) = &self.context else { return Ok(None) };
+        let mut voted_refs =
+            shared.evidence.attestations.iter().filter_map(|vote| vote.statement().build.git_ref.as_ref());
+        if voted_refs.any(|name| *name == git_ref.name) {
+            return Ok(None);
+        }
+
+        let short_name = git_ref.name.splitn(3, '/').last().unwrap_or_default();
+        let to_tag_character = |byte: u8| {
+            if byte.is_ascii_alphanumeric() || b"._".contains(&byte) { char::from(byte) } else { '-' }
+        };
+        let suffix: String = short_name.bytes().take(MAX_REF_IN_TAG).map(to_tag_character).collect();
+        let Ok(tag) = format!("{}-{suffix}", self.candidate_tag(&git_ref.commit)?).parse() else {
+            return Ok(None);
+        };
+
+        let found = self.fetch_candidate_or_release(&repository.at_tag(tag), &[git_ref]).await?;
+        let Some(image) = found.filter(|image| image.digest != shared.candidate.digest()) else {
+            return Ok(None);
+        };
+        context.with_deadline(self.step_timeout).fetch_verified_votes(repository, image).await.map(Some)
+    }
+
     /// The tasks for the refs of one commit. `all_ref_names` has all its refs, also those that are not rebuilt.
     async fn find_commit_tasks(
         &self,
@@ -199,12 +233,26 @@ impl RebuildRun<'_> {
             )),
             None => None,
         };
+
+        let mut images_of_refs = BTreeMap::new();
+        if let Some((_, shared)) = votes.as_ref().filter(|_| project.candidate.is_none()) {
+            for git_ref in refs {
+                if let Some(own) =
+                    Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, shared)).await?
+                {
+                    images_of_refs.insert(&git_ref.name, own);
+                }
+            }
+        }
+
         let mut tasks = Vec::new();
         for (git_ref, system) in
             refs.iter().flat_map(|one| self.scope.systems.iter().map(move |system| (one, *system)))
         {
             let target = self.scope.target.clone();
-            let work = if let Some((policy, GatheredImage { candidate, evidence, .. })) = &votes {
+            let work = if let Some((policy, shared)) = &votes {
+                let GatheredImage { candidate, evidence, .. } =
+                    images_of_refs.get(&git_ref.name).unwrap_or(shared);
                 let checkout = RefToRebuild {
                     builder: &self.voter.name,
                     source: project.source_uri.as_deref(),

@@ -1,4 +1,4 @@
-//! The text of `init` on stderr: the derived settings, the required steps, and then the optional ones.
+//! The text of `init` on stderr: the derived settings, and then the required steps.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -12,10 +12,12 @@ use quorate_types::oci::NixSystem;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::summary::SUMMARY_V1;
 
+use super::shorten_copy_path;
 use crate::report::style::push_line_wrapped_at;
+use std::collections::BTreeSet;
 
-/// The most lines of old jobs that are listed.
-const MAX_OLD_JOB_LINES: usize = 30;
+/// More lines of old jobs are only listed by their numbers.
+const MAX_OLD_JOB_LINES: usize = 3;
 
 /// A setting of the project as text, with its source.
 pub(crate) struct DerivedSettingRow {
@@ -46,6 +48,8 @@ pub(crate) struct InitAdvice<'a> {
     /// The private key that `init` created.
     pub(crate) key_file: Option<&'a Path>,
     pub(crate) forge_changes: &'a ForgeChanges,
+    pub(crate) further_steps: &'a [String],
+    pub(crate) ignored_files: &'a [String],
 }
 
 /// A sentence that is wrapped, and lines below it that stay as they are, because the user copies them.
@@ -74,16 +78,15 @@ impl AdviceParagraph {
 }
 
 impl InitAdvice<'_> {
-    /// The whole advice, for a terminal with this width.
-    pub(crate) fn render(&self, columns: usize) -> String {
-        let mut text = "the new files have these settings:\n".to_owned();
+    /// The advice, for a terminal with this width. Only a preview has the later steps, so that the others fit on a screen.
+    pub(crate) fn render(&self, is_preview: bool, columns: usize) -> String {
+        let mut text = "settings (`--dry-run` also shows their options, and later steps):\n".to_owned();
         for DerivedSettingRow { name, derived, changed_by } in self.settings {
-            AdviceParagraph::new(&derived.value).write(&mut text, &format!("  {name:<12}"), columns);
-            let is_given = derived.source.contains(changed_by);
-            let change = if is_given { String::new() } else { format!("; to change: {changed_by}") };
-            AdviceParagraph::new(format!("({}{change})", derived.source)).write(
+            let shows_option = is_preview && !derived.source.contains(changed_by);
+            let change = if shows_option { format!("; to change: {changed_by}") } else { String::new() };
+            AdviceParagraph::new(format!("{} ({}{change})", derived.value, derived.source)).write(
                 &mut text,
-                &" ".repeat(14),
+                &format!("  {name:<12}"),
                 columns,
             );
         }
@@ -94,24 +97,16 @@ impl InitAdvice<'_> {
                 "the repository's name"
             };
             let choices = format!(
-                "Sigstore's public log keeps {published} permanently. Other choices: `--transparency none`, \
-                 `--transparency timestamp`, or your own Sigstore services."
+                "Sigstore's public log keeps {published} permanently. Other choices: `--transparency none`, `timestamp`, or your own Sigstore."
             );
             AdviceParagraph::new(choices).write(&mut text, "  ", columns);
         }
-        AdviceParagraph::new("To use another option, remove the new files and run `init` again.")
-            .write(&mut text, "  ", columns);
-        let sections = [("Done on the forge", self.describe_forge_changes())];
-        write_sections(&mut text, &sections, columns);
-        text = text + "\n" + &self.render_steps(columns);
-        let later = self.describe_second_builder().into_iter().chain([self.describe_withdrawal()]);
-        let optional = self
-            .describe_keeping_old_build()
-            .into_iter()
-            .chain(self.describe_trial_and_rollback())
-            .chain(self.describe_readme());
-        write_sections(&mut text, &[("Later", later.collect()), ("Optional", optional.collect())], columns);
-        text.trim_end().to_owned()
+
+        write_sections(&mut text, &[("Done on the forge", self.describe_forge_changes())], columns);
+        if is_preview {
+            write_sections(&mut text, &self.list_later_sections(), columns);
+        }
+        text + self.render_steps(columns).trim_end()
     }
 
     /// The steps to the first release, numbered.
@@ -120,7 +115,9 @@ impl InitAdvice<'_> {
             .list_settings_to_check()
             .into_iter()
             .chain(self.list_ci_steps())
-            .chain(self.describe_old_push_lines());
+            .chain(self.further_steps.iter().map(AdviceParagraph::new))
+            .chain(self.describe_old_push_lines())
+            .chain(self.describe_other_old_jobs());
         let mut text = "Next steps:\n".to_owned();
         for (number, step) in steps.chain(self.list_release_steps()).enumerate() {
             step.write(&mut text, &format!("{:>3}. ", number + 1), columns);
@@ -172,20 +169,25 @@ impl InitAdvice<'_> {
         if self.project.has_workflow_copies() && forge == Forge::GitHub {
             steps.push(
                 AdviceParagraph::new(
-                    "make `quorate` available to the jobs: no public repository with its source is known. Use runners that \
-                     have `quorate`. Or push the source to github.com, remove the new files, and run:",
-                )
-                .with_lines(["quorate init --pieces github.com/OWNER/quorate@COMMIT".to_owned()]),
-            );
+                    "use runners that have `quorate`, or push its source to github.com and start again with `--pieces github.com/OWNER/quorate@COMMIT`"));
         }
-        if forge == Forge::GitLab {
-            let workflow = forge.release_workflow_path();
+        let workflow = self.project.workflow_path();
+        if forge == Forge::GitLab && workflow != forge.release_workflow_path() {
+            let job = format!(
+                "release-{}: {{ stage: build, trigger: {{ include: {workflow}, strategy: depend }} }}",
+                self.project.vote_target()
+            );
+            steps.push(AdviceParagraph::new("add this job to .gitlab-ci.yml:").with_lines([job]));
+        } else if forge == Forge::GitLab {
             steps.push(AdviceParagraph::new(format!(
                 "add `include: {workflow}` to .gitlab-ci.yml, or `- {workflow}` to an existing list. If the file has \
                  `stages`, they must include `build` and `deploy`"
             )));
         }
         steps.extend(self.describe_secrets());
+        if matches!(forge, Forge::Forgejo | Forge::Gitea) {
+            steps.push(AdviceParagraph::new("protect the default branch, and give the token an account of its own: every branch can read the secrets, so all who can push one can release"));
+        }
         steps.extend(self.describe_runners());
         steps.extend(self.describe_linked_sources());
         if image.host() == "ghcr.io"
@@ -240,7 +242,7 @@ impl InitAdvice<'_> {
             }
             Forge::Forgejo | Forge::Gitea => format!(
                 "provide a runner for each of these labels, or the jobs never start: {labels} (with {programs}), and \
-                 `{SIGNING_RUNNER_LABEL}` (with quorate). All need git and node"
+                 `{SIGNING_RUNNER_LABEL}` (with quorate, and `capacity: 4`). All need git and node"
             ),
         }))
     }
@@ -263,7 +265,7 @@ impl InitAdvice<'_> {
 
     /// The step that stops the old jobs from moving the tags of releases.
     fn describe_old_push_lines(&self) -> Option<AdviceParagraph> {
-        const CAN_MISS: &str = "`init` can miss such lines, for example in scripts and in actions";
+        const CAN_MISS: &str = "`init` can miss such lines";
         let found = self.old_jobs.select_release_jobs(Some(self.project.image())).list_pushing_lines();
         if found.is_empty() {
             let may_have_pushed = !self.old_jobs.is_empty()
@@ -273,7 +275,25 @@ impl InitAdvice<'_> {
                 format!("check that no old job pushes `latest` or a version: none was found, but {CAN_MISS}");
             return may_have_pushed.then(|| AdviceParagraph::new(text));
         }
-        let lines = found.iter().take(MAX_OLD_JOB_LINES).map(|(line, kind)| match kind {
+
+        let text = format!("remove the lines that push `latest` or a version ({CAN_MISS})");
+        if found.len() > MAX_OLD_JOB_LINES {
+            let mut last_path = "";
+            let places = found.keys().map(|line| {
+                if std::mem::replace(&mut last_path, &line.path) == line.path {
+                    line.number.to_string()
+                } else {
+                    line.to_string()
+                }
+            });
+            let mut text = format!("{text}: {}", places.collect::<Vec<_>>().join(", "));
+            if found.values().any(|kind| *kind == PushingLineKind::ImplicitLatest) {
+                text.push_str(". docker/metadata-action needs `flavor: latest=false`");
+            }
+            return Some(AdviceParagraph::new(text));
+        }
+
+        let lines = found.iter().map(|(line, kind)| match kind {
             PushingLineKind::ReleaseTag => format!("{line}: {}", self.old_jobs.line_text(line)),
             PushingLineKind::ImplicitLatest => format!("{line}: adds `latest`; set `flavor: latest=false`"),
             PushingLineKind::UnknownTag => {
@@ -283,186 +303,98 @@ impl InitAdvice<'_> {
                 format!("{line} (if it pushes images): {}", self.old_jobs.line_text(line))
             }
         });
-        let more = found
-            .len()
-            .checked_sub(MAX_OLD_JOB_LINES)
-            .filter(|more| *more > 0)
-            .map(|more| format!("and {more} more"));
-        let text = format!(
-            "remove the lines that push `latest` or a version: only the new jobs may move these tags. {CAN_MISS}"
-        );
-        Some(AdviceParagraph::new(text).with_lines(lines).with_lines(more))
+        Some(AdviceParagraph::new(text).with_lines(lines))
+    }
+
+    /// The old jobs that move other tags, or delete images.
+    fn describe_other_old_jobs(&self) -> Vec<AdviceParagraph> {
+        let jobs = self.old_jobs.select_release_jobs(Some(self.project.image()));
+        let tags = Vec::from_iter(jobs.list_other_tags());
+
+        let mut steps = Vec::new();
+        if !tags.is_empty() {
+            steps.push(format!(
+                "old jobs still move `{}` without votes: use `[[image.tag]]` instead",
+                tags.join("`, `")
+            ));
+        }
+        if let Some(line) = self.old_jobs.find_clean_up() {
+            steps.push(format!("check the clean-up in {line}: releases need their untagged images, and the tags `git-*` and `sha256-*`"));
+        }
+        steps.into_iter().map(AdviceParagraph::new).collect()
     }
 
     fn list_release_steps(&self) -> Vec<AdviceParagraph> {
+        let mut commit = AdviceParagraph::new("commit the files to the default branch");
+        if !self.ignored_files.is_empty() {
+            let paths: BTreeSet<&str> =
+                self.ignored_files.iter().map(|path| shorten_copy_path(path)).collect();
+            commit.text.push_str(". git ignores some, so first run:");
+            commit.verbatim_lines.push(format!("git add -f :/{}", Vec::from_iter(paths).join(" :/")));
+        }
+
+        let steps = [
+            self.describe_adoption(),
+            Some(commit),
+            self.describe_check(),
+            self.describe_protection(),
+            Some(self.describe_release()),
+        ];
+        steps.into_iter().flatten().collect()
+    }
+
+    fn describe_adoption(&self) -> Option<AdviceParagraph> {
+        if self.latest != LatestTagState::Unknown {
+            return None;
+        }
+        let setting = match self.project.forge() {
+            Forge::GitHub => "`adopt: DIGEST` to the job `release`",
+            Forge::GitLab => "`adopt: DIGEST` below `inputs:`",
+            Forge::Forgejo | Forge::Gitea => "`QUORATE_ADOPT: DIGEST` to the job `release`",
+        };
+        Some(AdviceParagraph::new(format!(
+            "if `quorate resolve {}:latest` prints a digest, add {setting}",
+            self.project.image()
+        )))
+    }
+
+    fn describe_protection(&self) -> Option<AdviceParagraph> {
         let project = self.project;
-        let (url, image, workflow) =
-            (project.repository().url(), project.image(), project.forge().release_workflow_path());
-        let (adopt, rule, page) = match project.forge() {
-            Forge::GitHub => ("`adopt: DIGEST` below `release:`, `with:`", "a tag ruleset", "settings/rules"),
-            Forge::GitLab => ("`adopt: DIGEST` below `inputs:`", "protected tags", "-/settings/repository"),
-            Forge::Forgejo | Forge::Gitea => {
-                ("`QUORATE_ADOPT: DIGEST` below `release:`, `env:`", "protected tags", "settings/tags")
+        let page = match project.forge() {
+            Forge::GitHub => "settings/rules",
+            Forge::GitLab => "-/settings/repository",
+            _ if project.branch().is_some() => "settings/branches",
+            _ if self.forge_changes.has_protected_tags => return None,
+            Forge::Forgejo | Forge::Gitea => "settings/tags",
+        };
+        Some(AdviceParagraph::new(format!(
+            "protect {}: {}/{page}",
+            project.describe_release_refs(),
+            project.repository().url()
+        )))
+    }
+
+    fn describe_release(&self) -> AdviceParagraph {
+        let text = match self.latest {
+            LatestTagState::PointsTo(digest) => format!("release. `latest` then moves from {digest}:"),
+            _ if self.project.image().host() == "ghcr.io" => {
+                "release. A new GHCR package can be private: then change its visibility".to_owned()
             }
+            _ => "release:".to_owned(),
         };
-        let resolve = format!("quorate resolve {image}:latest");
-        let adoption = (self.latest == LatestTagState::Unknown).then(|| {
-            let text = format!(
-                "if {image}:latest exists already, add {adopt} in {workflow}, so that the first release can replace it. This \
-                 prints the digest:"
-            );
-            AdviceParagraph::new(text).with_lines([resolve.clone()])
-        });
-        let commit = AdviceParagraph::new(
-            "commit the files to the default branch: releases use the policy of this branch",
-        );
-        let protection = (!self.forge_changes.has_protected_tags).then(|| {
-            let tags = project.git_tags().format_tag("*");
-            let text =
-                format!("protect the tags `{tags}` with {rule}: with a quorum of one, everyone who can push such a tag can release");
-            AdviceParagraph::new(text).with_lines([format!("{url}/{page}")])
-        });
-        let mut release = "release".to_owned();
-        if let LatestTagState::PointsTo(digest) = self.latest {
-            let _ = write!(release, ". `latest` then moves from {digest} to the release");
-            if !self.old_jobs.is_empty() {
-                let _ = write!(
-                    release,
-                    ". If the old jobs move it before, put the digest of `{resolve}` into {workflow}"
-                );
-            }
-        }
-        let tag = project.git_tags().next_tag();
-        let release = AdviceParagraph::new(release + ":")
-            .with_lines([format!("git tag {tag} && git push origin {tag}")]);
-        [adoption, Some(commit), self.describe_check(), protection, Some(release)]
-            .into_iter()
-            .flatten()
-            .collect()
-    }
-
-    fn describe_withdrawal(&self) -> AdviceParagraph {
-        let start = match self.project.forge() {
-            Forge::GitLab => "start the job `quorate:move-latest`",
-            Forge::GitHub | Forge::Forgejo | Forge::Gitea => "start the workflow by hand",
+        let tag = self.project.git_tags().next_tag();
+        let command = match self.project.branch() {
+            Some(branch) => format!("git push origin {branch}"),
+            None => format!("git tag {tag} && git push origin {tag}"),
         };
-        let image = format!("{}:{}", self.project.image(), self.project.image_tag("1.4.2"));
-        AdviceParagraph::new(format!("to withdraw a release, commit this change of the policy, and {start}:"))
-            .with_lines([format!("quorate policy withdraw {image} >> {POLICY_PATH}")])
-    }
-
-    /// How to try the new jobs, and how to return to the old ones.
-    fn describe_trial_and_rollback(&self) -> Vec<AdviceParagraph> {
-        let (image, workflow) = (self.project.image(), self.project.forge().release_workflow_path());
-        let dry_run = match self.project.forge() {
-            Forge::GitHub => "`dry-run: true` below `release:`, `with:`",
-            Forge::GitLab => "`dry-run: true` below `inputs:`",
-            Forge::Forgejo | Forge::Gitea => "`--dry-run` to the command `quorate promote`",
-        };
-        let mut paragraphs = Vec::new();
-        if self.latest != LatestTagState::Absent || !self.old_jobs.is_empty() {
-            let text = format!(
-                "to try the new jobs in addition to the old ones, add {dry_run} in {workflow}. Then no tag moves"
-            );
-            paragraphs.push(AdviceParagraph::new(text));
-        }
-        if let LatestTagState::PointsTo(digest) = self.latest {
-            let text =
-                format!("to go back, restore the old workflow, remove {workflow}, and move `latest` back:");
-            let command = format!("docker buildx imagetools create --tag {image}:latest {image}@{digest}");
-            paragraphs.push(AdviceParagraph::new(text).with_lines([command]));
-        }
-        paragraphs
-    }
-
-    /// How to sign in the old workflow, instead of replacing its build.
-    fn describe_keeping_old_build(&self) -> Option<AdviceParagraph> {
-        let project = Some(self.project).filter(|project| project.forge() == Forge::GitHub)?;
-        let jobs = self.old_jobs.select_release_jobs(Some(project.image()));
-        let (path, name, output) = jobs.builds().find_map(|(line, build)| match build {
-            ExistingBuild::Dockerfile(_) if self.old_jobs.line_text(line).contains("build-push-action") => Some((
-                &line.path,
-                "docker/build-push-action (with `id: build` and `provenance: false`; for equal builds, also with the variable \
-                 SOURCE_DATE_EPOCH and `outputs: type=image,rewrite-timestamp=true`)",
-                "build-metadata: ${{ steps.build.outputs.metadata }}",
-            )),
-            ExistingBuild::Ko(_) => Some((&line.path, "ko (with `--oci-layout-path result`)", "result: result")),
-            ExistingBuild::Jib => Some((
-                &line.path,
-                "jib (the code of the commit can then sign as this builder)",
-                "build-metadata: target/jib-image.id",
-            )),
-            _ => None,
-        })?;
-        let signer = if project.has_key() {
-            "Give `attest` the input `key: env:BUILDER_KEY` and this secret".to_owned()
-        } else {
-            let san = format!("{}/{path}@{}", project.repository().url(), project.git_tags().refs_pattern());
-            format!("Give the job `id-token: write`, and set `san = \"{san}\"` in {POLICY_PATH}")
-        };
-        let arch = project.systems().iter().map(NixSystem::tag_suffix).collect::<Vec<_>>().join(",");
-        let text = format!(
-            "to keep the build of {path}, add two steps after {name}, in one job for each platform. The build must push the tag \
-             in `image`. {signer}. Move the job `release` there, with your job in `needs:`, and `arch: {arch}` instead of \
-             `quorate:`. Run that workflow for git tags, and remove {}",
-            project.forge().release_workflow_path()
-        );
-        Some(AdviceParagraph::new(text).with_lines([
-            format!("- uses: {}", project.action_reference("setup")),
-            format!("- uses: {}", project.action_reference("attest")),
-            "  with:".to_owned(),
-            format!("    image: {}:git-${{{{ github.sha }}}}-amd64", project.image()),
-            "    builder: github".to_owned(),
-            format!("    target: {}", project.vote_target()),
-            "    system: x86_64-linux".to_owned(),
-            format!("    {output}"),
-        ]))
-    }
-
-    /// Lines for the README of the project, and the settings that they need.
-    fn describe_readme(&self) -> [AdviceParagraph; 3] {
-        let project = self.project;
-        let (url, image, workflow) =
-            (project.repository().url(), project.image(), project.forge().release_workflow_path());
-        let (place, page, record) = match project.forge() {
-            Forge::GitHub => (
-                "releases",
-                "the input `page: FILE` and the secret `release-token`",
-                "the secret `record-key`",
-            ),
-            Forge::GitLab => ("-/artifacts", "the input `page: FILE`", "the input `record-key: env:NAME`"),
-            Forge::Forgejo | Forge::Gitea => (
-                "releases",
-                "a last step with the action `page` of quorate",
-                "`--record --key env:NAME` for `quorate promote`",
-            ),
-        };
-        let root = self.format_trusted_root();
-        [
-            AdviceParagraph::new("tell users in your README how to check the image:").with_lines([
-                format!("- In a browser: [download the HTML page of a release]({url}/{place}) and open it."),
-                format!("- With quorate, in a clone: `quorate verify {image}:latest --policy {POLICY_PATH}{root}`"),
-                format!(
-                    "- With cosign, which trusts our release job instead of counting votes: `cosign verify-attestation \
-                     --type {SUMMARY_V1} --key record.key.pub{root} {image}:latest`"
-                ),
-            ]),
-            AdviceParagraph::new(format!(
-                "for the browser, commit the empty page that `.ci/page build` creates in the source of quorate. In {workflow}, \
-                 add {page}"
-            )),
-            AdviceParagraph::new(format!(
-                "for cosign, run `quorate key generate ../record.key`, and commit a copy of `record.key.pub`. In {workflow}, add \
-                 {record}"
-            )),
-        ]
+        AdviceParagraph::new(text).with_lines([command])
     }
 }
 
 /// Writes lists with their headings. An empty list is left out.
 fn write_sections(text: &mut String, sections: &[(&str, Vec<AdviceParagraph>)], columns: usize) {
     for (heading, paragraphs) in sections.iter().filter(|(_, paragraphs)| !paragraphs.is_empty()) {
-        let _ = writeln!(text, "\n{heading}:");
+        let _ = writeln!(text, "{heading}:");
         for paragraph in paragraphs {
             paragraph.write(text, "  - ", columns);
         }

@@ -1,6 +1,7 @@
 //! `init`: what is written, and what is next.
 
 mod advice;
+mod later;
 mod second_builder;
 
 use std::fmt::Write as _;
@@ -26,6 +27,14 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.init.v1+json";
 pub fn render_init_text(top: &Path, files: &[GeneratedFile]) -> String {
     let files = files.iter().map(|file| top.join(file.path).display().to_string());
     files.collect::<Vec<_>>().join("\n")
+}
+
+/// The folder of the copied actions for a file in it, and else the path itself.
+fn shorten_copy_path(path: &str) -> &str {
+    [".github/quorate/", ".forgejo/quorate/"]
+        .into_iter()
+        .find(|folder| path.starts_with(folder))
+        .unwrap_or(path)
 }
 
 json_types! {
@@ -74,7 +83,13 @@ pub(crate) struct InitReport {
 
 impl RenderReport for InitReport {
     fn render_text(&self, _: TextStyle) -> String {
-        render_init_text(&self.checkout_root, &self.files)
+        let mut paths: Vec<&str> = self.files.iter().map(|file| shorten_copy_path(file.path)).collect();
+        paths.dedup();
+        paths
+            .iter()
+            .map(|path| self.checkout_root.join(path).display().to_string())
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     fn render_json(&self) -> Value {

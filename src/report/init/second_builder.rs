@@ -21,16 +21,13 @@ impl InitAdvice<'_> {
         if build != BUILD_SCRIPT_COMMAND {
             let _ = write!(command, " --build {}", quote_for_shell(build));
         }
-        let text = format!(
-            "check that two builds are equal, and commit the printed fixes. This needs Linux with {}:",
-            self.list_programs()
-        );
+        let text = format!("check the build, on Linux with {}:", self.list_programs());
         Some(AdviceParagraph::new(text).with_lines([command]))
     }
 
     /// The steps that add a second builder, with and without write access to the repository of the image.
     pub(super) fn describe_second_builder(&self) -> [AdviceParagraph; 5] {
-        let (project, rebuild) = (self.project, self.compose_rebuild());
+        let (project, rebuild) = (self.project, self.list_rebuild_commands());
         let mut start = format!(
             "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
             self.list_programs()
@@ -39,6 +36,8 @@ impl InitAdvice<'_> {
             start.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
         } else if self.has_new_script && project.systems().len() > 1 {
             start.push_str(". `RUN` steps for another platform need QEMU");
+        } else if project.build_command().is_none() && project.systems().len() > rebuild.len() {
+            start.push_str(". For another platform, Nix needs QEMU and `extra-platforms`");
         }
         let (setting, place) = match project.forge() {
             Forge::GitHub => ("evidence-from", "`release:`, `with:`"),
@@ -47,7 +46,7 @@ impl InitAdvice<'_> {
         };
         let read_votes = format!(
             "in that case, add `{setting}: {VOTES_REPOSITORY}` below {place} in {}. Users must name the repository too:",
-            project.forge().release_workflow_path()
+            project.workflow_path()
         );
         let verify = format!(
             "quorate verify {}:latest --policy {POLICY_PATH}{} --evidence-from {VOTES_REPOSITORY}",
@@ -60,9 +59,9 @@ impl InitAdvice<'_> {
         [
             AdviceParagraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
                 .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
-            AdviceParagraph::new(start + ":").with_lines([rebuild.clone()]),
+            AdviceParagraph::new(start + ":").with_lines(rebuild.clone()),
             AdviceParagraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
-                .with_lines([format!("{rebuild} --attach-to {VOTES_REPOSITORY}")]),
+                .with_lines(rebuild.iter().map(|command| format!("{command} --attach-to {VOTES_REPOSITORY}"))),
             AdviceParagraph::new(read_votes).with_lines([verify]),
             AdviceParagraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
         ]
@@ -81,9 +80,27 @@ impl InitAdvice<'_> {
         self.linked_sources.other_hosts.iter().flat_map(|host| [" --git-host ", host]).collect()
     }
 
-    /// The command of the second builder.
-    fn compose_rebuild(&self) -> String {
-        let systems: Vec<&str> = self.project.systems().iter().map(NixSystem::tag_suffix).collect();
+    /// The command of the second builder, or one for each system that has a package of its own.
+    fn list_rebuild_commands(&self) -> Vec<String> {
+        let mut commands = Vec::new();
+        for package in
+            self.project.systems().iter().filter_map(|system| self.project.find_system_package(*system))
+        {
+            let rebuild = self.compose_rebuild(&[package.system]);
+            commands.push(format!(
+                "{rebuild} --package {} --state ~/rebuild-{}",
+                package.attribute(),
+                package.system
+            ));
+        }
+        if commands.is_empty() {
+            commands.push(self.compose_rebuild(self.project.systems()));
+        }
+        commands
+    }
+
+    fn compose_rebuild(&self, systems: &[NixSystem]) -> String {
+        let systems: Vec<&str> = systems.iter().map(NixSystem::tag_suffix).collect();
         let mut command = format!(
             "quorate rebuild --policy {POLICY_PATH} --key home.key --system {} --every 10m{}",
             systems.join(","),

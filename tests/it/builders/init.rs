@@ -10,8 +10,8 @@ use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
 use quorate_support::{AMD64, ARM64, COMMIT, GITHUB_ISSUER, NAR_HASH, ProgramOutput, TestEnv};
 
-const PIECES: &str = "github.com/OWNER/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
-const GITHUB_WORKFLOW: &str = ".github/workflows/release-images.yml";
+pub(super) const PIECES: &str = "github.com/OWNER/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
+pub(super) const GITHUB_WORKFLOW: &str = ".github/workflows/release-images.yml";
 
 fn git(folder: &Path, words: &[&str]) {
     let mut git = Command::new("git");
@@ -20,10 +20,10 @@ fn git(folder: &Path, words: &[&str]) {
 }
 
 /// A checkout without a commit, in a folder with other files.
-struct Checkout(tempfile::TempDir);
+pub(super) struct Checkout(tempfile::TempDir);
 
 impl Checkout {
-    fn with_origin(origin: &str) -> Self {
+    pub(super) fn with_origin(origin: &str) -> Self {
         let checkout = Self(tempfile::tempdir().unwrap());
         fs::create_dir(checkout.root()).unwrap();
         git(&checkout.root(), &["init", "--quiet"]);
@@ -31,7 +31,7 @@ impl Checkout {
         checkout
     }
 
-    fn root(&self) -> PathBuf {
+    pub(super) fn root(&self) -> PathBuf {
         self.0.path().join("project")
     }
 
@@ -44,17 +44,17 @@ impl Checkout {
         ProgramOutput::from_command(command.env("GIT_CONFIG_NOSYSTEM", "1"))
     }
 
-    fn run(&self, words: &[&str]) -> ProgramOutput {
+    pub(super) fn run(&self, words: &[&str]) -> ProgramOutput {
         self.run_in("", words)
     }
 
-    fn write(&self, name: &str, text: &str) {
+    pub(super) fn write(&self, name: &str, text: &str) {
         let file = self.root().join(name);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, text).unwrap();
     }
 
-    fn read(&self, name: &str) -> String {
+    pub(super) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.root().join(name)).unwrap()
     }
 
@@ -86,16 +86,16 @@ fn github_gets_a_workflow_and_a_policy_for_its_jobs() {
     let run = checkout.run(&INIT).exits(0);
     assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_WORKFLOW}\n"));
     for step in [
-        "1. if ghcr.io/acme/my-app:latest exists already, add `adopt: DIGEST`",
+        "1. if `quorate resolve ghcr.io/acme/my-app:latest` prints a digest, add `adopt: DIGEST`",
         "2. commit",
         "3. protect the tags `v*`",
-        "4. release:\n       git tag v1.0.0 && git push origin v1.0.0\n\nLater:\n  - add a second",
+        "visibility\n       git tag v1.0.0 && git push origin v1.0.0\n",
     ] {
         assert!(run.stderr.contains(step), "{step}: {}", run.stderr);
     }
     assert_eq!(checkout.files(), [GITHUB_WORKFLOW, "quorate.toml"].map(str::to_owned).into());
     let expected = "\
-# A git tag `v*` is built, signed, and released if quorate.toml approves it.
+# A push to the tags `v*` is built, signed, and released if quorate.toml approves it.
 name: release images
 on:
   push:
@@ -168,7 +168,7 @@ fn gitlab_gets_a_file_to_include() {
     let run = checkout.run(&[&words[..], &["--job-image", "registry.example/nix:1"]].concat()).exits(0);
     assert!(run.stderr.contains("1. add `include: .gitlab/release-images.yml` to .gitlab-ci.yml"));
     let expected = "\
-# Each commit is built; a git tag `v*` is also signed, and released if quorate.toml approves it.
+# Each commit is built; a push to the tags `v*` is also signed, and released if quorate.toml approves it.
 include:
   - component: $CI_SERVER_FQDN/OWNER/quorate/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
     inputs:
@@ -237,8 +237,8 @@ fn forgejo_and_gitea_sign_with_a_key() {
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/build@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/image@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             &format!("registry: '{host}'\n"),
-            "run: quorate assemble \"$CANDIDATE\" --from-tags \"$CANDIDATE\" --arch amd64,arm64\n",
-            "run: quorate promote \"$CANDIDATE\" --expect-commit \"$COMMIT\" --wait 2h\n",
+            "--from-tags \"$CANDIDATE$REF_SUFFIX\" --arch amd64,arm64\n",
+            "run: quorate promote \"$CANDIDATE${REF_SUFFIX-}\" --expect-commit \"$COMMIT\" --wait 2h\n",
         ] {
             assert!(jobs.contains(line), "{line}{jobs}");
         }
@@ -577,6 +577,7 @@ fn a_project_with_a_dockerfile_needs_no_options() {
         fs::write(checkout.root().join("Dockerfile"), "FROM scratch\n").unwrap();
         fs::create_dir_all(checkout.root().join(".github/workflows")).unwrap();
         fs::write(checkout.root().join(".github/workflows/docker.yml"), DOCKER_WORKFLOW).unwrap();
+        let preview = checkout.run(&[&["init", "--dry-run"], more].concat()).exits(0).stderr;
         let run = checkout.run(&[&["init"], more].concat()).exits(0);
         let line = "\n       .github/workflows/docker.yml:9: tags: ghcr.io/acme/app:latest\n";
         assert!(run.stderr.contains(line), "{}", run.stderr);
@@ -584,7 +585,7 @@ fn a_project_with_a_dockerfile_needs_no_options() {
             "(from .github/workflows/docker.yml:4; to change: `--platform`)",
             "--every 10m --network --build 'sh ./build-image'\n",
         ] {
-            assert!(run.stderr.contains(step), "{step}: {}", run.stderr);
+            assert!(preview.contains(step), "{step}: {preview}");
         }
         assert_eq!(
             run.stderr.contains(if jobs.contains("gitlab") {
@@ -636,7 +637,10 @@ fn a_project_with_a_dockerfile_needs_no_options() {
 
 #[test]
 fn lines_for_the_readme_are_offered() {
-    let offered = Checkout::with_origin("https://github.com/acme/app").run(&INIT).exits(0).stderr;
+    let offered = Checkout::with_origin("https://github.com/acme/app")
+        .run(&[&INIT[..], &["--dry-run"]].concat())
+        .exits(0)
+        .stderr;
     for text in [
         "(https://github.com/acme/app/releases)",
         "`quorate verify ghcr.io/acme/app:latest --policy quorate.toml`",
@@ -884,6 +888,7 @@ fn each_forge_can_read_votes_from_the_repository_of_the_second_builder() {
     ] {
         let run = Checkout::with_origin(origin).run(&[
             "init",
+            "--dry-run",
             "--package",
             "app-image",
             "--job-image",
@@ -1026,17 +1031,17 @@ jobs:
     // PowerShell writes UTF-16.
     let utf_16 = format!("\u{feff}{old}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
     fs::write(checkout.root().join(".github/workflows/old.yml"), utf_16).unwrap();
-    let advice = checkout.run(&["init"]).exits(0).stderr;
+    let advice = checkout.run(&["init", "--dry-run"]).exits(0).stderr;
+    checkout.run(&["init"]).exits(0);
     let words = advice.split_whitespace().collect::<Vec<_>>().join(" ");
     let positions = [
         "image docker.io/acme/site (from .github/workflows/old.yml:7; to change: `--image`)",
         "platforms linux/arm64 (from .github/workflows/old.yml:6; to change: `--platform`)",
         "build nix build .#oci (from .github/workflows/old.yml:6; to change: `--package`)",
-        "git tags v1.4.2 (the default",
+        "releases the tags `v*` (the default",
         "image tags v1.4.2, v1.4, v1, latest (from .github/workflows/old.yml:7",
         ". check whether .github/workflows/broken.yml pushes images",
         "can miss such lines",
-        "Optional:",
     ]
     .map(|text| words.find(text).unwrap_or_else(|| panic!("{text}: {advice}")));
     assert!(positions.is_sorted(), "{advice}");
@@ -1065,9 +1070,8 @@ fn unclear_platforms_name_the_option() {
     unclear.notes("1. check the platforms (`--platform`)");
     assert!(!init("linux/amd64").exits(0).stderr.contains("check the platforms"));
     init("linux/amd64,linux/arm/v7")
-        .exits(2)
-        .fails_with("docker.yml:10")
-        .fails_with("`--platform amd64,arm64`");
+        .exits(0)
+        .notes(r#"{"system": "armv7l-linux", "runs-on": "ubuntu-24.04"}"#);
 }
 
 #[test]

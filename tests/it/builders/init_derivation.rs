@@ -64,7 +64,7 @@ impl Checkout {
         let images = find_flake_images(&BTreeMap::from([("flake.nix".to_owned(), flake.to_owned())]));
         self.0
             .select_release_jobs(None)
-            .derive_build(&images, |path| path.ends_with("Dockerfile").then(String::new))
+            .derive_build(&images, &[], |path| path.ends_with("Dockerfile").then(String::new))
     }
 }
 
@@ -260,21 +260,29 @@ review:
 /// The lines of the build script that differ between projects.
 fn list_script_settings(build: &BuildMethod) -> Vec<String> {
     let BuildMethod::Dockerfile(build) = build else { panic!("{build:?}") };
-    let is_setting =
-        |line: &&str| ["dockerfile=", "context=", "set --"].iter().any(|start| line.starts_with(start));
-    build.render_script().text.lines().filter(is_setting).map(str::to_owned).collect()
+    let is_setting = |line: &&str| {
+        ["dockerfile=", "context=", "set --", "    --opt \"build-arg:A", "    --opt \"build-arg:V"]
+            .iter()
+            .any(|start| line.starts_with(start))
+    };
+    build.render_script(&GitTagFormat::default()).lines().filter(is_setting).map(str::to_owned).collect()
 }
 
 #[test]
 fn the_build_is_the_build_of_the_old_jobs() {
-    let build = "- run: docker build --push -t a/b -f ./web/Dockerfile --target run --build-arg A=1 --build-arg V=$GITHUB_SHA web/";
+    let build = "- run: docker build --push -t a/b -f ./web/Dockerfile --target run --build-arg A=1 --build-arg V=$GITHUB_SHA --build-arg N=$GITHUB_RUN_ID web/";
     let DerivedSetting { value, source, doubt } =
         Checkout::with_steps(build).derive_build("app-image = 1;").unwrap();
-    let settings =
-        ["dockerfile=web/Dockerfile", "context=web", "set -- --opt target=run --opt build-arg:A=1"];
+    let settings = [
+        "dockerfile=web/Dockerfile",
+        "context=web",
+        r"set -- --opt target=run \",
+        r#"    --opt "build-arg:A=1" \"#,
+        r#"    --opt "build-arg:V=${commit}""#,
+    ];
     assert_eq!(list_script_settings(&value), settings);
     assert_eq!(source, format!("from {WORKFLOW}:6"));
-    assert!(doubt.unwrap().ends_with("variables: V"));
+    assert!(doubt.unwrap().ends_with("labels: N"));
 
     // Text of a workflow never becomes code in the script.
     for hostile in ["-f '$(id)/Dockerfile' .", "--target 'a;id' .", "'`id`'"] {

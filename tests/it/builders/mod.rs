@@ -3,6 +3,7 @@
 pub(crate) mod ci;
 pub(crate) mod init;
 pub(crate) mod init_derivation;
+pub(crate) mod init_existing;
 pub(crate) mod rebuild;
 pub(crate) mod rebuild_access;
 pub(crate) mod rebuild_submodules;

@@ -275,6 +275,33 @@ fn a_command_builds_each_ref_itself() {
 }
 
 #[test]
+fn two_refs_of_a_commit_are_released_with_two_images() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0-rc.1");
+    let candidate = project.candidate(&commit);
+    let first = format!("{candidate}-v1.0.0-rc.1");
+    project.env.quorate(&["assemble", &first, &candidate]).exits(0);
+
+    // The jobs of the second tag move the candidate of the commit, before the second builder has run.
+    project.git(&["tag", "v1.0.0"]);
+    project.publish(&commit, &["other.tar"]);
+    project.vote(&commit, V1, "other.tar", &[]);
+
+    let script =
+        format!("if [ $SOURCE_REF = {V1} ]; then cp ~/other.tar \"$RESULT\"; else {COPY_SCRIPT}; fi");
+    let mut statuses = list_build_statuses(&build_and_sign(&project, &script, &["--ref", "v*"]).exits(0));
+    statuses.sort();
+    assert_eq!(statuses, ["v1.0.0 voted", "v1.0.0-rc.1 voted"]);
+    project.rebuild(&["--record-dissent", "--ref", "v*"]).exits(0);
+
+    for (image, version) in [(&first, "1.0.0-rc.1"), (&candidate, "1.0.0")] {
+        project.env.quorate(&["promote", image, "--tag", version]).exits(0);
+        project.env.quorate(&["verify", &project.env.reference(version)]).exits(0);
+    }
+    assert_ne!(project.env.tag_digest("1.0.0-rc.1"), project.env.tag_digest("1.0.0"));
+}
+
+#[test]
 fn no_vote_of_this_builder_replaces_a_build() {
     for key in ["basement.key", "old.key"] {
         let project = new_project();

@@ -15,12 +15,15 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::{ProgramOutput, describe_cell};
 use serde_json::{Value, json};
 
+use super::apt_mirror::AptMirror;
 use super::reproducible::architecture;
+use crate::jobs::forge_project::REPOSITORY;
 use crate::jobs::forge_project::VotesIn::{OwnRepository, ProjectRepository};
 use crate::jobs::forge_project::{
     ForgeProject, ORGANISATION, RUNNER_LABELS, SECOND_BUILDER, assert_contains,
 };
 use crate::jobs::gitea::Gitea;
+use quorate_support::waiting::poll_until;
 
 /// The most runs of `rebuild --check` that a project needs.
 const MAX_CHECKS: usize = 3;
@@ -118,12 +121,14 @@ struct Tools<'a> {
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     type Scenario = fn(ForgeProject, &Tools);
-    let scenarios: [(&str, Scenario); 5] = [
+    let scenarios: [(&str, Scenario); 7] = [
         ("debian_with_apt_gets_a_quorum_of_two", |project, tools| release_example(project, tools, &DEBIAN)),
         ("python_with_pip_gets_a_quorum_of_two", |project, tools| release_example(project, tools, &PYTHON)),
         ("node_with_npm_gets_a_quorum_of_two", |project, tools| release_example(project, tools, &NODE)),
         ("go_in_two_stages_gets_a_quorum_of_two", |project, tools| release_example(project, tools, &GO)),
         ("private_inputs_need_a_read_only_login", build_private_inputs),
+        ("a_snapshot_outlasts_an_update_of_a_dependency", release_during_an_update),
+        ("a_branch_and_a_tag_of_one_commit_are_both_released", release_two_refs),
     ];
     let trial = |(name, scenario): (&str, Scenario)| {
         use Peer::{BaseImages, Buildkit, Bwrap, ForgeModules, GitLfs, GiteaRunner, Node, Skopeo};
@@ -164,7 +169,7 @@ fn release_example(mut project: ForgeProject, tools: &Tools, example: &ExamplePr
     }
     project.adopt_quorate(&["--platform", architecture().0]);
 
-    let found = apply_printed_fixes(&project);
+    let found = apply_printed_fixes(&project, &["unpinned-base"]);
     assert!(example.causes.iter().all(|cause| found.contains(*cause)), "{found:?}");
     assert_contains(&project.read("Dockerfile"), &format!("FROM {base}@sha256:"));
 
@@ -183,21 +188,25 @@ fn release_example(mut project: ForgeProject, tools: &Tools, example: &ExamplePr
 }
 
 /// Runs the printed check and commits its fixes, until two builds are equal. Returns the causes that it found.
-fn apply_printed_fixes(project: &ForgeProject) -> BTreeSet<String> {
+fn apply_printed_fixes(project: &ForgeProject, warnings: &[&str]) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for _ in 0..MAX_CHECKS {
         let run = ProgramOutput::from_command(
             project.find_printed_command("rebuild --check").env("QUORATE_OUTPUT", "json"),
         );
         let report = run.json();
+        let checked = project.read("Dockerfile");
         let list = |field: &str| report[field].as_array().expect(&run.stdout).clone();
         for cause in list("causes") {
             assert_ne!(cause["cause"], "unexplained", "{report:#}");
             found.insert(cause["cause"].as_str().unwrap().to_owned());
             apply_fix(project, &cause["fixes"][0], cause["step"].as_str().unwrap_or_default());
         }
-        for warning in list("warnings").iter().filter(|warning| warning["code"] == "unpinned-base") {
-            apply_fix(project, &warning["fix"], "");
+        for warning in
+            list("warnings").iter().filter(|warning| warnings.iter().any(|code| warning["code"] == *code))
+        {
+            let line_number = usize::try_from(warning["lineNumber"].as_u64().unwrap()).unwrap();
+            apply_fix(project, &warning["fix"], checked.lines().nth(line_number - 1).unwrap());
         }
         if run.code == 0 {
             return found;
@@ -247,4 +256,51 @@ fn build_private_inputs(mut project: ForgeProject, tools: &Tools) {
     project.finish_release(&run, "1.0.0", ProjectRepository);
     let seen = project.read_released_file(tools.skopeo, "1.0.0", "seen");
     assert_eq!(seen, ["token-of-pypi", "style", "weights"].concat());
+}
+
+/// The mirror updates a dependency between the two builders.
+fn release_during_an_update(mut project: ForgeProject, tools: &Tools) {
+    let mirror = AptMirror::start();
+    let base = push_base_image(project.gitea, tools, "debian", "public");
+    let install = "RUN apt-get update && apt-get install -y tool=1 && rm -rf /var/lib/apt/lists/*";
+    project.write("Dockerfile", &format!("FROM {base}\nRUN {}\n{install}\n", mirror.configure_command()));
+    project.adopt_quorate(&["--platform", architecture().0]);
+
+    apply_printed_fixes(&project, &["unpinned-base", "unpinned-packages"]);
+    assert_eq!(project.read("Dockerfile").matches("snapshot.debian.org").count(), 1);
+    project.add_second_builder();
+    project.edit("quorate.toml", "quorum = 1", "quorum = 2");
+
+    let run = project.push_version("1.0.0");
+    run.wait_for_jobs("image-");
+    mirror.update_dependency();
+    project.cast_second_vote(&run, "1.0.0", OwnRepository);
+    project.finish_release(&run, "1.0.0", OwnRepository);
+    assert_eq!(project.read_released_file(tools.skopeo, "1.0.0", "dependency"), "1");
+}
+
+/// Both releases wait at the same time, and each image has its own version.
+fn release_two_refs(mut project: ForgeProject, tools: &Tools) {
+    project.write("Dockerfile", "FROM scratch\nARG VERSION\nCOPY message /$VERSION\n");
+    project.push_changes("Add a Dockerfile");
+    project.git(&["tag", "v0.1.0"]);
+    project.adopt_quorate(&["--platform", architecture().0, "--branch", "stable"]);
+    project.add_second_builder();
+    project.edit("quorate.toml", "quorum = 1", "quorum = 2");
+
+    let of_tag = project.push_version("1.0.0");
+    project.gitea.push(&project.checkout(), "HEAD:refs/heads/stable");
+    let of_branch = project.gitea.find_run(REPOSITORY, "stable");
+    let commit = project.git(&["rev-parse", "HEAD"]);
+    let candidates = ["v1.0.0", "stable"].map(|name| format!("git-{commit}-{name}"));
+    poll_until("both candidates", || candidates.iter().all(|tag| project.list_tags().contains(tag)));
+
+    for candidate in &candidates {
+        project.run_second_builder(candidate, OwnRepository);
+    }
+    project.finish_release(&of_tag, "1.0.0", OwnRepository);
+    project.finish_release(&of_branch, "latest", OwnRepository);
+    for (tag, file) in [("1.0.0", "1.0.0"), ("latest", "stable")] {
+        assert_eq!(project.read_released_file(tools.skopeo, tag, file), "1.0.0");
+    }
 }

@@ -1,6 +1,7 @@
 //! Builds with Nix, BuildKit and buildah, and the second builder.
 
 pub(crate) mod accounts;
+mod apt_mirror;
 pub(crate) mod causes;
 pub(crate) mod dockerfiles;
 pub(crate) mod nar;

@@ -89,8 +89,8 @@ fn warn_about_drift() {
     let expected = |digest: &str| {
         json!([
             ["unpinned-base", 1, format!("FROM {}@{digest} AS app", env.reference("base"))],
-            ["unpinned-packages", 2, "bottle==VERSION"],
-            ["late-shadow-day", null, "ARG SOURCE_DATE_EPOCH"],
+            ["unpinned-packages", 2, "pip install --require-hashes -r requirements.txt"],
+            ["late-shadow-day", null, r"&& sed -i -E 's/^([^:]*:[^:]*:)[1-9][0-9]*/\1/' /etc/shadow*"],
         ])
     };
     assert_eq!(list_fixes(&[]), expected("sha256:DIGEST"));
@@ -105,6 +105,6 @@ fn fail_to_build() {
     check(&env, &["--build", "echo no compiler; exit 1"])
         .exits(3)
         .mentions("| no compiler")
-        .mentions("--network");
+        .mentions("read the log");
     check(&env, &["--every", "1m"]).exits(2).fails_with("cannot be used with");
 }

@@ -103,11 +103,12 @@ impl ForgeProject<'_> {
         assert!(!self.checkout().join("quorate.toml").exists());
         let advice = self.run_init(&format!("{USER}:{PASSWORD}"), &[]).exits(0).stderr;
         let steps = [
-            "1. provide a runner",
-            "2. the jobs fetch",
-            "3. commit the files",
-            "4. check that",
-            "5. release:",
+            "every branch can read the secrets",
+            "2. provide a runner",
+            "3. the jobs fetch",
+            "4. commit the files",
+            "5. check the build",
+            "6. release:",
         ];
         for text in steps.into_iter().chain(RUNNER_LABELS) {
             assert_contains(&advice, text);

@@ -194,7 +194,10 @@ impl<'a> ForgeProject<'a> {
 
     /// Runs `init`, points the third-party actions at their stand-ins, and commits the files.
     pub(crate) fn adopt_quorate(&mut self, options: &[&str]) {
-        self.advice = self.run_init(&format!("{USER}:{PASSWORD}"), options).exits(0).stderr;
+        let login = format!("{USER}:{PASSWORD}");
+        let later_steps = self.run_init(&login, &[options, &["--dry-run"]].concat()).exits(0).stderr;
+        self.advice = self.run_init(&login, options).exits(0).stderr + &later_steps;
+
         let generated = files_below(&self.checkout());
         for file in generated.iter().filter(|file| file.extension().is_some_and(|end| end == "yml")) {
             use_stand_ins(file);

@@ -223,7 +223,7 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
         (PROMOTE, "policy-digest", String::new(), "--policy-digest"),
         (PROMOTE, "tags", format!("$(touch {planted})"), "is not a tag"),
         (PROMOTE, "tags", "--allow-rollback".to_owned(), "is not a tag"),
-        (PROMOTE, "wait", format!("`touch {planted}`"), "--wait"),
+        ("quorate:wait", "wait", format!("`touch {planted}`"), "--wait"),
         (ASSEMBLE, "policy", "absent.toml".to_owned(), "does not have the policy absent.toml"),
         (IMAGE, "policy", format!("\"; touch {planted}; \""), "cannot read"),
         (IMAGE, "builder", format!("'; touch {planted}; '"), "cannot be a slot"),

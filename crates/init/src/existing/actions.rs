@@ -2,12 +2,12 @@
 
 use super::job::{CiJobReader, DockerfileOptions, ImagePush, PushedTagKind, parse_docker_repository};
 use super::old_build::ExistingBuild;
-use super::shell::ShellWord;
 use super::variables::{SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::{YamlNode, contains_any_ignoring_case};
+use quorate_diagnosis::shell::ShellWord;
 
 /// The tag in the outputs of docker/metadata-action. The lines of its rules are listed instead of the lines that use them.
-const METADATA_ACTION_TAG: &str = "from-metadata";
+pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";
 
 impl CiJobReader<'_> {
     /// Reads a step with `uses`, or a job that calls a workflow of another repository.
@@ -66,12 +66,18 @@ impl CiJobReader<'_> {
 
     fn parse_action_build(&self, inputs: &YamlNode, file_input: &str) -> ExistingBuild {
         let first_line = |name: &str| inputs.get(name).lines().next().map(|(_, text)| text.to_owned());
-        let arguments = collect_input_lines(inputs, &["build-args"]).into_iter();
+        let assignments = |name: &str| {
+            collect_input_lines(inputs, &[name])
+                .iter()
+                .map(|word| word.text.trim_matches('"').to_owned())
+                .collect()
+        };
         self.resolve_dockerfile_build(&DockerfileOptions {
             context: first_line("context").map(|context| context.replace("{{defaultContext}}:", "")),
             file: first_line(file_input),
             target: first_line("target"),
-            build_arguments: arguments.map(|word| word.text.trim_matches('"').to_owned()).collect(),
+            build_arguments: assignments("build-args"),
+            labels: assignments("labels"),
         })
     }
 
@@ -106,6 +112,7 @@ impl CiJobReader<'_> {
             images.iter().map(|image| format!("{image}:{METADATA_ACTION_TAG}")).collect(),
         );
         self.variables.set(&output("version"), vec![UNKNOWN_TEXT.to_owned()]);
+        self.variables.set(&output("labels"), self.list_metadata_labels(&inputs));
 
         let flavor = inputs.get("flavor").text().replace('\n', ",");
         let mut rules = collect_input_lines(&inputs, &["tags"]);
@@ -133,6 +140,32 @@ impl CiJobReader<'_> {
         }
     }
 
+    /// The labels of docker/metadata-action. It reads the description and the licence from the forge.
+    fn list_metadata_labels(&self, inputs: &YamlNode) -> Vec<String> {
+        let own: Vec<String> =
+            collect_input_lines(inputs, &["labels"]).into_iter().map(|word| word.text).collect();
+        let url = self.variables.get("CI_PROJECT_URL").concat();
+        let standard = [
+            ("title", "$CI_PROJECT_NAME"),
+            ("url", &url),
+            ("source", &url),
+            ("version", SAMPLE_VERSION),
+            ("revision", "$GITHUB_SHA"),
+            ("created", "$(date)"),
+            ("description", UNKNOWN_TEXT),
+            ("licenses", UNKNOWN_TEXT),
+        ];
+
+        let mut labels = own.clone();
+        for (name, value) in standard {
+            let start = format!("org.opencontainers.image.{name}=");
+            if !own.iter().any(|label| label.starts_with(&start)) {
+                labels.push(start + value);
+            }
+        }
+        labels
+    }
+
     /// The tags that a rule of docker/metadata-action gives, such as `type=semver,pattern={{version}}`.
     fn evaluate_tag_rule(&self, rule: &str, flavor: &str) -> Vec<String> {
         let field = |name: &str| find_csv_field(rule, name);
@@ -141,6 +174,9 @@ impl CiJobReader<'_> {
             _ if field("enable") == Some("false") => None,
             "semver" | "pep440" => field("pattern").map(str::to_owned),
             "ref" if field("event") == Some("tag") => for_git_tags("{{raw}}"),
+            "ref" if field("event") == Some("branch") => Some("$CI_DEFAULT_BRANCH".to_owned()),
+            "edge" => Some("edge".to_owned()),
+            "schedule" => Some(field("pattern").unwrap_or("nightly").to_owned()),
             "match" => for_git_tags(UNKNOWN_TEXT),
             "raw" => {
                 field("value").or_else(|| rule.split(',').find(|part| !part.contains('='))).map(str::to_owned)

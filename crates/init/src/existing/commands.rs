@@ -4,8 +4,9 @@ use quorate_types::oci::NixSystem;
 
 use super::job::{CiJobReader, DockerfileOptions, is_plain_constant};
 use super::old_build::ExistingBuild;
-use super::shell::{ShellWord, ToolArguments, split_commands};
-use super::variables::{UNKNOWN_TEXT, variable_name_length};
+use super::tool_arguments::ToolArguments;
+use super::variables::UNKNOWN_TEXT;
+use quorate_diagnosis::shell::{ShellWord, split_commands, variable_name_length};
 
 /// Words before a command.
 const COMMAND_PREFIX_WORDS: [&str; 12] =
@@ -124,11 +125,8 @@ impl<'a> CiJobReader<'a> {
                     .rfind(|text| !text.starts_with('$')),
                 file: last_value(&["-f", "--file"]),
                 target: last_value(&["--target"]),
-                build_arguments: arguments
-                    .option_values(&["--build-arg"])
-                    .into_iter()
-                    .map(|word| word.text)
-                    .collect(),
+                build_arguments: arguments.option_texts("--build-arg"),
+                labels: arguments.option_texts("--label"),
             };
             let platforms = arguments.option_values(&["--platform", "--arch"]);
             self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
@@ -230,11 +228,8 @@ impl<'a> CiJobReader<'a> {
             context: last_value(&["--context"]).map(|context| context.replace("dir://", "")),
             file: last_value(&["--dockerfile", "-f"]),
             target: last_value(&["--target"]),
-            build_arguments: arguments
-                .option_values(&["--build-arg"])
-                .into_iter()
-                .map(|word| word.text)
-                .collect(),
+            build_arguments: arguments.option_texts("--build-arg"),
+            labels: arguments.option_texts("--label"),
         };
         let platforms = arguments.option_values(&["--custom-platform", "--customPlatform"]);
         self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);

@@ -2,14 +2,16 @@
 
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
+use super::actions::METADATA_ACTION_TAG;
 use super::file_line::FileLine;
 use super::old_build::{DockerfileBuild, ExistingBuild};
-use super::shell::ShellWord;
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::contains_any_ignoring_case;
+use crate::ReleaseBranch;
+use quorate_diagnosis::shell::ShellWord;
 
 /// Further pushes, builds and platforms of a job are ignored.
-const MAX_FINDINGS: usize = 200;
+pub(super) const MAX_FINDINGS: usize = 200;
 
 /// The images that a job builds and pushes.
 #[derive(Debug, Clone, Default)]
@@ -18,6 +20,8 @@ pub(crate) struct CiImageJob {
     pub(crate) workflow: String,
     /// Whether a git tag starts the job.
     pub(crate) runs_for_git_tags: bool,
+    /// The branch that starts the job, if its workflow names exactly one.
+    pub(crate) branch: Option<ReleaseBranch>,
     pub(crate) pushes: Vec<ImagePush>,
     pub(crate) builds: Vec<(FileLine, ExistingBuild)>,
     /// The platforms of the builds. `None` is a value that cannot be read.
@@ -46,7 +50,9 @@ pub(crate) enum PushedTagKind {
     Version(String),
     /// A tag that only a run of the job would show.
     Unknown,
-    /// Not a tag of a release: a branch, a commit, or the image of one platform.
+    /// Another tag that users may follow, such as `stable` or a branch.
+    Named(String),
+    /// The tag of a commit, or of the image of one platform.
     Other,
     /// The image is pushed by digest.
     Absent,
@@ -64,9 +70,17 @@ impl PushedTagKind {
             {
                 Self::Unknown
             }
+            _ if is_followed_tag(tag) => Self::Named(tag.replace(SAMPLE_VERSION, "{version}")),
             _ => Self::Other,
         }
     }
+}
+
+fn is_followed_tag(tag: &str) -> bool {
+    let is_generated = tag == METADATA_ACTION_TAG
+        || tag.contains(SAMPLE_COMMIT)
+        || tag.split('-').any(|part| part == "date" || NixSystem::from_any_name(part).is_ok());
+    !is_generated && tag.parse::<Tag>().is_ok()
 }
 
 /// The options of a Dockerfile build, as an action or a command has them.
@@ -76,6 +90,7 @@ pub(super) struct DockerfileOptions {
     pub(super) file: Option<String>,
     pub(super) target: Option<String>,
     pub(super) build_arguments: Vec<String>,
+    pub(super) labels: Vec<String>,
 }
 
 /// Reads the steps of one job. `actions.rs` and `commands.rs` have the steps that it knows.
@@ -191,12 +206,8 @@ impl<'a> CiJobReader<'a> {
         let context = context.unwrap_or_else(|| ".".to_owned());
         let file = file.unwrap_or_else(|| normalize_relative_path(&format!("{context}/Dockerfile")));
         let mut build = DockerfileBuild { context, file, target, ..DockerfileBuild::default() };
-        for argument in options.build_arguments.iter().take(MAX_FINDINGS) {
-            match read_constant(argument).filter(|argument| argument.contains('=')) {
-                Some(argument) => build.arguments.push(argument),
-                None => build.variable_arguments.extend(argument.split('=').next().map(str::to_owned)),
-            }
-        }
+        build.add_old_options("build-arg", &options.build_arguments, &self.variables);
+        build.add_old_options("label", &options.labels, &self.variables);
         ExistingBuild::Dockerfile(build)
     }
 }

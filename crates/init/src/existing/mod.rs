@@ -4,17 +4,19 @@
 //! commands in scripts and in other repositories.
 
 mod actions;
+mod build_values;
 mod commands;
 mod file_line;
 mod job;
 mod old_build;
-mod shell;
+mod tool_arguments;
 mod variables;
 mod workflows;
 mod yaml;
 
 use std::collections::BTreeMap;
 
+pub(super) use build_values::guess_value;
 pub use file_line::FileLine;
 pub(super) use job::{CiImageJob, ImagePush, PushedTagKind};
 pub use old_build::{DockerfileBuild, ExistingBuild};
@@ -96,6 +98,22 @@ impl ExistingCiJobs {
     /// Whether the project has CI files.
     pub fn has_files(&self) -> bool {
         !self.texts.is_empty()
+    }
+
+    /// The first line with an action that deletes images.
+    pub fn find_clean_up(&self) -> Option<FileLine> {
+        const ACTIONS: [&str; 6] = [
+            "delete-package-versions",
+            "container-retention-policy",
+            "ghcr-clean",
+            "ghcr-prune",
+            "delete-untagged",
+            "ghcr-delete",
+        ];
+        self.texts.iter().find_map(|(path, text)| {
+            let index = text.lines().position(|line| ACTIONS.iter().any(|action| line.contains(action)))?;
+            Some(FileLine { path: path.clone(), number: index + 1 })
+        })
     }
 
     /// The text of a line, without its indentation.

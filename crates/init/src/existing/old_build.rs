@@ -1,5 +1,8 @@
 //! The builds of existing CI jobs.
 
+use super::job::is_plain_constant;
+use std::collections::BTreeMap;
+
 /// How a CI job builds an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExistingBuild {
@@ -15,14 +18,26 @@ pub enum ExistingBuild {
     Other(&'static str),
 }
 
-/// The build of a Dockerfile. Except for `variable_arguments`, no field has a character that a shell interprets.
+/// The build of a Dockerfile. Its paths and its target have no character that a shell interprets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DockerfileBuild {
     pub(crate) context: String,
     pub(crate) file: String,
     pub(crate) target: Option<String>,
-    /// Build arguments as `NAME=VALUE`.
-    pub(crate) arguments: Vec<String>,
-    /// The names of build arguments that differ between runs.
-    pub(crate) variable_arguments: Vec<String>,
+    /// The values of options such as `build-arg:NAME` and `label:NAME`, as shell code for double quotes.
+    pub(crate) options: BTreeMap<String, String>,
+    /// The names of build arguments and labels whose old values are not known.
+    pub(crate) unread_names: Vec<String>,
+}
+
+impl DockerfileBuild {
+    /// A build without options. `None` if a path is not safe in a script.
+    pub fn new(file: &str, context: &str) -> Option<Self> {
+        let is_safe = is_plain_constant(file) && is_plain_constant(context);
+        is_safe.then(|| Self { file: file.to_owned(), context: context.to_owned(), ..Self::default() })
+    }
+
+    pub fn file(&self) -> &str {
+        &self.file
+    }
 }

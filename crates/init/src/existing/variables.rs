@@ -3,6 +3,7 @@
 //! Conditions are not evaluated, so a text can have several values. [`UNKNOWN_TEXT`] replaces each part that only a run of the
 //! job would show.
 
+use quorate_diagnosis::shell::{variable_name_length, variable_reference_length};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -173,28 +174,6 @@ fn limit_values(values: Vec<String>) -> Vec<String> {
 pub(super) fn split_list_members(list: &str) -> Vec<String> {
     let members = list.split(|c: char| c.is_whitespace() || ",[]\"'".contains(c));
     members.filter(|member| !member.is_empty()).map(str::to_owned).collect()
-}
-
-/// The length of the name of a variable at the start of a text.
-pub(super) fn variable_name_length(text: &str) -> usize {
-    text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len())
-}
-
-/// The length of `$NAME`, `${…}` or `$(…)` at the start of a text that begins with `$`.
-pub(super) fn variable_reference_length(text: &str) -> usize {
-    let rest = text.strip_prefix('$').unwrap_or(text);
-    let (open, close) = match rest.chars().next() {
-        Some('{') => ('{', '}'),
-        Some('(') => ('(', ')'),
-        _ => return text.len() - rest.len() + variable_name_length(rest),
-    };
-    let mut depth = 0_usize;
-    let end = text.find(|c: char| {
-        depth += usize::from(c == open);
-        depth = depth.saturating_sub(usize::from(c == close));
-        c == close && depth == 0
-    });
-    end.map_or(text.len(), |end| end + 1)
 }
 
 /// Applies an operator of the shell's `${NAME…}`. `None` if the result is unknown.

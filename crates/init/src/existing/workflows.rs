@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
-use super::shell::ShellWord;
 use super::variables::{JobVariables, SAMPLE_COMMIT};
 use super::yaml::YamlNode;
 use crate::{Forge, ForgeRepository};
+use quorate_diagnosis::shell::ShellWord;
 
 /// Further jobs of a file, and deeper calls of workflows or `extends`, are not searched.
 const MAX_JOBS: usize = 100;
@@ -57,7 +57,13 @@ impl WorkflowReader<'_> {
         let mut variables = self.predefined_variables(runs_for_git_tags);
         set_input_defaults(&mut variables, &on.get("workflow_dispatch"));
         set_input_defaults(&mut variables, &on.get("workflow_call"));
-        select_pushing_jobs(self.read_workflow(path, document, variables, runs_for_git_tags, 0))
+
+        let branch = match push.get("branches").items() {
+            [only] => only.text().parse().ok(),
+            _ => None,
+        };
+        let jobs = select_pushing_jobs(self.read_workflow(path, document, variables, runs_for_git_tags, 0));
+        jobs.into_iter().map(|job| CiImageJob { branch: branch.clone(), ..job }).collect()
     }
 
     /// The variables that the forges set.
@@ -84,6 +90,8 @@ impl WorkflowReader<'_> {
             ("github.head_ref CI_COMMIT_BRANCH CI_COMMIT_REF_SLUG CI_DEFAULT_BRANCH", "main"),
             ("github.workspace GITHUB_WORKSPACE CI_PROJECT_DIR PWD", "."),
             ("CI_REGISTRY_IMAGE", &gitlab_image),
+            ("github.event.repository.html_url CI_PROJECT_URL", self.home.url()),
+            ("github.event.head_commit.timestamp CI_COMMIT_TIMESTAMP CI_JOB_STARTED_AT", "date"),
         ] {
             names.split(' ').for_each(|name| variables.set(name, vec![value.to_owned()]));
         }

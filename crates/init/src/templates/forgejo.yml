@@ -1,13 +1,14 @@
-# A git tag `__tag_pattern__` is built, signed, and released if quorate.toml of the default branch approves it.
+# A push to __release_refs__ is built, signed, and released if quorate.toml of the default branch approves it.
 #
 # The runners of the jobs `build` need git, node and __build_programs__.
 # The runner `quorate` needs git, node and quorate. It should be another machine: a build can leave a program that reads
-# the key. Only one job `release` should run at a time, so push one git tag after the other.
+# the key. Give it `capacity: 4`, so that a release that waits for votes holds up no hotfix and no withdrawal.
 name: release images
 on:
   push:
-    tags:
-      - __trigger__
+    branches: [__branch__]
+    tags: #if has_git_tags
+      - __trigger__ #if has_git_tags
   workflow_dispatch:
     inputs:
       release:
@@ -46,6 +47,8 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
+      # Two refs of one commit can have different images.
+      - run: echo "REF_SUFFIX=-$(printf %.50s "${GITHUB_REF#refs/*/}" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_ENV"
       - uses: __image_action__
         with:
           registry: __registry__
@@ -55,7 +58,7 @@ jobs:
           system: __system__
           keep: build-__suffix__
           built: ${{ needs.build-__suffix__.outputs.built }}
-          image-tag: git-${{ github.sha }}
+          image-tag: git-${{ github.sha }}${{ env.REF_SUFFIX }}
           suffix: arch
           registry-username: ${{ __registry_user__ }}
           registry-password: ${{ secrets.REGISTRY_TOKEN }}
@@ -86,7 +89,9 @@ jobs:
           ref: ${{ github.event.repository.default_branch }}
           persist-credentials: false
       - if: github.event_name == 'push'
-        run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --arch __suffixes__
+        run: echo "REF_SUFFIX=-$(printf %.50s "${GITHUB_REF#refs/*/}" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_ENV"
+      - if: github.event_name == 'push'
+        run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "git-$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --arch __suffixes__
       - if: github.event_name == 'workflow_dispatch'
         run: quorate verify "$CANDIDATE"
-      - run: quorate promote "$CANDIDATE" --expect-commit "$COMMIT" --wait 2h
+      - run: quorate promote "$CANDIDATE${REF_SUFFIX-}" --expect-commit "$COMMIT" --wait 2h

@@ -1,9 +1,10 @@
-# A git tag `__tag_pattern__` is built, signed, and released if quorate.toml approves it.
+# A push to __release_refs__ is built, signed, and released if quorate.toml approves it.
 name: release images
 on:
   push:
-    tags:
-      - __trigger__
+    branches: [__branch__]
+    tags: #if has_git_tags
+      - __trigger__ #if has_git_tags
   workflow_dispatch:
     inputs:
       release:
@@ -49,6 +50,7 @@ jobs:
       policy: 'quorate.toml'
       trusted-root: 'trusted_root.json' #if has_trusted_root
       signing-config: 'signing_config.json' #if has_signing_config
+      tag-with-ref: true #if build
       adopt: __adopt__
       wait: 2h # for the votes of other builders
       release: ${{ inputs.release }}

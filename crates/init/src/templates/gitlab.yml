@@ -1,4 +1,4 @@
-# Each commit is built; a git tag `__tag_pattern__` is also signed, and released if quorate.toml approves it.
+# Each commit is built; a push to __release_refs__ is also signed, and released if quorate.toml approves it.
 include:
   - __include_kind__: __component__
     inputs:
@@ -11,6 +11,7 @@ include:
       key: 'env:BUILDER_KEY' #if has_key
       repository: __repository__
       policy: 'quorate.toml'
+      tag-with-ref: true #if build
       adopt: __adopt__
       promote-if: __is_release__
 # An image has room for a limited number of votes, so only the refs of the policy get one.
@@ -21,7 +22,13 @@ quorate:assemble:
   rules:
     - if: __is_release__
 # The build gets the same history as in `quorate rebuild`: one commit, and no other git tags. #if build
-quorate:build: #if build
+quorate:build: #if own_build_job
+  tags: [nix-$QUORATE_JOB_HOST] #if has_packages
+  parallel: #if has_packages
+    matrix: #if has_packages
+  #each system
+      - { QUORATE_JOB_SYSTEM: __system__, QUORATE_JOB_HOST: __host__, QUORATE_JOB_OUTPUT: __attribute__ }
+  #end
   variables: { GIT_DEPTH: '1', GIT_FETCH_EXTRA_FLAGS: --prune --quiet --no-tags } #if build
 # After a withdrawal, start this job with the variable RELEASE: the image tag of a valid release, such as __example_tag__.
 quorate:move-latest:

@@ -794,8 +794,8 @@ codes! {
             Differs = "differs",
                 meaning: "The build of this machine is not the published image. A second build had the same result, unless \
                     the report states that Nix cannot repeat it.",
-                fix: "run the printed `quorate compare`; if the published image is wrong, `--record-dissent` blocks the \
-                    release";
+                fix: "run the printed `quorate compare`. If an input has changed since the first build, the project must fix \
+                    it and make a new release. If the published image is wrong, `--record-dissent` blocks the release";
             Unstable = "unstable",
                 meaning: "Two builds of one commit on this machine gave different images, or a derivation had two \
                     different outputs.",

@@ -3,15 +3,19 @@
 //! A wrong setting silently changes the next release. So a setting differs from its default only on clear evidence, and
 //! has a doubt if the evidence is incomplete.
 
+mod build;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::{NixSystem, Platform, Repository};
 
-use crate::build_script::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, find_own_script, run_own_script};
+use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
 use crate::existing::{CiImageJob, DockerfileBuild, ExistingBuild, ImagePush, PushedTagKind};
 use crate::flake::select_main_image;
+use crate::system_packages::{SystemPackage, build_of_package, split_architecture};
 use crate::workflow::DEFAULT_SYSTEMS;
 use crate::{ExistingCiJobs, FileLine, FlakeImage, FlakePackage, Forge, ForgeRepository, PushingLineKind};
+use crate::{GitTagFormat, ReleaseBranch};
 
 /// The most sources or alternatives that a sentence names.
 const MAX_LISTED_ITEMS: usize = 4;
@@ -32,6 +36,8 @@ pub struct DerivedSetting<T> {
 pub enum BuildMethod {
     /// A package of the flake.
     Flake(FlakePackage),
+    /// A package of the flake for each system. Their votes have one target.
+    FlakeBySystem { target: FlakePackage, packages: Vec<SystemPackage> },
     /// A command that leaves the image at `$RESULT`.
     Command(String),
     /// A Dockerfile, for which `init` writes the build script.
@@ -39,12 +45,12 @@ pub enum BuildMethod {
 }
 
 impl BuildMethod {
-    /// The command of the build, or `None` for a flake.
-    pub fn command(&self) -> Option<&str> {
+    /// The command of the build, or `None` for a flake. `script` is the path of a new build script.
+    pub fn command(&self, script: &str) -> Option<String> {
         match self {
-            Self::Flake(_) => None,
-            Self::Command(command) => Some(command),
-            Self::Dockerfile(_) => Some(BUILD_SCRIPT_COMMAND),
+            Self::Flake(_) | Self::FlakeBySystem { .. } => None,
+            Self::Command(command) => Some(command.clone()),
+            Self::Dockerfile(_) => Some(format!("sh ./{script}")),
         }
     }
 }
@@ -75,7 +81,7 @@ impl<T> DerivedSetting<T> {
         DerivedSetting { value, source: self.source.clone(), doubt: self.doubt.clone() }
     }
 
-    fn with_doubts(self, doubts: impl IntoIterator<Item = Option<String>>) -> Self {
+    pub fn with_doubts(self, doubts: impl IntoIterator<Item = Option<String>>) -> Self {
         let doubts: Vec<String> = self.doubt.into_iter().chain(doubts.into_iter().flatten()).collect();
         Self { doubt: (!doubts.is_empty()).then(|| doubts.join("; ")), ..self }
     }
@@ -127,8 +133,9 @@ impl ExistingCiJobs {
             image.is_none() || names_image(job) || job.pushes.iter().all(|push| push.repository.is_none())
         };
         let pushing_jobs: Vec<&CiImageJob> = self.jobs.iter().filter(may_push).collect();
-        let is_release_tag =
-            |tag: &PushedTagKind| !matches!(tag, PushedTagKind::Other | PushedTagKind::Absent);
+        let is_release_tag = |tag: &PushedTagKind| {
+            !matches!(tag, PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent)
+        };
         let select = |is_selected: &dyn Fn(&CiImageJob) -> bool| {
             let workflows: BTreeSet<&str> =
                 pushing_jobs.iter().filter(|job| is_selected(job)).map(|job| &*job.workflow).collect();
@@ -220,127 +227,46 @@ impl ExistingReleaseJobs<'_> {
         DerivedSetting::new(prefix.clone(), format!("from {line}")).with_doubts([doubt])
     }
 
-    /// The build of the image. `read_file` returns the text of a file in the checkout.
-    ///
-    /// # Errors
-    /// If the build is not clear. The value describes what was found, if anything.
-    pub fn derive_build(
-        &self,
-        flake_images: &[FlakeImage],
-        read_file: impl Fn(&str) -> Option<String>,
-    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-        if let Some(script) = find_own_script(&read_file) {
-            return Ok(script);
-        }
-        let build = self.derive_new_build(flake_images, |path| read_file(path).is_some())?;
-        match (&build.value, read_file(BUILD_SCRIPT)) {
-            (BuildMethod::Dockerfile(_), Some(text)) => {
-                let doubt = format!(
-                    "{BUILD_SCRIPT} must write the image to `$RESULT`. To get a new script, rename this file and run `init` again"
-                );
-                Ok(run_own_script(BUILD_SCRIPT, &text).with_doubts([Some(doubt)]))
-            }
-            _ => Ok(build),
-        }
-    }
-
-    /// The build of a project that has no script for `quorate`.
-    fn derive_new_build(
-        &self,
-        flake_images: &[FlakeImage],
-        has_file: impl Fn(&str) -> bool,
-    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-        let dockerfiles = self.builds().filter_map(|(line, build)| match build {
-            ExistingBuild::Dockerfile(build) if has_file(&build.file) => Some((line, build)),
-            _ => None,
-        });
-        let dockerfiles: Vec<(&FileLine, &DockerfileBuild)> = dockerfiles.collect();
-        if !dockerfiles.is_empty() {
-            let mut pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
-            let other = pushes.find(|push| !self.is_same_image(push.repository.as_ref()));
-            let doubt =
-                other.map(|push| format!("it may be the build of the other image that {} pushes", push.line));
-            return Ok(select_dockerfile(&dockerfiles)?.with_doubts([doubt]));
-        }
-        let built_images = self.find_built_flake_images(flake_images);
-        if !built_images.is_empty() {
-            return select_flake_image(&built_images);
-        }
-        let mut unread = self
-            .describing_jobs
-            .iter()
-            .find_map(|job| job.probable_push.as_ref())
-            .map(|line| (line, "a script"));
-        for (line, build) in self.builds() {
-            match build {
-                ExistingBuild::Ko(package) => {
-                    return Ok(DerivedSetting::new(ko_build_command(package), format!("from {line}")));
-                }
-                ExistingBuild::Jib => {
-                    let example = "mvn package jib:buildTar && cp target/jib-image.tar \"$RESULT\"";
-                    return Err(Some(format!("{line} builds with jib; for Maven, use `{example}`")));
-                }
-                ExistingBuild::Other(tool) => unread = Some((line, tool)),
-                ExistingBuild::Dockerfile(_) => {
-                    unread = Some((line, "a Dockerfile that the checkout does not have"));
-                }
-                ExistingBuild::Flake(_) => {}
-            }
-        }
-        let unread =
-            unread.map(|(line, tool)| format!("{line} builds with {tool}, which `init` cannot repeat"));
-        let dockerfile = ["Dockerfile", "Containerfile"].into_iter().find(|file| has_file(file));
-        match dockerfile {
-            _ if !flake_images.is_empty() => {
-                let unused = dockerfile.map(|file| format!("the project also has a {file}"));
-                Ok(select_flake_image(flake_images)?.with_doubts([unread, unused]))
-            }
-            Some(file) => {
-                let build = DockerfileBuild {
-                    context: ".".to_owned(),
-                    file: file.to_owned(),
-                    ..DockerfileBuild::default()
-                };
-                Ok(DerivedSetting::new(BuildMethod::Dockerfile(build), format!("from {file}"))
-                    .with_doubts([unread]))
-            }
-            None => Err(unread),
-        }
-    }
-
-    /// The builds of the old release.
-    pub fn builds(&self) -> impl Iterator<Item = &(FileLine, ExistingBuild)> {
-        self.describing_jobs.iter().flat_map(|job| &job.builds)
-    }
-
-    /// The images among the flake outputs that the jobs build.
-    fn find_built_flake_images(&self, flake_images: &[FlakeImage]) -> Vec<FlakeImage> {
-        let mut built: Vec<FlakeImage> = Vec::new();
-        for (line, build) in self.builds() {
-            let ExistingBuild::Flake(name) = build else { continue };
-            let package = name.parse::<FlakePackage>().ok();
-            let package = package.filter(|package| built.iter().all(|image| image.package != *package));
-            built.extend(package.map(|package| FlakeImage { package, line: line.clone() }));
-        }
-        let is_known = |built: &FlakeImage| flake_images.iter().any(|image| image.package == built.package);
-        let is_named_like_image = |built: &FlakeImage| {
-            let name = built.package.as_str().to_ascii_lowercase();
-            let has_any = |words: &[&str]| words.iter().any(|word| name.contains(word));
-            has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
-        };
-        if built.iter().any(is_known) {
-            built.retain(is_known);
-        } else if built.len() > 1 || !flake_images.is_empty() || self.builds().count() > built.len() {
-            built.retain(is_named_like_image);
-        }
-        built
-    }
-
     /// Whether a push can be for the image, also in another registry.
     fn is_same_image(&self, repository: Option<&Repository>) -> bool {
         self.image
             .zip(repository)
             .is_none_or(|(image, other)| last_path_component(image) == last_path_component(other))
+    }
+
+    /// The branch from which the old jobs move `latest`. It is only taken over if no git tag has a version.
+    pub fn derive_branch(&self, git_tags: &GitTagFormat) -> DerivedSetting<Option<ReleaseBranch>> {
+        let highest_tag = git_tags.highest_tag();
+        let mut branch_jobs =
+            self.pushing_jobs.iter().filter(|job| !job.runs_for_git_tags || job.branch.is_some());
+        let found = branch_jobs.find_map(|job| {
+            let push = job.pushes.iter().find(|push| {
+                push.tag == PushedTagKind::Latest && self.is_same_image(push.repository.as_ref())
+            })?;
+            Some((&job.branch, &push.line))
+        });
+        if let (Some((Some(branch), line)), None) = (found, &highest_tag) {
+            return DerivedSetting::new(Some(branch.clone()), format!("from {line}"));
+        }
+
+        let source = highest_tag.map_or("the default".to_owned(), |tag| format!("from the git tag `{tag}`"));
+        let doubt =
+            found.map(|(_, line)| format!("{line} may move `latest` from a branch; now only git tags do"));
+        DerivedSetting::new(None, source).with_doubts([doubt])
+    }
+
+    /// The tags besides `latest` and the versions that the old jobs move.
+    pub fn list_other_tags(&self) -> BTreeSet<&str> {
+        let pushes = self
+            .pushing_jobs
+            .iter()
+            .flat_map(|job| &job.pushes)
+            .filter(|push| self.is_same_image(push.repository.as_ref()));
+        pushes
+            .filter_map(
+                |push| if let PushedTagKind::Named(tag) = &push.tag { Some(tag.as_str()) } else { None },
+            )
+            .collect()
     }
 
     /// The lines that push tags of releases, or that may do so.
@@ -352,7 +278,7 @@ impl ExistingReleaseJobs<'_> {
                     PushedTagKind::Latest | PushedTagKind::Version(_) => PushingLineKind::ReleaseTag,
                     PushedTagKind::ImplicitLatest => PushingLineKind::ImplicitLatest,
                     PushedTagKind::Unknown => PushingLineKind::UnknownTag,
-                    PushedTagKind::Other | PushedTagKind::Absent => continue,
+                    PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent => continue,
                 };
                 let listed = lines.entry(push.line.clone()).or_insert(kind);
                 *listed = kind.min(*listed);
@@ -378,47 +304,4 @@ fn join_first_distinct(items: impl Iterator<Item = impl ToString>) -> Option<Str
         }
     }
     (!texts.is_empty()).then(|| texts.join(", "))
-}
-
-fn select_flake_image(images: &[FlakeImage]) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-    let Some(main) = select_main_image(images) else {
-        let names = join_first_distinct(images.iter().map(|image| format!("`{}`", image.package.as_str())));
-        return Err(names.map(|names| format!("the flake has several images: {names}")));
-    };
-    Ok(DerivedSetting::new(BuildMethod::Flake(main.package.clone()), format!("from {}", main.line)))
-}
-
-/// The only Dockerfile of the old jobs, or else the one at the top of the checkout.
-fn select_dockerfile(
-    builds: &[(&FileLine, &DockerfileBuild)],
-) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-    let describe = |build: &DockerfileBuild| match &build.target {
-        Some(target) => format!("{} (target {target})", build.file),
-        None => build.file.clone(),
-    };
-    let list_others = |main: Option<&DockerfileBuild>| {
-        let names = builds.iter().map(|(_, build)| describe(build));
-        join_first_distinct(names.filter(|name| Some(name) != main.map(describe).as_ref()))
-    };
-    let only = builds.first().filter(|(_, first)| list_others(Some(first)).is_none());
-    let Some((line, build)) = only.or_else(|| builds.iter().find(|(_, build)| build.file == "Dockerfile"))
-    else {
-        return Err(list_others(None).map(|files| format!("the old jobs build several images: {files}")));
-    };
-    let arguments = join_first_distinct(build.variable_arguments.iter());
-    Ok(DerivedSetting::new(BuildMethod::Dockerfile((*build).clone()), format!("from {line}")).with_doubts([
-        list_others(Some(build)).map(|files| format!("the old jobs also build {files}")),
-        arguments.map(|names| {
-            format!("the new build lacks these build arguments, which come from variables: {names}")
-        }),
-    ]))
-}
-
-/// The command that builds a Go package with ko. It needs only Go.
-fn ko_build_command(package: &str) -> BuildMethod {
-    BuildMethod::Command(format!(
-        "go run github.com/google/ko@v0.18.0 build --push=false --sbom=none \
-         --platform \"linux/$(echo \"$SYSTEM\" | sed \"s/-linux//; s/x86_64/amd64/; s/aarch64/arm64/\")\" \
-         --oci-layout-path \"$RESULT\" {package}"
-    ))
 }

@@ -1,0 +1,159 @@
+//! Generates the policy of a project.
+
+use std::fmt::Write as _;
+
+use crate::workflow::{COPIED_IMAGES_WORKFLOW_PATH, IMAGES_WORKFLOW_PATH};
+use crate::{Forge, POLICY_PATH, ProjectSettings};
+
+/// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
+const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
+    sign in a Rekor v2:\n# set `transparency = \"rekor-v2\"` in `[trust.default]`.\n";
+
+const KEY_COMMENT: &str = "# A key can state any ref. So everyone who can run a job with this secret can vote for any image: on Gitea,\n\
+    # Forgejo and GitHub, everyone who can push a branch. Only a second builder removes this limit.\n";
+
+impl ProjectSettings {
+    pub(super) fn generate_policy(&self) -> String {
+        format!(
+            r#"# The released images and their builders. `quorate policy check {POLICY_PATH}` explains this policy.
+version = 1
+{trust}
+{image}
+[[builder]]
+name = "{builder}"
+operator = "{operator}"
+{identity}"#,
+            trust = self.transparency.unwrap_or_default().to_policy_table(),
+            image = self.generate_image_rule(1),
+            builder = self.forge.builder_name(),
+            operator = self.operator_name(),
+            identity = self.builder_identity_lines(),
+        )
+    }
+
+    /// The table `[[image]]` with its tag rules.
+    #[doc(hidden)]
+    pub fn generate_image_rule(&self, quorum: u32) -> String {
+        let platforms: Vec<String> =
+            self.systems.iter().map(|system| system.platform().to_string()).collect();
+        let warning = if quorum == 1 {
+            format!(
+                " # anyone who can push {} can release. With a second builder, set 2",
+                self.describe_release_refs()
+            )
+        } else {
+            String::new()
+        };
+
+        let mut rule = format!(
+            r#"[[image]]
+repository = "{image}"
+platforms = {platforms:?}
+quorum = {quorum}{warning}
+sources = ["{source}"] # with the same upper and lower case as on the forge
+targets = ["{target}"] # the `--target` of the votes
+refs = {refs:?} # votes that name another branch or git tag do not count
+{git_tags}"#,
+            image = self.image,
+            source = self.repository.source_uri(),
+            target = self.package.as_str(),
+            refs = self.list_release_refs(),
+            git_tags = self.git_tags.policy_line(),
+        );
+        if self.extras.build.is_some() {
+            rule.push_str(
+                "agree = \"image\" # builders must agree on the image; their archives may differ\n",
+            );
+        }
+        rule + "\n" + &self.generate_tag_rules()
+    }
+
+    fn generate_tag_rules(&self) -> String {
+        let mut rules = String::new();
+        if self.releases_git_tags() {
+            let prefix = &self.image_tag_prefix;
+            let example = self.git_tags.format_tag("1.4.2");
+            let _ = writeln!(
+                rules,
+                "# The git tag `{example}` creates `{prefix}1.4.2`, which never moves. The other tags follow the newest release."
+            );
+            for (name, rule) in
+                [("{version}", "immutable"), ("{major}.{minor}", "newest"), ("{major}", "newest")]
+            {
+                let _ = writeln!(rules, "[[image.tag]]\nname = \"{prefix}{name}\"\nrule = \"{rule}\"\n");
+            }
+        }
+
+        let followed =
+            self.branch.as_ref().map_or_else(|| self.git_tags.refs_pattern(), crate::ReleaseBranch::git_ref);
+        format!("{rules}[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\nrefs = [\"{followed}\"]\n")
+    }
+
+    /// The operator of the builder.
+    fn operator_name(&self) -> &str {
+        match self.repository.host() {
+            "github.com" => "GitHub",
+            "gitlab.com" => "GitLab",
+            host => host,
+        }
+    }
+
+    /// The lines of the policy with the builder's key or certificate identity.
+    fn builder_identity_lines(&self) -> String {
+        if let Some(key) = &self.extras.key {
+            return format!("{KEY_COMMENT}key = \"\"\"\n{}\"\"\"\n", key.to_pem());
+        }
+
+        // The only other forge with keyless signing is gitlab.com.
+        let issuer = if self.forge == Forge::GitHub {
+            "https://token.actions.githubusercontent.com"
+        } else {
+            "https://gitlab.com"
+        };
+        let names = self.list_certificate_names();
+        let mut lines = if let [name] = &names[..] {
+            format!("issuer = \"{issuer}\"\nsan = \"{name}\"\n")
+        } else {
+            let identities: Vec<String> = names
+                .iter()
+                .map(|name| format!("  {{ issuer = \"{issuer}\", san = \"{name}\" }},\n"))
+                .collect();
+            format!("identities = [\n{}]\n", identities.concat())
+        };
+
+        if names.iter().any(|name| name.contains('*')) {
+            lines.push_str(MONITOR_COMMENT);
+        }
+        if self.forge == Forge::GitHub && names.len() == 1 {
+            let owner = self.repository.path().split('/').next().unwrap_or_default();
+            let _ = writeln!(
+                lines,
+                "# Account names can change owners. To pin the account, use the `id` of https://api.github.com/users/{owner}:"
+            );
+            lines.push_str("# require = { source_repository_owner_identifier = \"ID\" }\n");
+        }
+        lines
+    }
+
+    /// The patterns for `san` in the certificates of the jobs.
+    #[doc(hidden)]
+    pub fn list_certificate_names(&self) -> Vec<String> {
+        let file = match (self.forge, &self.workflow_source) {
+            // The certificate names the called workflow. All projects that call it have the same `san`; `sources` tells
+            // them apart.
+            (Forge::GitHub, Some(pieces)) => {
+                return vec![format!(
+                    "{}/{IMAGES_WORKFLOW_PATH}@{}",
+                    pieces.repository().url(),
+                    pieces.commit()
+                )];
+            }
+            (Forge::GitHub, None) => COPIED_IMAGES_WORKFLOW_PATH,
+            _ => "/.gitlab-ci.yml",
+        };
+        self.list_release_refs()
+            .iter()
+            .map(|refs| format!("{}/{file}@{refs}", self.repository.url()))
+            .collect()
+    }
+}

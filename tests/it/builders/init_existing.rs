@@ -1,0 +1,230 @@
+//! `quorate init` keeps what a project has: its version and labels, its Dockerfiles and packages, and its way of releasing.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+use quorate_init::BUILDKIT_VERSION;
+use quorate_support::{ProgramOutput, TestEnv, run_git};
+
+use super::init::{Checkout, GITHUB_WORKFLOW, PIECES};
+
+const OLD_WORKFLOW: &str = r#"on: { push: { tags: ['v*'] } }
+jobs:
+  image:
+    runs-on: ubuntu-24.04
+    steps:
+      - id: meta
+        uses: docker/metadata-action@v5
+        with:
+          images: ghcr.io/acme/app
+          labels: org.opencontainers.image.vendor=The "`id`" Company
+          tags: |
+            type=semver,pattern={{version}}
+            type=raw,value=stable
+      - uses: docker/build-push-action@v6
+        with:
+          push: true
+          tags: ${{ steps.meta.outputs.tags }}
+          labels: ${{ steps.meta.outputs.labels }}
+          build-args: |
+            TAG=${{ github.ref_name }}
+            SHA=${{ github.sha }}
+      - uses: actions/delete-package-versions@v5
+"#;
+
+fn project_with(files: &[(&str, &str)]) -> Checkout {
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
+    for (path, text) in files {
+        checkout.write(path, text);
+    }
+    run_git(&checkout.root(), &["add", "--all"]);
+    run_git(&checkout.root(), &["commit", "--quiet", "--message", "first"]);
+    checkout
+}
+
+/// The arguments with which `build-image` starts the build of a ref.
+fn list_build_options(checkout: &Checkout, git_ref: &str) -> String {
+    let programs = checkout.root().join("../bin");
+    checkout.write(
+        "../bin/buildctl",
+        &format!(
+            "#!/bin/sh\nif [ $1 = build ]; then printf '%s\\n' \"$@\"; else echo {BUILDKIT_VERSION}; fi\n"
+        ),
+    );
+    fs::set_permissions(programs.join("buildctl"), fs::Permissions::from_mode(0o755)).unwrap();
+
+    let mut script = Command::new("sh");
+    script.arg("build-image").current_dir(checkout.root());
+    script.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+    script.envs([("BUILDKIT_HOST", "unused"), ("RESULT", "../options"), ("SOURCE_REF", git_ref)]);
+    ProgramOutput::from_command(&mut script).exits(0);
+    checkout.read("../options")
+}
+
+#[test]
+fn the_image_keeps_its_version_and_its_labels() {
+    let dockerfile = "ARG GO_VERSION\nFROM scratch\nARG APP_VERSION=dev BUILD_DATE\nARG VERSION=3.19\n";
+    let checkout = project_with(&[("Dockerfile", dockerfile), (".github/workflows/old.yml", OLD_WORKFLOW)]);
+    checkout.run(&["init"]).exits(0).notes("labels: description, licenses");
+    let commit = run_git(&checkout.root(), &["rev-parse", "HEAD"]);
+
+    let options = list_build_options(&checkout, "refs/tags/v1.4.2");
+    for option in [
+        "build-arg:TAG=v1.4.2",
+        &format!("build-arg:SHA={commit}"),
+        "build-arg:APP_VERSION=1.4.2",
+        "build-arg:BUILD_DATE=2025-11-21T04:40:00Z",
+        "label:org.opencontainers.image.version=1.4.2",
+        "label:org.opencontainers.image.created=2025-11-21T04:40:00Z",
+        "label:org.opencontainers.image.source=https://github.com/acme/app",
+        "label:org.opencontainers.image.vendor=The \"`id`\" Company",
+    ] {
+        assert!(options.lines().any(|line| line == option), "{option}: {options}");
+    }
+    assert!(!options.contains("arg:VERSION") && !options.contains("GO_VERSION"), "{options}");
+
+    run_git(&checkout.root(), &["tag", "v2.0.0"]);
+    assert_eq!(list_build_options(&checkout, "refs/tags/v1.4.2"), options);
+}
+
+#[test]
+fn the_output_names_each_obstacle_and_ends_with_the_release() {
+    let checkout = project_with(&[
+        ("Dockerfile", "FROM scratch\n"),
+        (".github/workflows/old.yml", OLD_WORKFLOW),
+        (".gitignore", "build/\n"),
+        (".gitattributes", ".github export-ignore\n"),
+    ]);
+    let run = checkout
+        .run(&["init"])
+        .exits(0)
+        .notes("still move `stable`")
+        .notes("clean-up in .github/workflows/old.yml:22")
+        .notes("export-ignore")
+        .notes("can be private");
+
+    assert!(run.stdout.lines().count() + run.stderr.lines().count() <= 40, "{}", run.stderr);
+    assert!(run.stderr.ends_with("git push origin v1.0.0\n"), "{}", run.stderr);
+
+    let add = run.stderr.lines().find(|line| line.contains("git add -f")).unwrap();
+    run_git(&checkout.root(), &add.split_whitespace().skip(1).collect::<Vec<_>>());
+    assert_eq!(run_git(&checkout.root(), &["ls-files", "--others", "--ignored", "--exclude-standard"]), "");
+}
+
+#[test]
+fn each_of_two_dockerfiles_gets_an_image() {
+    let checkout = project_with(&[
+        ("web/Dockerfile", "FROM scratch\nCOPY page /\n"),
+        ("web/page", ""),
+        ("api/Dockerfile", "FROM scratch\nCOPY web /\n"),
+    ]);
+    for options in [&["init"][..], &["init", "--build", "sh ./build-image"]] {
+        checkout.run(options).exits(2).fails_with("api/Dockerfile, web/Dockerfile");
+    }
+
+    checkout
+        .run(&["init", "--build", "web/Dockerfile", "--pieces", PIECES, "--transparency", "none"])
+        .exits(0);
+    assert!(checkout.read("build-image").contains("\ndockerfile=web/Dockerfile\ncontext=web\n"));
+    let first_policy = checkout.read("quorate.toml");
+
+    let add_image = ["init", "--image", "ghcr.io/acme/api", "--build", "./api/Dockerfile"];
+    let added = checkout.run(&add_image).exits(0);
+    assert_eq!(added.stdout, "quorate.toml\n.github/workflows/release-images-api.yml\nbuild-image-of-api\n");
+    assert!(checkout.read("build-image-of-api").contains("\ndockerfile=api/Dockerfile\ncontext=.\n"));
+    assert_eq!(
+        checkout.read(".github/workflows/release-images-api.yml"),
+        checkout.read(GITHUB_WORKFLOW).replace("'app'", "'api'").replace("build-image", "build-image-of-api")
+    );
+
+    let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+    assert_eq!(policy["images"][1]["repository"], "ghcr.io/acme/api");
+    assert!(checkout.read("quorate.toml").starts_with(&first_policy));
+    checkout.run(&add_image).exits(2).fails_with("exists already");
+}
+
+#[test]
+fn packages_with_an_architecture_go_to_their_systems() {
+    let flake =
+        "{ packages.x86_64-linux = { image-x86_64 = buildImage { }; image-aarch64 = buildImage { }; }; }";
+    let checkout = project_with(&[("flake.nix", flake)]);
+    checkout.run(&["init", "--platform", "amd64,armv7"]).exits(2).fails_with("none is for linux/arm/v7");
+
+    for (host, line) in [
+        (
+            "github.com",
+            r#""aarch64-linux", "runs-on": "ubuntu-24.04", "outputs": ".#packages.x86_64-linux.image-aarch64""#,
+        ),
+        (
+            "gitlab.com",
+            "aarch64-linux, QUORATE_JOB_HOST: x86_64-linux, QUORATE_JOB_OUTPUT: packages.x86_64-linux.image-aarch64",
+        ),
+        ("codeberg.org", "'.#packages.x86_64-linux.image-aarch64'\n              system: aarch64-linux"),
+    ] {
+        let source = format!("https://{host}/acme/app");
+        let run = checkout
+            .run(&["init", "--dry-run", "--source-uri", &source, "--job-image", "a.example/b:1"])
+            .exits(0);
+        run.notes(line).notes("--system arm64 --every 10m --package packages.x86_64-linux.image-aarch64");
+    }
+}
+
+#[test]
+fn a_project_without_versions_keeps_releasing_its_branch() {
+    let old = "on: { push: { branches: [trunk] } }\njobs:\n  a:\n    steps:\n      - run: docker build --push -t ghcr.io/acme/app .\n";
+    let checkout = project_with(&[("Dockerfile", "FROM scratch\n"), (".github/workflows/old.yml", old)]);
+    let preview = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat()).exits(0);
+    preview(&[]).notes("branches: ['trunk']\n      workflow_dispatch").notes("git push origin trunk");
+
+    run_git(&checkout.root(), &["tag", "v1.0.0"]);
+    preview(&[]).notes("check the releases (`--branch`)");
+    preview(&["--branch", "trunk"]).notes(r#"refs = ["refs/heads/trunk", "refs/tags/v*"]"#);
+}
+
+#[test]
+fn latest_follows_the_branch_and_git_tags_keep_their_versions() {
+    let env = TestEnv::start();
+    let checkout = project_with(&[("Dockerfile", "FROM scratch\n")]);
+    run_git(&checkout.root(), &["tag", "v1.0.0"]);
+    let key = env.path("github.key.pub");
+    checkout
+        .run(&[
+            "init",
+            "--branch",
+            "main",
+            "--image",
+            &env.repository(),
+            "--public-key",
+            key.to_str().unwrap(),
+        ])
+        .exits(0);
+    env.write("quorate.toml", checkout.read("quorate.toml"));
+
+    let release = |sequence: &str, git_ref: &str| {
+        let release = env.assemble_candidate(&format!("git-{sequence}"), sequence);
+        let commit = sequence.repeat(40);
+        for system in ["x86_64-linux", "aarch64-linux"] {
+            let options = [
+                "--commit",
+                &commit,
+                "--sequence",
+                sequence,
+                "--ref",
+                git_ref,
+                "--target",
+                "app",
+                "--no-infer",
+            ];
+            env.attest(&release, "github", system, &options).exits(0);
+        }
+        env.quorate(&["promote", &release.reference]).exits(0);
+        Some(release.digest)
+    };
+
+    release("1", "refs/heads/main");
+    let newest = release("3", "refs/heads/main");
+    release("2", "refs/heads/main");
+    let version = release("4", "refs/tags/v1.1.0");
+    assert_eq!([env.tag_digest("latest"), env.tag_digest("1.1.0")], [newest, version]);
+}
