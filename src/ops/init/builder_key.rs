@@ -35,6 +35,7 @@ impl CiBuilderKey {
             let pair = KeyPair::load(&KeySource::File(file.clone()), "QUORATE_KEY_PASSPHRASE")?;
             (pair, String::from_utf8_lossy(&bytes).into_owned())
         };
+
         Ok(Self { file, public: pair.public().clone(), private: Secret::new(pem) })
     }
 
@@ -43,6 +44,7 @@ impl CiBuilderKey {
         if !files::is_absent(&self.file) {
             return Ok(());
         }
+
         let created = self.file.parent().map_or(Ok(()), std::fs::create_dir_all);
         created
             .and_then(|()| files::write_new_file(&self.file, self.private.expose().as_bytes(), true))

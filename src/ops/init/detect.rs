@@ -36,9 +36,11 @@ pub async fn find_checkout() -> Result<ProjectCheckout, Error> {
         Error::invalid_request("this folder is not in a git checkout")
             .hint("run `quorate init` in your project, or run `git init` first")
     })?;
+
     let flake = files::read_file(&top.join("flake.nix")).unwrap_or_default();
     let package = find_image_package(&String::from_utf8_lossy(&flake));
     let tags = git::list_git_tags().await;
+
     Ok(ProjectCheckout {
         top,
         package,
@@ -52,6 +54,7 @@ pub async fn find_checkout() -> Result<ProjectCheckout, Error> {
 /// If there is no such remote, or its web address is unknown.
 pub async fn detect_project_home() -> Result<ForgeRepository, Error> {
     const HINT: &str = "name the repository: `--source-uri https://github.com/acme/app`";
+
     let origin = git::find_origin_url().await;
     let origin = origin.map_err(|why| {
         Error::invalid_request("the remote `origin` has no plain URL").caused_by(why).hint(HINT)
@@ -59,6 +62,7 @@ pub async fn detect_project_home() -> Result<ForgeRepository, Error> {
     let origin = origin.ok_or_else(|| {
         Error::invalid_request("`--source-uri` must be given: there is no remote `origin`").hint(HINT)
     })?;
+
     origin.parse().map_err(|error| {
         let hint = match &error {
             ForgeRepositoryError::SshPort(likely) => format!("name the web address: `--source-uri {likely}`"),

@@ -32,6 +32,7 @@ impl EarlierSetup {
         if !path.symlink_metadata().is_ok_and(|file| file.is_file()) {
             return Ok(None);
         }
+
         let policy = files::read_policy(&path)?;
         if policy.find_image_rule(image).is_some() {
             return Ok(None);
@@ -75,14 +76,9 @@ impl EarlierSetup {
 
     /// The repository of quorate in the existing workflow. `None` if the project has copies.
     pub(super) fn workflow_source(&self, host: &str) -> Option<WorkflowSource> {
-        self.list_values(&["uses", "component"]).into_iter().find_map(|value| {
-            let (path, commit) = value.rsplit_once('@')?;
-            let ends = ["/.github/workflows/images.yml", "/.forgejo/actions/image", "/quorate"];
-            let repository =
-                ends.iter().find_map(|end| path.strip_suffix(end))?.trim_start_matches("$CI_SERVER_FQDN/");
-            let host = if repository.contains("://") { String::new() } else { format!("{host}/") };
-            format!("{host}{repository}@{commit}").parse().ok()
-        })
+        self.list_values(&["uses", "component"])
+            .into_iter()
+            .find_map(|value| parse_workflow_source(value, host))
     }
 
     pub(super) fn transparency(&self) -> Option<TransparencyLevel> {
@@ -123,15 +119,29 @@ impl EarlierSetup {
                 steps.push(format!("add `{name}` to the `identities` of the builder in {POLICY_PATH}"));
             }
         }
+
         if !self.list_values(&["evidence-from", "QUORATE_EVIDENCE_FROM"]).is_empty() {
             steps.push(format!(
                 "copy the repositories with further votes from the first workflow to {}",
                 self.new_workflow_path
             ));
         }
+
         if let Some(build) = project.build_command() {
             steps.push(format!("a second builder now needs one run for each image, such as `quorate rebuild {} --build '{build}' …`", project.image()));
         }
+
         steps
     }
+}
+
+/// Reads the value of a `uses:` or `component:` line. Returns `None` if it names no workflow of quorate.
+fn parse_workflow_source(value: &str, host: &str) -> Option<WorkflowSource> {
+    let (path, commit) = value.rsplit_once('@')?;
+    let ends = ["/.github/workflows/images.yml", "/.forgejo/actions/image", "/quorate"];
+    let repository =
+        ends.iter().find_map(|end| path.strip_suffix(end))?.trim_start_matches("$CI_SERVER_FQDN/");
+
+    let host = if repository.contains("://") { String::new() } else { format!("{host}/") };
+    format!("{host}{repository}@{commit}").parse().ok()
 }

@@ -42,12 +42,16 @@ impl ForgeApi {
             Error::invalid_request("the variable of `--forge-login-env` has no `:`")
                 .hint("set it to `user:password`")
         })?;
+
         // A forge can be below a path of its host.
         let mut parts = home.url().rsplitn(3, '/').map(str::to_owned);
-        let [repository_name, owner, forge] = [(); 3].map(|()| parts.next().unwrap_or_default());
+        let repository_name = parts.next().unwrap_or_default();
+        let owner = parts.next().unwrap_or_default();
+        let forge = parts.next().unwrap_or_default();
         let base_url = Url::parse(&format!("{forge}/api/v1")).map_err(|error| {
             Error::invalid_request(format!("`{forge}` is not the address of a forge")).caused_by(error)
         })?;
+
         let authorization = Secret::new(format!("Basic {}", STANDARD.encode(login.expose().trim())));
         let user = user.trim().to_owned();
         let mut api = Self {
@@ -59,13 +63,10 @@ impl ForgeApi {
             authorization,
             existing_secrets: Vec::new(),
         };
-        api.existing_secrets = api.list_secrets().await.map_err(|error| {
-            let message = format!("cannot read the settings of {}; nothing was written", home.url());
-            let hint = error.hint_text().filter(|_| error.is_outage()).unwrap_or(
-                "use the login of an owner of the repository, or leave out `--forge-login-env` and follow the printed steps",
-            );
-            Error::new(error.kind(), message).hint(hint.to_owned()).caused_by(error.to_string_with_causes())
-        })?;
+
+        api.existing_secrets =
+            api.list_secrets().await.map_err(|error| explain_login_failure(home, &error))?;
+
         Ok(api)
     }
 
@@ -78,15 +79,14 @@ impl ForgeApi {
         let mut changes = ForgeChanges::default();
         let mut results = Vec::new();
         if let Some(key) = key {
-            results.push((
-                BUILDER_KEY_SECRET,
-                self.store_secret(BUILDER_KEY_SECRET, async { Ok(key.clone()) }).await,
-            ));
+            let stored = self.store_secret(BUILDER_KEY_SECRET, async { Ok(key.clone()) }).await;
+            results.push((BUILDER_KEY_SECRET, stored));
         }
         if project.image().host() == project.repository().host() {
             let token = self.create_registry_token();
             results.push((REGISTRY_TOKEN_SECRET, self.store_secret(REGISTRY_TOKEN_SECRET, token).await));
         }
+
         for (name, result) in results {
             match result {
                 Ok(()) => changes.stored_secrets.push(name),
@@ -97,6 +97,7 @@ impl ForgeApi {
                 }
             }
         }
+
         match self.protect_tags(&project.git_tags().format_tag("*")).await {
             Ok(()) => changes.has_protected_tags = true,
             Err(error) => {
@@ -105,6 +106,7 @@ impl ForgeApi {
                     .push(format!("the git tags are not protected: {}", error.to_string_with_causes()));
             }
         }
+
         changes
     }
 
@@ -119,6 +121,7 @@ impl ForgeApi {
             }
             names.extend(listed);
         }
+
         Err(Error::undecided("the repository has too many secrets"))
     }
 
@@ -131,6 +134,7 @@ impl ForgeApi {
         if self.existing_secrets.iter().any(|existing| existing.eq_ignore_ascii_case(name)) {
             return Err(Error::invalid_request("the secret exists already"));
         }
+
         let body = json!({ "data": value.await?.expose() });
         self.send_request(Method::PUT, &self.repository_api_url(&["actions", "secrets", name]), Some(&body))
             .await
@@ -145,6 +149,7 @@ impl ForgeApi {
         let created = self
             .send_request(Method::POST, &self.api_url(&["users", &self.user, "tokens"]), Some(&body))
             .await?;
+
         let token = created["sha1"]
             .as_str()
             .ok_or_else(|| ServiceFailureKind::Malformed.to_error("the forge returned no token"))?;
@@ -157,6 +162,7 @@ impl ForgeApi {
         if self.fetch_field_of_list(&url, "name_pattern").await?.iter().any(|existing| existing == pattern) {
             return Ok(());
         }
+
         let rule = json!({ "name_pattern": pattern, "whitelist_usernames": [self.user] });
         self.send_request(Method::POST, &url, Some(&rule)).await.map(drop)
     }
@@ -194,4 +200,16 @@ impl ForgeApi {
         }
         url
     }
+}
+
+fn explain_login_failure(home: &ForgeRepository, error: &Error) -> Error {
+    let message = format!("cannot read the settings of {}; nothing was written", home.url());
+    let hint = match error.hint_text() {
+        Some(hint) if error.is_outage() => hint,
+        _ => {
+            "use the login of an owner of the repository, or leave out `--forge-login-env` and follow the printed steps"
+        }
+    };
+
+    Error::new(error.kind(), message).hint(hint.to_owned()).caused_by(error.to_string_with_causes())
 }

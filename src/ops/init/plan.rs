@@ -66,6 +66,7 @@ impl InitPlan {
             earlier.adapt_workflow(&mut workflow);
             further_steps = earlier.list_steps(&project);
         }
+
         let mut own_files = vec![policy, workflow];
         if let BuildMethod::Dockerfile(build) = &settings.build.value {
             own_files.push(GeneratedFile {
@@ -82,16 +83,19 @@ impl InitPlan {
             };
             copies.extend(ci_file_copies(forge, archives.as_deref()));
         }
+
         let extends_policy = request.earlier.is_some();
         copies.retain(|file| {
             if extends_policy { files::is_absent(&top.join(file.path)) } else { !is_in_checkout(top, file) }
         });
+
         if forge == Forge::GitHub && project.has_workflow_copies() {
             further_steps.extend(list_archive_obstacles(top).await);
         }
 
         let paths: Vec<&str> = own_files.iter().chain(&copies).map(|file| file.path).collect();
         let ignored_files = git::list_ignored_paths(top, &paths).await;
+
         Ok(Self {
             project,
             own_files,
@@ -196,15 +200,14 @@ fn build_project(
     let required = RequiredSettings { forge, home: home.clone(), image, systems, package, system_packages };
     let project = ProjectSettings::from_required_settings(required, pieces, extras)
         .map_err(|why| settings.explain_refusal(why))?;
-    let project = project.with_git_tags(checkout.tags.clone()).with_program_source(source);
+
+    let workflow_path =
+        request.earlier.as_ref().map_or(forge.release_workflow_path(), |earlier| earlier.new_workflow_path);
     Ok(project
+        .with_git_tags(checkout.tags.clone())
+        .with_program_source(source)
         .with_branch(settings.branch.value.clone())
-        .with_workflow_path(
-            request
-                .earlier
-                .as_ref()
-                .map_or(forge.release_workflow_path(), |earlier| earlier.new_workflow_path),
-        )
+        .with_workflow_path(workflow_path)
         .with_transparency(request.transparency)
         .with_image_tag_prefix(&settings.image_tag_prefix.value))
 }
@@ -243,10 +246,12 @@ async fn list_archive_obstacles(top: &Path) -> Vec<String> {
                 .to_owned(),
         );
     }
+
     if let Some(link) = git::list_tracked_links(top).await.iter().find(|link| !top.join(link).exists()) {
         steps.push(format!(
             "remove the link {link}: it has no target, so GitHub's runner cannot unpack the actions"
         ));
     }
+
     steps
 }

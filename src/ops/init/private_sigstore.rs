@@ -43,12 +43,15 @@ impl PrivateSigstore {
             })?;
             Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
         };
-        let (root, mut services) = (read_file("QUORATE_TRUSTED_ROOT")?, read_file("QUORATE_SIGNING_CONFIG")?);
+
+        let root = read_file("QUORATE_TRUSTED_ROOT")?;
+        let mut services = read_file("QUORATE_SIGNING_CONFIG")?;
         let addresses = ["QUORATE_FULCIO_URL", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"].map(&read_variable);
         if services.is_none() && addresses.iter().any(Option::is_some) {
             services =
                 Some(format_signing_config(&addresses, read_variable("QUORATE_REKOR_VERSION").as_deref()));
         }
+
         let Some(root) = root else { return Ok(None) };
         let has_authority = match &services {
             Some(services) => SigningServices::parse_config(services, clock::now())?
@@ -58,9 +61,12 @@ impl PrivateSigstore {
             // The jobs sign with the public services.
             None => true,
         };
-        let services = services.map(|text| GeneratedFile { path: SIGNING_CONFIG_PATH, text });
-        let files =
-            [GeneratedFile { path: TRUSTED_ROOT_PATH, text: root }].into_iter().chain(services).collect();
+
+        let mut files = vec![GeneratedFile { path: TRUSTED_ROOT_PATH, text: root }];
+        if let Some(text) = services {
+            files.push(GeneratedFile { path: SIGNING_CONFIG_PATH, text });
+        }
+
         Ok(Some(Self { files, has_authority }))
     }
 }
@@ -74,6 +80,7 @@ fn format_signing_config([fulcio, rekor, tsa]: &[Option<String>; 3], rekor_versi
             .map(|url| json!({"url": url, "majorApiVersion": version, "validFor": since, "operator": url}));
         services.collect()
     };
+
     let config = json!({
         "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
         "caUrls": service(fulcio, 1),

@@ -64,6 +64,7 @@ impl InitRequest {
         if let Err(finding) = self.choose_build(image.as_ref(), detected) {
             missing.push(MissingValue::Build { finding });
         }
+
         missing
     }
 

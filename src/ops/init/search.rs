@@ -38,10 +38,12 @@ pub(crate) fn find_old_jobs(top: &Path, home: &ForgeRepository, tags: &GitTagFor
         .flat_map(|(folder, levels)| list_files(top, folder, *levels, has_extension(&["yml", "yaml"])));
     let gitlab = top.join(GITLAB_PIPELINE).symlink_metadata().ok().map(|_| GITLAB_PIPELINE.to_owned());
     let FileTexts { mut texts, unreadable } = read_text_files(top, gitlab.into_iter().chain(listed));
+
     texts.retain(|path, text| {
         let is_generated = path.contains("/release-images") && text.contains("quorate");
         !is_generated && !path.contains("/quorate")
     });
+
     let mut jobs = ExistingCiJobs::from_ci_files(texts, home, tags);
     jobs.unreadable_files.extend(unreadable);
     jobs
@@ -52,9 +54,9 @@ pub(crate) fn find_image_packages(top: &Path) -> Vec<FlakeImage> {
     if !top.join("flake.nix").is_file() {
         return Vec::new();
     }
-    find_flake_images(
-        &read_text_files(top, list_files(top, "", MAX_FOLDER_DEPTH, has_extension(&["nix"]))).texts,
-    )
+
+    let paths = list_files(top, "", MAX_FOLDER_DEPTH, has_extension(&["nix"]));
+    find_flake_images(&read_text_files(top, paths).texts)
 }
 
 /// The Dockerfiles of the checkout.
@@ -98,7 +100,11 @@ fn has_extension(extensions: &[&str]) -> impl Fn(&str) -> bool {
 /// # Errors
 /// The reason why the file cannot be searched.
 pub(crate) fn read_checkout_file(top: &Path, path: &str) -> Result<String, String> {
-    let file = Some(top.join(path)).filter(|file| file.is_file()).ok_or("it is not a regular file")?;
+    let file = top.join(path);
+    if !file.is_file() {
+        return Err("it is not a regular file".to_owned());
+    }
+
     let bytes = files::read_file(&file).map_err(|error| error.to_string())?;
     if bytes.len() > MAX_FILE_BYTES {
         return Err(format!("it is larger than {} KiB", MAX_FILE_BYTES >> 10));
@@ -140,23 +146,29 @@ fn read_text_files(top: &Path, paths: impl IntoIterator<Item = String>) -> FileT
 
 /// The paths of the files whose names are wanted, upper levels first. Links to folders are not followed.
 fn list_files(top: &Path, folder: &str, levels: usize, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-    let (mut found, mut folders) = (Vec::new(), vec![folder.to_owned()]);
+    let mut found = Vec::new();
+    let mut folders = vec![folder.to_owned()];
+
     for _ in 0..=levels {
         for folder in std::mem::take(&mut folders).into_iter().take(MAX_FOLDERS) {
             let mut entries: Vec<_> =
                 std::fs::read_dir(top.join(".").join(&folder)).into_iter().flatten().flatten().collect();
             entries.sort_by_key(std::fs::DirEntry::file_name);
+
             for entry in entries {
                 let name = entry.file_name().to_string_lossy().into_owned();
                 let path = if folder.is_empty() { name.clone() } else { format!("{folder}/{name}") };
                 if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                     let is_own = !name.starts_with('.') && !FOREIGN_FOLDERS.contains(&name.as_str());
-                    folders.extend(is_own.then_some(path));
+                    if is_own {
+                        folders.push(path);
+                    }
                 } else if is_wanted(&name) {
                     found.push(path);
                 }
             }
         }
     }
+
     found
 }

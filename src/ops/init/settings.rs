@@ -60,6 +60,7 @@ impl InitSettings {
             let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
             DerivedSetting::from_option(systems, "--platform")
         };
+
         if let BuildMethod::FlakeBySystem { packages, .. } = &build.value
             && let Some(system) =
                 systems.value.iter().find(|system| packages.iter().all(|package| package.system != **system))
@@ -76,6 +77,7 @@ impl InitSettings {
             None => jobs.derive_branch(&detected.checkout.tags),
         };
         let image_tag_prefix = jobs.derive_tag_prefix();
+
         Ok(Self { image, systems, build, image_tag_prefix, branch, latest })
     }
 
@@ -88,6 +90,7 @@ impl InitSettings {
             }
             _ => (project.build_command().unwrap_or_default().to_owned(), "`--build`"),
         };
+
         let versions: &[&str] = if project.releases_git_tags() { &["1.4.2", "1.4", "1"] } else { &[] };
         let image_tags =
             versions.iter().map(|version| project.image_tag(version) + ", ").collect::<String>() + "latest";
@@ -123,6 +126,7 @@ impl InitSettings {
             }
             _ => "choose other options".to_owned(),
         };
+
         Error::invalid_request("`init` has no CI workflow for this project").caused_by(why).hint(format!(
             "{}, or write your own CI jobs with `quorate push`, `attest`, `assemble` and `promote`",
             to_printable_line(&choice)
@@ -141,6 +145,7 @@ async fn fetch_latest_tag(registry: &Registry, repository: &Repository) -> (Late
         (Ok(tag), Ok(())) => registry.fetch_manifest(&repository.at_tag(tag)).await.ok(),
         _ => None,
     };
+
     match found {
         None => (LatestTagState::Unknown, Vec::new()),
         Some(None) => (LatestTagState::Absent, Vec::new()),

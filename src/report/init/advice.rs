@@ -90,6 +90,7 @@ impl InitAdvice<'_> {
                 columns,
             );
         }
+
         if self.project.uses_public_log_by_default() {
             let published = if self.project.has_key() {
                 "the key and the time of each vote"
@@ -106,6 +107,7 @@ impl InitAdvice<'_> {
         if is_preview {
             write_sections(&mut text, &self.list_later_sections(), columns);
         }
+
         text + self.render_steps(columns).trim_end()
     }
 
@@ -118,6 +120,7 @@ impl InitAdvice<'_> {
             .chain(self.further_steps.iter().map(AdviceParagraph::new))
             .chain(self.describe_old_push_lines())
             .chain(self.describe_other_old_jobs());
+
         let mut text = "Next steps:\n".to_owned();
         for (number, step) in steps.chain(self.list_release_steps()).enumerate() {
             step.write(&mut text, &format!("{:>3}. ", number + 1), columns);
@@ -127,24 +130,31 @@ impl InitAdvice<'_> {
 
     fn describe_forge_changes(&self) -> Vec<AdviceParagraph> {
         let ForgeChanges { stored_secrets, has_protected_tags, .. } = self.forge_changes;
-        let stored =
-            stored_secrets.iter().map(|name| match self.key_file.filter(|_| *name == BUILDER_KEY_SECRET) {
-                Some(file) => {
+        let mut paragraphs = Vec::new();
+
+        for name in stored_secrets {
+            let paragraph = match self.key_file {
+                Some(file) if *name == BUILDER_KEY_SECRET => {
                     AdviceParagraph::new(format!("stored the secret {name}. You can delete its copy:"))
                         .with_lines([file.display().to_string()])
                 }
-                None => AdviceParagraph::new(format!(
+                _ => AdviceParagraph::new(format!(
                     "stored the secret {name}, a new token of your account that can write packages"
                 )),
-            });
-        let protected = has_protected_tags.then(|| {
-            AdviceParagraph::new(format!(
+            };
+            paragraphs.push(paragraph);
+        }
+
+        if *has_protected_tags {
+            let text = format!(
                 "protected the git tags `{}`. Add other maintainers here:",
                 self.project.git_tags().format_tag("*")
-            ))
-            .with_lines([format!("{}/settings/tags", self.project.repository().url())])
-        });
-        stored.chain(protected).collect()
+            );
+            let page = format!("{}/settings/tags", self.project.repository().url());
+            paragraphs.push(AdviceParagraph::new(text).with_lines([page]));
+        }
+
+        paragraphs
     }
 
     fn list_settings_to_check(&self) -> Vec<AdviceParagraph> {
@@ -154,23 +164,28 @@ impl InitAdvice<'_> {
                 derived.doubt.as_ref()?
             )))
         });
+
         let unreadable = self.old_jobs.unreadable_files.iter().map(|(path, why)| {
             AdviceParagraph::new(format!(
                 "check whether {path} pushes images: `init` cannot search it ({why})"
             ))
         });
+
         doubts.chain(unreadable).collect()
     }
 
     /// The steps that let the new jobs run.
     fn list_ci_steps(&self) -> Vec<AdviceParagraph> {
-        let (forge, image) = (self.project.forge(), self.project.image());
+        let forge = self.project.forge();
+        let image = self.project.image();
         let mut steps = Vec::new();
+
         if self.project.has_workflow_copies() && forge == Forge::GitHub {
             steps.push(
                 AdviceParagraph::new(
                     "use runners that have `quorate`, or push its source to github.com and start again with `--pieces github.com/OWNER/quorate@COMMIT`"));
         }
+
         let workflow = self.project.workflow_path();
         if forge == Forge::GitLab && workflow != forge.release_workflow_path() {
             let job = format!(
@@ -184,12 +199,15 @@ impl InitAdvice<'_> {
                  `stages`, they must include `build` and `deploy`"
             )));
         }
+
         steps.extend(self.describe_secrets());
         if matches!(forge, Forge::Forgejo | Forge::Gitea) {
             steps.push(AdviceParagraph::new("protect the default branch, and give the token an account of its own: every branch can read the secrets, so all who can push one can release"));
         }
+
         steps.extend(self.describe_runners());
         steps.extend(self.describe_linked_sources());
+
         if image.host() == "ghcr.io"
             && self.old_jobs.is_empty()
             && matches!(self.latest, LatestTagState::PointsTo(_))
@@ -199,6 +217,7 @@ impl InitAdvice<'_> {
                  access\", add the repository with the role Write"
             )));
         }
+
         steps
     }
 
@@ -207,15 +226,19 @@ impl InitAdvice<'_> {
         secrets
             .retain(|secret| !self.forge_changes.stored_secrets.iter().any(|name| secret.starts_with(name)));
         let needs_key = secrets.first()?.starts_with(BUILDER_KEY_SECRET);
+
         let page = match self.project.forge() {
             Forge::GitHub => "settings/secrets/actions",
             Forge::GitLab => "-/settings/ci_cd",
             Forge::Forgejo | Forge::Gitea => "settings/actions/secrets",
         };
-        let key =
-            self.key_file.filter(|_| needs_key).map(|file| format!("the private key: {}", file.display()));
+        let mut lines = vec![format!("{}/{page}", self.project.repository().url())];
+        if needs_key && let Some(file) = self.key_file {
+            lines.push(format!("the private key: {}", file.display()));
+        }
+
         let step = AdviceParagraph::new(format!("add these secrets to the CI jobs: {}", secrets.join(", ")));
-        Some(step.with_lines([format!("{}/{page}", self.project.repository().url())]).with_lines(key))
+        Some(step.with_lines(lines))
     }
 
     /// GitHub has hosted runners.
@@ -223,6 +246,7 @@ impl InitAdvice<'_> {
         let project = self.project;
         let labels = project.systems().iter().map(|system| format!("`{}`", project.runner_label(*system)));
         let labels = labels.collect::<Vec<_>>().join(", ");
+
         let mut programs = match project.build_command() {
             Some(_) if self.has_new_script => format!("Docker, or BuildKit {BUILDKIT_VERSION} and runc"),
             Some(_) => "the programs of the build".to_owned(),
@@ -231,6 +255,7 @@ impl InitAdvice<'_> {
         if project.build_command().is_some() && self.linked_sources.has_lfs_files {
             programs.push_str("; also git-lfs");
         }
+
         Some(AdviceParagraph::new(match project.forge() {
             Forge::GitHub => return None,
             Forge::GitLab if self.has_new_script => format!(
@@ -271,9 +296,13 @@ impl InitAdvice<'_> {
             let may_have_pushed = !self.old_jobs.is_empty()
                 || matches!(self.latest, LatestTagState::PointsTo(_))
                 || self.latest == LatestTagState::Unknown && self.old_jobs.has_files();
+            if !may_have_pushed {
+                return None;
+            }
+
             let text =
                 format!("check that no old job pushes `latest` or a version: none was found, but {CAN_MISS}");
-            return may_have_pushed.then(|| AdviceParagraph::new(text));
+            return Some(AdviceParagraph::new(text));
         }
 
         let text = format!("remove the lines that push `latest` or a version ({CAN_MISS})");
@@ -321,6 +350,7 @@ impl InitAdvice<'_> {
         if let Some(line) = self.old_jobs.find_clean_up() {
             steps.push(format!("check the clean-up in {line}: releases need their untagged images, and the tags `git-*` and `sha256-*`"));
         }
+
         steps.into_iter().map(AdviceParagraph::new).collect()
     }
 
@@ -347,6 +377,7 @@ impl InitAdvice<'_> {
         if self.latest != LatestTagState::Unknown {
             return None;
         }
+
         let setting = match self.project.forge() {
             Forge::GitHub => "`adopt: DIGEST` to the job `release`",
             Forge::GitLab => "`adopt: DIGEST` below `inputs:`",
@@ -367,6 +398,7 @@ impl InitAdvice<'_> {
             _ if self.forge_changes.has_protected_tags => return None,
             Forge::Forgejo | Forge::Gitea => "settings/tags",
         };
+
         Some(AdviceParagraph::new(format!(
             "protect {}: {}/{page}",
             project.describe_release_refs(),
@@ -382,6 +414,7 @@ impl InitAdvice<'_> {
             }
             _ => "release:".to_owned(),
         };
+
         let tag = self.project.git_tags().next_tag();
         let command = match self.project.branch() {
             Some(branch) => format!("git push origin {branch}"),

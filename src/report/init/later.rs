@@ -29,12 +29,14 @@ impl InitAdvice<'_> {
 
     /// How to try the new jobs, and how to return to the old ones.
     fn describe_trial_and_rollback(&self) -> Vec<AdviceParagraph> {
-        let (image, workflow) = (self.project.image(), self.project.workflow_path());
+        let image = self.project.image();
+        let workflow = self.project.workflow_path();
         let dry_run = match self.project.forge() {
             Forge::GitHub => "`dry-run: true` below `release:`, `with:`",
             Forge::GitLab => "`dry-run: true` below `inputs:`",
             Forge::Forgejo | Forge::Gitea => "`--dry-run` to the command `quorate promote`",
         };
+
         let mut paragraphs = Vec::new();
         if self.latest != LatestTagState::Absent || !self.old_jobs.is_empty() {
             let text = format!(
@@ -42,18 +44,24 @@ impl InitAdvice<'_> {
             );
             paragraphs.push(AdviceParagraph::new(text));
         }
+
         if let LatestTagState::PointsTo(digest) = self.latest {
             let text =
                 format!("to go back, restore the old workflow, remove {workflow}, and move `latest` back:");
             let command = format!("docker buildx imagetools create --tag {image}:latest {image}@{digest}");
             paragraphs.push(AdviceParagraph::new(text).with_lines([command]));
         }
+
         paragraphs
     }
 
     /// How to sign in the old workflow, instead of replacing its build.
     fn describe_keeping_old_build(&self) -> Option<AdviceParagraph> {
-        let project = Some(self.project).filter(|project| project.forge() == Forge::GitHub)?;
+        let project = self.project;
+        if project.forge() != Forge::GitHub {
+            return None;
+        }
+
         let jobs = self.old_jobs.select_release_jobs(Some(project.image()));
         let (path, name, output) = jobs.builds().find_map(|(line, build)| match build {
             ExistingBuild::Dockerfile(_) if self.old_jobs.line_text(line).contains("build-push-action") => Some((
@@ -70,12 +78,14 @@ impl InitAdvice<'_> {
             )),
             _ => None,
         })?;
+
         let signer = if project.has_key() {
             "Give `attest` the input `key: env:BUILDER_KEY` and this secret".to_owned()
         } else {
             let san = format!("{}/{path}@{}", project.repository().url(), project.git_tags().refs_pattern());
             format!("Give the job `id-token: write`, and set `san = \"{san}\"` in {POLICY_PATH}")
         };
+
         let arch = project.systems().iter().map(NixSystem::tag_suffix).collect::<Vec<_>>().join(",");
         let text = format!(
             "to keep the build of {path}, add two steps after {name}, in one job for each platform. The build must push the tag \
@@ -83,6 +93,7 @@ impl InitAdvice<'_> {
              `quorate:`. Run that workflow for git tags, and remove {}",
             project.workflow_path()
         );
+
         Some(AdviceParagraph::new(text).with_lines([
             format!("- uses: {}", project.action_reference("setup")),
             format!("- uses: {}", project.action_reference("attest")),
@@ -98,7 +109,10 @@ impl InitAdvice<'_> {
     /// Lines for the README of the project, and the settings that they need.
     fn describe_readme(&self) -> [AdviceParagraph; 3] {
         let project = self.project;
-        let (url, image, workflow) = (project.repository().url(), project.image(), project.workflow_path());
+        let url = project.repository().url();
+        let image = project.image();
+        let workflow = project.workflow_path();
+
         let (place, page, record) = match project.forge() {
             Forge::GitHub => (
                 "releases",
@@ -113,6 +127,7 @@ impl InitAdvice<'_> {
             ),
         };
         let root = self.format_trusted_root();
+
         [
             AdviceParagraph::new("tell users in your README how to check the image:").with_lines([
                 format!("- In a browser: [download the HTML page of a release]({url}/{place}) and open it."),

@@ -21,13 +21,16 @@ impl InitAdvice<'_> {
         if build != BUILD_SCRIPT_COMMAND {
             let _ = write!(command, " --build {}", quote_for_shell(build));
         }
+
         let text = format!("check the build, on Linux with {}:", self.list_programs());
         Some(AdviceParagraph::new(text).with_lines([command]))
     }
 
     /// The steps that add a second builder, with and without write access to the repository of the image.
     pub(super) fn describe_second_builder(&self) -> [AdviceParagraph; 5] {
-        let (project, rebuild) = (self.project, self.list_rebuild_commands());
+        let project = self.project;
+        let rebuild = self.list_rebuild_commands();
+
         let mut start = format!(
             "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
             self.list_programs()
@@ -39,6 +42,7 @@ impl InitAdvice<'_> {
         } else if project.build_command().is_none() && project.systems().len() > rebuild.len() {
             start.push_str(". For another platform, Nix needs QEMU and `extra-platforms`");
         }
+
         let (setting, place) = match project.forge() {
             Forge::GitHub => ("evidence-from", "`release:`, `with:`"),
             Forge::GitLab => ("QUORATE_EVIDENCE_FROM", "a top-level `variables:`"),
@@ -53,9 +57,11 @@ impl InitAdvice<'_> {
             project.image(),
             self.format_trusted_root()
         );
+
         let add_builder = format!(
             "quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY_PATH}"
         );
+
         [
             AdviceParagraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
                 .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
@@ -93,6 +99,7 @@ impl InitAdvice<'_> {
                 package.system
             ));
         }
+
         if commands.is_empty() {
             commands.push(self.compose_rebuild(self.project.systems()));
         }
@@ -106,16 +113,19 @@ impl InitAdvice<'_> {
             systems.join(","),
             self.format_trusted_root()
         );
+
         if let Some(level) = self.project.transparency() {
             let _ = write!(command, " --transparency {}", level.as_str());
         }
         if self.project.has_signing_config() {
             let _ = write!(command, " --signing-config {SIGNING_CONFIG_PATH}");
         }
+
         if let Some(build) = self.project.build_command() {
             let build = if needs_docker(build) { "COMMAND".to_owned() } else { quote_for_shell(build) };
             let _ = write!(command, "{} --network --build {build}", self.format_git_hosts());
         }
+
         command
     }
 
