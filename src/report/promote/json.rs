@@ -67,6 +67,7 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
         action: removal.as_str(),
         detail: if let TagRemoval::Kept(why) = removal { Some(why) } else { None },
     });
+
     let body = PromoteJson {
         verdict: to_verdict_json(&report.verdict),
         outcome: report.outcome().as_str(),

@@ -277,6 +277,7 @@ impl PromoteReport {
     /// Adds the work of an earlier attempt of the same run, which this attempt found already done.
     pub(crate) fn merge_earlier_attempt(mut self, earlier: Option<Self>) -> Self {
         let Some(earlier) = earlier else { return self };
+
         for tag in &mut self.tags {
             let Some(earlier_tag) = earlier.tags.iter().find(|earlier_tag| earlier_tag.tag == tag.tag) else {
                 continue;
@@ -286,9 +287,11 @@ impl PromoteReport {
                 && earlier_tag.action != TagAction::Elsewhere
             {
                 tag.action = if earlier_tag.before.is_some() { TagAction::Moved } else { TagAction::Created };
-                (tag.before, tag.before_version) = (earlier_tag.before, earlier_tag.before_version.clone());
+                tag.before = earlier_tag.before;
+                tag.before_version.clone_from(&earlier_tag.before_version);
             }
         }
+
         if let Some(record @ PromotionRecordOutcome::Attached { .. }) = earlier.record {
             self.record = Some(record);
         }
@@ -296,6 +299,7 @@ impl PromoteReport {
             copied.images += earlier_copy.images;
             copied.attestations += earlier_copy.attestations;
         }
+
         attachments::include_earlier_copies(&mut self.attachments, &earlier.attachments);
         self
     }
@@ -381,9 +385,11 @@ impl RenderReport for PromoteReport {
         let moved =
             self.tags.iter().filter(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved));
         let moved: Vec<String> = moved.map(|tag| format!("`{}`", tag.tag)).collect();
+        if moved.is_empty() || self.dry_run || !self.outcome().is_success() {
+            return None;
+        }
+
         let verb = if moved.len() == 1 { "has" } else { "have" };
-        let digest = self.verdict.digest;
-        (!moved.is_empty() && !self.dry_run && self.outcome().is_success())
-            .then(|| format!("{} {verb} moved to {digest}", moved.join(", ")))
+        Some(format!("{} {verb} moved to {}", moved.join(", "), self.verdict.digest))
     }
 }

@@ -19,6 +19,7 @@ impl PromoteReport {
     /// Notes on tags that moved.
     pub fn notes(&self) -> Vec<String> {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
+
         let mut notes = self.remarks.clone();
         notes.extend(attachments::describe_skipped_attachments(&self.attachments));
         notes.extend(self.describe_left_releases());
@@ -27,27 +28,32 @@ impl PromoteReport {
                 "the policy reads no version from the git tag of the votes; if the tag is for this image, add: {line}"
             ));
         }
+
         let has_moved = |tag: &&TagReport| matches!(tag.action, TagAction::Created | TagAction::Moved);
         let moved: Vec<&Tag> = self.tags.iter().filter(has_moved).map(|tag| &tag.tag).collect();
         if let Some(tag) = moved.iter().find(|tag| approval.is_frozen_line_tag(tag)) {
             notes.push(format!("`{tag}` will always name this release: {RELEASE_LINE_RULES_HINT}"));
         }
+
         let newest = moved.iter().find(|tag| approval.permitted_tag_kind(tag) == Some(TagKind::Newest));
         let version = self.tags.iter().find_map(|tag| ReleaseVersion::from_tag(&tag.tag));
-        if let (Some(newest), Some(version), None) =
-            (newest, version, newest.and_then(|tag| approval.version_for(tag)))
+        if let Some(newest) = newest
+            && let Some(version) = version
+            && approval.version_for(newest).is_none()
         {
             notes.push(format!(
                 "`{newest}` follows the order of commits, because too few votes state a git tag; for the order of \
                  versions, run `quorate attest` with `--ref refs/tags/v{version}`"
             ));
         }
+
         if self.tags.is_empty() {
             let git_ref = self.verdict.git_ref.as_deref().unwrap_or("no git ref");
             notes.push(format!(
                 "no tag moved: the policy has no tag for this release (its votes name {git_ref})"
             ));
         }
+
         if !self.tags_on_withdrawn_release.is_empty() {
             let tags: Vec<String> =
                 self.tags_on_withdrawn_release.iter().map(|tag| format!("`{tag}`")).collect();
@@ -56,10 +62,12 @@ impl PromoteReport {
                 tags.join(", ")
             ));
         }
+
         notes.extend(self.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
         if self.anchored.is_empty() {
             return notes;
         }
+
         // A release log determines which release a tag should name.
         for tag in self.tags.iter().filter(|tag| tag.allowed == Some("rollback")) {
             notes.push(format!(
@@ -70,6 +78,7 @@ impl PromoteReport {
                 tag.before.map_or_else(String::new, |before| before.to_string())
             ));
         }
+
         let is_mutable =
             |tag: &Tag| !matches!(approval.permitted_tag_kind(tag), None | Some(TagKind::Immutable));
         let mutable_tags = approval.release_tags().into_iter().filter(is_mutable);
@@ -84,6 +93,7 @@ impl PromoteReport {
                 omitted_tags.join(", ")
             ));
         }
+
         notes
     }
 }

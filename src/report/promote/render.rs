@@ -23,6 +23,7 @@ use crate::report::{attachments, markdown, text, verdict};
 /// The result as text: the headline, the votes, then the tags.
 pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
     let mut text = text::render_document_text(&report.to_document(), &report.verdict.repository, style);
+
     let steps: Vec<String> = report.describe_other_steps().collect();
     if !report.tags.is_empty() || !steps.is_empty() {
         text.push('\n');
@@ -31,6 +32,7 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
         let _ = writeln!(text, "{step}");
     }
     attachments::render_attachments_text(&mut text, 0, &report.attachments);
+
     let width = report.tags.iter().map(|tag| tag.tag.as_str().len()).max().unwrap_or(0);
     for tag in &report.tags {
         let (mark, line) = report.describe_tag_result(tag);
@@ -49,6 +51,7 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
         );
         text.push_str(&lines.replacen(symbol, &style.paint(tone, symbol), 1));
     }
+
     for UntagReport { tag, removal } in &report.untagged {
         let line = match removal {
             TagRemoval::Done => "removed".to_owned(),
@@ -58,9 +61,11 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
         };
         push_wrapped_line(&mut text, &format!("- {tag}  "), 4, &line);
     }
+
     if let Some(url) = &report.page_url {
         let _ = writeln!(text, "\nrelease page: {url}");
     }
+
     text
 }
 
@@ -68,16 +73,19 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
 pub fn render_promote_markdown(report: &PromoteReport) -> String {
     let mut text = markdown::render_document_markdown(&report.to_document());
     markdown::render_markdown_table(&mut text, &report.to_tag_table());
+
     for step in report.describe_other_steps() {
         let _ = writeln!(text, "\n{step}");
     }
     attachments::render_attachments_markdown(&mut text, &report.attachments);
+
     if let Some(url) = &report.page_url {
         let _ = writeln!(text, "\nRelease page: <{url}>");
     }
     if let Some(error) = &report.unfinished {
         let _ = writeln!(text, "\n{}", markdown::render_error_markdown(error));
     }
+
     text
 }
 
@@ -102,6 +110,7 @@ impl PromoteReport {
             let mark = verdict::verdict_headline(&self.verdict).mark;
             return ReportHeadline::new(mark, format!("not promoted: {why}"));
         }
+
         let has_tag = self.tags.iter().any(TagReport::points_to_release);
         match (self.outcome(), self.find_refused_tag()) {
             (PromotionOutcome::Undecided, _) => ReportHeadline::new(ResultTone::Pending, "not finished"),
@@ -141,6 +150,7 @@ impl PromoteReport {
             .refusal
             .as_ref()
             .map(|(reason, detail)| (*reason, shorten_digests(&to_printable_line(detail))));
+
         match (tag.action, why) {
             (TagAction::Created | TagAction::Moved | TagAction::Skipped, None)
                 if self.find_refused_tag().is_some() =>
@@ -195,25 +205,9 @@ impl PromoteReport {
     fn to_tag_table(&self) -> ReportTable {
         let mut rows = vec![["tag", "action", "now", "before"].map(TableCell::plain).to_vec()];
         for tag in &self.tags {
-            let image = |digest: Option<Digest>| {
-                digest.as_ref().map_or_else(|| TableCell::plain("nothing"), TableCell::code)
-            };
-            let planned = if self.dry_run { " (dry run)" } else { "" };
-            let allowed = tag.allowed.map(|allowed| format!(" (allowed: {allowed})")).unwrap_or_default();
-            let (reason, detail) =
-                tag.refusal.clone().map(|(reason, detail)| (reason.code(), detail)).unzip();
-            let action = TableCell {
-                reason,
-                detail,
-                ..TableCell::plain(format!("{}{planned}{allowed}", tag.action.as_str()))
-            };
-            let now = if tag.action == TagAction::Unknown {
-                TableCell::plain("not known")
-            } else {
-                image(tag.after)
-            };
-            rows.push(vec![TableCell::code(&tag.tag), action, now, image(tag.before)]);
+            rows.push(self.to_tag_row(tag));
         }
+
         for UntagReport { tag, removal } in &self.untagged {
             rows.push(vec![
                 TableCell::code(tag),
@@ -222,7 +216,27 @@ impl PromoteReport {
                 TableCell::default(),
             ]);
         }
+
         ReportTable(rows)
+    }
+
+    fn to_tag_row(&self, tag: &TagReport) -> Vec<TableCell> {
+        let planned = if self.dry_run { " (dry run)" } else { "" };
+        let allowed = tag.allowed.map(|allowed| format!(" (allowed: {allowed})")).unwrap_or_default();
+        let (reason, detail) = tag.refusal.clone().map(|(reason, detail)| (reason.code(), detail)).unzip();
+        let action = TableCell {
+            reason,
+            detail,
+            ..TableCell::plain(format!("{}{planned}{allowed}", tag.action.as_str()))
+        };
+
+        let image = |digest: Option<Digest>| {
+            digest.as_ref().map_or_else(|| TableCell::plain("nothing"), TableCell::code)
+        };
+        let now =
+            if tag.action == TagAction::Unknown { TableCell::plain("not known") } else { image(tag.after) };
+
+        vec![TableCell::code(&tag.tag), action, now, image(tag.before)]
     }
 
     /// The steps other than moving tags, one line each.

@@ -129,6 +129,7 @@ fn to_vote_count_json(row: &PlatformRow) -> VoteCountJson<'_> {
         matches!(cell.status, VoteStatus::Missing | VoteStatus::Rejected | VoteStatus::Waived)
             && cell.can_still_count()
     });
+
     VoteCountJson {
         platform: row.platform.to_string(),
         have: row.have,

@@ -93,6 +93,7 @@ fn push_table(text: &mut String, rows: &[RowText], style: TextStyle) {
             let _ = writeln!(text, "{}", line.trim_end());
             push_wrapped_line(text, "  tags: ", 4, &tags.text);
         }
+
         for remark in remarks {
             push_wrapped_line(text, "  ", 4, &shorten_digests(&to_printable_line(remark)));
         }
@@ -200,6 +201,7 @@ fn describe_repository(report: &StatusReport, status: &RepositoryStatus) -> Vec<
         lines
             .push(format!("left out: {}; `--all` shows everything", join_with_conjunction(&left_out, "and")));
     }
+
     lines
 }
 
