@@ -109,7 +109,7 @@ impl LoggedReleaseReport {
 
     /// The release as JSON. A planned entry has no position yet.
     pub(super) fn to_json(&self) -> LoggedReleaseJson {
-        let written = Some(&self.held).filter(|_| self.action != ReleaseLogAction::Planned);
+        let written = if self.action == ReleaseLogAction::Planned { None } else { Some(&self.held) };
         LoggedReleaseJson {
             log: self.held.log.clone(),
             index: written.map(|held| held.index),
@@ -126,53 +126,54 @@ pub fn render_anchor_text(report: &AnchorReport) -> String {
     for anchored in &report.anchored {
         let _ = writeln!(text, "{}", anchored.format_line());
     }
-    for status in report.logs.iter().filter(|_| report.anchored.is_empty()) {
-        let ReleaseLogStatus { log, place, seen, is_stale, witnesses, settled, releases } = status;
-        let seen = match seen {
-            Some(seen) if *is_stale => {
-                format!("witnessed {seen}, which is too long ago: run `quorate anchor renew`")
-            }
-            Some(seen) => format!("witnessed {seen}"),
-            None => "too few witnesses have signed it".to_owned(),
-        };
-        push_wrapped_line(
-            &mut text,
-            "",
-            2,
-            &format!("{}: {}, {seen}", to_printable_line(log), format_count(releases.len(), "release")),
-        );
-        let _ = writeln!(text, "  stored as {place}");
-        for (witness, signed_at) in witnesses {
-            let signature =
-                signed_at.map_or("has not signed".to_owned(), |signature| format!("signed {signature}"));
-            push_wrapped_line(
-                &mut text,
-                "  ",
-                4,
-                &format!("witness {} {signature}", to_printable_line(witness)),
-            );
-        }
-        for (index, (release, repository)) in releases.iter().enumerate().rev().take(MAX_SHOWN_RELEASES) {
-            let repository = repository.as_ref().map_or("unknown repository".to_owned(), ToString::to_string);
-            let git_ref = release
-                .git_ref()
-                .map(|git_ref| format!(", {}", to_printable_line(git_ref)))
-                .unwrap_or_default();
-            let state = if index < *settled { "" } else { " (new: tags may still move)" };
-            let commit = format_commit(release.commit(), release.sequence());
-            let _ = writeln!(text, "  {index:>4}  {repository}{state}");
-            push_wrapped_line(&mut text, "        ", 8, &format!("{commit}{git_ref}"));
-            let _ = writeln!(text, "        {}", release.index_digest());
-        }
-        if releases.len() > MAX_SHOWN_RELEASES {
-            let _ = writeln!(
-                text,
-                "        `-o json` also shows the {} older releases",
-                releases.len() - MAX_SHOWN_RELEASES
-            );
+
+    if report.anchored.is_empty() {
+        for status in &report.logs {
+            render_log_status(&mut text, status);
         }
     }
+
     text
+}
+
+fn render_log_status(text: &mut String, status: &ReleaseLogStatus) {
+    let ReleaseLogStatus { log, place, seen, is_stale, witnesses, settled, releases } = status;
+
+    let seen = match seen {
+        Some(seen) if *is_stale => {
+            format!("witnessed {seen}, which is too long ago: run `quorate anchor renew`")
+        }
+        Some(seen) => format!("witnessed {seen}"),
+        None => "too few witnesses have signed it".to_owned(),
+    };
+    let heading = format!("{}: {}, {seen}", to_printable_line(log), format_count(releases.len(), "release"));
+    push_wrapped_line(text, "", 2, &heading);
+    let _ = writeln!(text, "  stored as {place}");
+
+    for (witness, signed_at) in witnesses {
+        let signature =
+            signed_at.map_or("has not signed".to_owned(), |signature| format!("signed {signature}"));
+        push_wrapped_line(text, "  ", 4, &format!("witness {} {signature}", to_printable_line(witness)));
+    }
+
+    for (index, (release, repository)) in releases.iter().enumerate().rev().take(MAX_SHOWN_RELEASES) {
+        let repository = repository.as_ref().map_or("unknown repository".to_owned(), ToString::to_string);
+        let git_ref =
+            release.git_ref().map(|git_ref| format!(", {}", to_printable_line(git_ref))).unwrap_or_default();
+        let state = if index < *settled { "" } else { " (new: tags may still move)" };
+        let commit = format_commit(release.commit(), release.sequence());
+        let _ = writeln!(text, "  {index:>4}  {repository}{state}");
+        push_wrapped_line(text, "        ", 8, &format!("{commit}{git_ref}"));
+        let _ = writeln!(text, "        {}", release.index_digest());
+    }
+
+    if releases.len() > MAX_SHOWN_RELEASES {
+        let _ = writeln!(
+            text,
+            "        `-o json` also shows the {} older releases",
+            releases.len() - MAX_SHOWN_RELEASES
+        );
+    }
 }
 
 json_types! {
@@ -234,6 +235,7 @@ pub fn render_anchor_json(report: &AnchorReport) -> Value {
         .iter()
         .map(|one| ReleaseWithProofJson { entry: one.to_json(), proof: one.proof.clone() });
     let logs = report.logs.iter().map(to_release_log_json).collect();
+
     to_json_document(MEDIA_TYPE, AnchorJson { anchored: anchored.collect(), logs })
 }
 
@@ -242,6 +244,7 @@ fn to_release_log_json(status: &ReleaseLogStatus) -> ReleaseLogJson {
         .witnesses
         .iter()
         .map(|(name, at)| WitnessJson { name: name.clone(), seen: to_optional_string(*at) });
+
     ReleaseLogJson {
         log: status.log.clone(),
         place: status.place.to_string(),
@@ -261,6 +264,7 @@ fn to_release_json(
         config_digest: image.config.to_string(),
         nar_hash: image.nar_hash.to_string(),
     });
+
     ReleaseJson {
         index,
         root: release.merkle_root().to_string(),

@@ -86,21 +86,10 @@ pub fn render_assemble_text(report: &AssembleOutcome) -> String {
         }
         AssembleOutcome::Assembled(assembled) => assembled,
     };
+
     let mut text = format!("{}\n", assembled.digest_reference());
     for (platform, child, source) in assembled.platform_entries() {
-        let is_at_destination = source.store() == assembled.store;
-        let origin = match source {
-            ImageLocation::Registry(Reference { target: TagOrDigest::Tag(tag), .. }) if is_at_destination => {
-                format!("  tag {tag}")
-            }
-            // The line has the digest already.
-            ImageLocation::Registry(Reference { target: TagOrDigest::Digest(_), .. })
-                if is_at_destination =>
-            {
-                String::new()
-            }
-            source => format!("  from {source}"),
-        };
+        let origin = describe_origin(source, &assembled.store);
         push_wrapped_line(
             &mut text,
             "  ",
@@ -108,6 +97,7 @@ pub fn render_assemble_text(report: &AssembleOutcome) -> String {
             &format!("{platform}  {}{}", format_short_digest(child.digest), shorten_digests(&origin)),
         );
     }
+
     for digest in &assembled.left_out {
         if assembled.recompressed.contains(digest) {
             let _ = writeln!(
@@ -124,13 +114,29 @@ pub fn render_assemble_text(report: &AssembleOutcome) -> String {
             );
         }
     }
+
     attachments::render_attachments_text(&mut text, 2, &assembled.attachments);
     if !assembled.tags.is_empty() {
         let tags: Vec<&str> = assembled.tags.iter().map(Tag::as_str).collect();
         let verb = if assembled.dry_run { "would be tagged" } else { "tagged" };
         push_wrapped_line(&mut text, "  ", 4, &format!("{verb} {}", tags.join(", ")));
     }
+
     text
+}
+
+fn describe_origin(source: &ImageLocation, destination: &ImageStore) -> String {
+    let is_at_destination = source.store() == *destination;
+    match source {
+        ImageLocation::Registry(Reference { target: TagOrDigest::Tag(tag), .. }) if is_at_destination => {
+            format!("  tag {tag}")
+        }
+        // The line has the digest already.
+        ImageLocation::Registry(Reference { target: TagOrDigest::Digest(_), .. }) if is_at_destination => {
+            String::new()
+        }
+        source => format!("  from {source}"),
+    }
 }
 
 json_types! {
@@ -167,12 +173,14 @@ pub fn render_assemble_json(report: &AssembleOutcome) -> Value {
         AssembleOutcome::Refused(refused) => return to_json_document(MEDIA_TYPE, RefusedJson::from(refused)),
         AssembleOutcome::Assembled(assembled) => assembled,
     };
+
     let manifests = assembled.platform_entries().map(|(platform, child, source)| ChildJson {
         platform,
         descriptor: child.into(),
         annotations: child.annotations.clone(),
         source: source.to_string(),
     });
+
     let body = AssembleJson {
         outcome: if assembled.dry_run { "dry-run" } else { "assembled" },
         image: ImageJson::new(&assembled.store, assembled.index.digest()),
@@ -197,15 +205,18 @@ pub fn render_assemble_markdown(report: &AssembleOutcome) -> String {
         ),
         AssembleOutcome::Assembled(assembled) => {
             let verb = if assembled.dry_run { "Would assemble" } else { "Assembled" };
+
             let mut text = format!("### {verb} `{}`\n\n", assembled.digest_reference());
             text.push_str("| platform | digest | source |\n|---|---|---|\n");
             for (platform, child, source) in assembled.platform_entries() {
                 let _ = writeln!(text, "| `{platform}` | `{}` | `{source}` |", child.digest);
             }
+
             if !assembled.tags.is_empty() {
                 let tags: Vec<String> = assembled.tags.iter().map(|tag| format!("`{tag}`")).collect();
                 let _ = writeln!(text, "\nTags: {}", tags.join(", "));
             }
+
             attachments::render_attachments_markdown(&mut text, &assembled.attachments);
             text
         }
@@ -216,6 +227,7 @@ pub fn render_assemble_markdown(report: &AssembleOutcome) -> String {
 pub fn render_buildx_metadata(assembled: &AssembledIndex) -> Value {
     let descriptor = assembled.index.descriptor();
     let names: Vec<String> = assembled.tags.iter().map(|tag| format!("{}:{tag}", assembled.store)).collect();
+
     to_json_value(BuildxMetadataJson {
         descriptor: (&descriptor).into(),
         digest: descriptor.digest.to_string(),

@@ -82,6 +82,7 @@ impl AttachmentIdentity {
             (None, [], Some(artifact_type)) => artifact_type.clone(),
             (None, [], None) => (if self.digest.is_some() { "artifact" } else { "referrers" }).to_owned(),
         };
+
         let digest =
             self.digest.map(|digest| format!(" {}", format_short_digest(digest))).unwrap_or_default();
         let subject =
@@ -102,7 +103,7 @@ impl AttachmentResult {
             digest: Some(entry.digest),
             index_entry: attachment.index_entry(),
             tag: attachment.tag().cloned(),
-            artifact_type: entry.artifact_type.filter(|_| attachment.tag().is_none()),
+            artifact_type: if attachment.tag().is_none() { entry.artifact_type } else { None },
             predicate_types: attachment.predicate_types(),
         };
         Self { name, action }
@@ -110,9 +111,10 @@ impl AttachmentResult {
 
     /// The digest of the attachment, if the target has it.
     pub(crate) fn digest_at_target(&self) -> Option<Digest> {
-        self.name
-            .digest
-            .filter(|_| matches!(self.action, AttachmentAction::Copied | AttachmentAction::Present))
+        match self.action {
+            AttachmentAction::Copied | AttachmentAction::Present => self.name.digest,
+            AttachmentAction::Planned | AttachmentAction::Skipped(_) => None,
+        }
     }
 }
 
@@ -130,7 +132,10 @@ pub(super) fn include_earlier_copies(results: &mut [AttachmentResult], earlier: 
 
 /// A heading and its lines for each action. Attachments that the target had before are only counted.
 fn group_lines_by_action(results: &[AttachmentResult]) -> Vec<(String, Vec<String>)> {
-    let (mut copied, mut planned, mut skipped, mut present) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    let mut copied = Vec::new();
+    let mut planned = Vec::new();
+    let mut skipped = Vec::new();
+    let mut present = 0;
     for AttachmentResult { name, action } in results {
         match action {
             AttachmentAction::Copied => copied.push(name.describe()),
@@ -145,19 +150,23 @@ fn group_lines_by_action(results: &[AttachmentResult]) -> Vec<(String, Vec<Strin
             }
         }
     }
+
     let mut groups = vec![
         (format!("copied {}, not verified:", format_count(copied.len(), "attachment")), copied),
         (format!("would copy {}, not verified:", format_count(planned.len(), "attachment")), planned),
         ("not copied:".to_owned(), skipped),
     ];
     groups.retain(|(_, lines)| !lines.is_empty());
+
     for (_, lines) in groups.iter_mut().filter(|(_, lines)| lines.len() > MAX_SHOWN_ATTACHMENTS) {
         let hidden = lines.split_off(MAX_SHOWN_ATTACHMENTS).len();
         lines.push(format!("and {hidden} more; `-o json` lists all"));
     }
+
     if present > 0 {
         groups.push((format!("the target already has {}", format_count(present, "attachment")), Vec::new()));
     }
+
     groups
 }
 
@@ -191,6 +200,7 @@ pub(crate) fn describe_skipped_attachments(results: &[AttachmentResult]) -> Opti
         _ => None,
     });
     let has_failed = obstacles.map(|obstacle| matches!(obstacle, AttachmentError::RequestFailed(_))).max()?;
+
     let next_step = if has_failed {
         "run the same command again to copy them"
     } else {

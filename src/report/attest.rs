@@ -119,6 +119,7 @@ fn render_build_outcome(report: &AttestOutcome) -> String {
         // The error is printed on stderr.
         AttestOutcome::Unfinished(_) => return String::new(),
     };
+
     let build = &attested.statement.build;
     let mut text = format!("{headline} {}, {}\n", attested.statement.name, build.system);
     let _ = writeln!(text, "  {}", attested.statement.manifest_digest());
@@ -128,11 +129,13 @@ fn render_build_outcome(report: &AttestOutcome) -> String {
         to_printable_line(&build.builder),
         format_commit(&build.commit, build.sequence)
     );
+
     if let Signer::Certificate(identity) = &attested.signer {
         push_wrapped_line(&mut text, "  signer ", 4, &to_printable_line(&identity.to_string()));
     }
     let _ = writeln!(text, "  narHash {}", build.content.nar_hash);
     let _ = writeln!(text, "  configuration {}", format_short_digest(build.content.config_digest));
+
     let mut bundle = format!("bundle {}", format_short_digest(attested.bundle));
     if let Some(index) = attested.log_index {
         let _ = write!(bundle, ", log entry {index}");
@@ -141,6 +144,7 @@ fn render_build_outcome(report: &AttestOutcome) -> String {
         let _ = write!(bundle, ", signed {time}");
     }
     push_wrapped_line(&mut text, "  ", 4, &bundle);
+
     text
 }
 
@@ -207,6 +211,7 @@ pub fn render_attest_json(reports: &[AttestOutcome]) -> Value {
     let builds =
         reports.iter().map(|report| with_media_type(MEDIA_TYPE, to_attest_outcome_json(report))).collect();
     let outcome = reports.iter().map(AttestOutcome::outcome).max().unwrap_or_default();
+
     let body = match (reports, unfinished) {
         ([report], _) => AttestJson::One(to_attest_outcome_json(report)),
         (_, Some(error)) => AttestJson::Unfinished { error: error.into(), builds },
@@ -282,7 +287,8 @@ impl RenderReport for Vec<AttestOutcome> {
 
     /// One line for each build, if all builds have a vote.
     fn step_outputs(&self) -> StepOutputs {
-        let (mut manifests, mut bundles) = (Vec::new(), Vec::new());
+        let mut manifests = Vec::new();
+        let mut bundles = Vec::new();
         for report in self {
             let (AttestOutcome::Attested(attested) | AttestOutcome::Already(attested)) = report else {
                 return Vec::new();
@@ -290,6 +296,7 @@ impl RenderReport for Vec<AttestOutcome> {
             manifests.push(attested.statement.manifest_digest().to_string());
             bundles.push(attested.bundle.to_string());
         }
+
         if manifests.is_empty() {
             return Vec::new();
         }

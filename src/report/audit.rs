@@ -160,6 +160,7 @@ impl AuditResult {
             let new_group = || WorkloadGroup { namespace, kind, name, pod_count: 0, uses: BTreeMap::new() };
             let group = groups.entry((namespace, kind, name)).or_insert_with(new_group);
             group.pod_count += usize::from(workload.kind == "Pod");
+
             for (image_use, number) in workload.uses.iter().zip(numbers) {
                 let position = group.uses.len();
                 let uses = group
@@ -169,19 +170,23 @@ impl AuditResult {
                 uses.containers.insert((image_use.role.as_str(), &image_use.name));
             }
         }
+
         groups.into_values().collect()
     }
 
     /// The number of images for each answer, as in JSON.
     fn count_answers(&self) -> AnswerCountsJson {
-        let count = |word| self.images.iter().filter(|image| image.answer.as_str() == word).count();
-        AnswerCountsJson {
-            met: count("met"),
-            exempt: count("exempt"),
-            undecided: count("undecided"),
-            uncovered: count("uncovered"),
-            refused: count("refused"),
+        let mut counts = AnswerCountsJson { met: 0, exempt: 0, undecided: 0, uncovered: 0, refused: 0 };
+        for image in &self.images {
+            match image.answer {
+                AdmissionDecision::Met(_) => counts.met += 1,
+                AdmissionDecision::Exempt(_) => counts.exempt += 1,
+                AdmissionDecision::Undecided(_) => counts.undecided += 1,
+                AdmissionDecision::Uncovered => counts.uncovered += 1,
+                AdmissionDecision::Refused(_) => counts.refused += 1,
+            }
         }
+        counts
     }
 
     /// The result in words.
@@ -190,17 +195,20 @@ impl AuditResult {
             return "0 images".to_owned();
         }
 
-        let mut totals: Vec<(&str, usize)> = Vec::new();
-        for image in &self.images {
-            let (_, word, _) = answer_symbol_word_color(image.answer);
-            match totals.iter_mut().find(|(known, _)| *known == word) {
-                Some((_, total)) => *total += 1,
-                None => totals.push((word, 1)),
-            }
-        }
-        let order = ["approved", "exempt", "undecided", "no rule", "refused"];
-        totals.sort_by_key(|(word, _)| order.iter().position(|known| known == word));
-        let totals: Vec<String> = totals.iter().map(|(word, total)| format!("{total} {word}")).collect();
+        let counts = self.count_answers();
+        let labelled = [
+            (counts.met, "approved"),
+            (counts.exempt, "exempt"),
+            (counts.undecided, "undecided"),
+            (counts.uncovered, "no rule"),
+            (counts.refused, "refused"),
+        ];
+        let totals: Vec<String> = labelled
+            .into_iter()
+            .filter(|(total, _)| *total > 0)
+            .map(|(total, word)| format!("{total} {word}"))
+            .collect();
+
         format!("{}: {}", format_count(self.images.len(), "image"), totals.join(", "))
     }
 
@@ -223,6 +231,7 @@ impl AuditResult {
     fn format_uncovered_groups(&self) -> Vec<String> {
         let uncovered =
             self.images.iter().filter(|image| matches!(image.answer, AdmissionDecision::Uncovered));
+
         let grouped = |split_owner: fn(&str) -> Option<(&str, &str)>| {
             let mut groups: BTreeMap<&str, Vec<&AuditedImage>> = BTreeMap::new();
             for image in uncovered.clone() {
@@ -233,10 +242,12 @@ impl AuditResult {
             }
             groups
         };
+
         let mut owners = grouped(|name| name.rsplit_once('/'));
         if owners.len() > MAX_OWNER_GROUPS {
             owners = grouped(|name| name.split_once('/'));
         }
+
         let format_group = |(owner, images): (&str, Vec<&AuditedImage>)| match images.as_slice() {
             [image] => format_image_name(image),
             _ => format!("{}/* ({} images)", to_printable_line(owner), images.len()),
@@ -261,14 +272,16 @@ impl AuditResult {
 
 /// The kinds of objects that were not checked, in a sentence; none, if there are none.
 pub(crate) fn describe_unchecked_kinds(kinds: &BTreeMap<String, usize>) -> Option<String> {
+    if kinds.is_empty() {
+        return None;
+    }
+
     let kinds: Vec<String> =
         kinds.iter().map(|(kind, count)| format!("{} ({count})", to_printable_line(kind))).collect();
-    (!kinds.is_empty()).then(|| {
-        format!(
-            "not checked: {}. Other programs can run images for these objects: check the Pods that they create",
-            kinds.join(", ")
-        )
-    })
+    Some(format!(
+        "not checked: {}. Other programs can run images for these objects: check the Pods that they create",
+        kinds.join(", ")
+    ))
 }
 
 /// Why none of several images would run.
@@ -276,47 +289,23 @@ const UNCOVERED_REASON: &str = "neither the policy nor an exemption of the clust
 
 /// Why images would not run, a line each, where the whole report is not printed.
 pub(crate) fn describe_blocked_images(audit: &AuditResult) -> Vec<String> {
-    let grouped = audit
-        .has_many_uncovered()
-        .then(|| format!("uncovered: {}: {UNCOVERED_REASON}", audit.format_uncovered_groups().join(", ")));
-    let single = audit.images_to_explain().filter(|image| !image.answer.is_allowed());
-    let single =
-        single.map(|image| format!("{}: {}: {}", image.answer.as_str(), format_image_name(image), image.why));
-    grouped.into_iter().chain(single).collect()
+    let mut lines = Vec::new();
+    if audit.has_many_uncovered() {
+        lines.push(format!("uncovered: {}: {UNCOVERED_REASON}", audit.format_uncovered_groups().join(", ")));
+    }
+    for image in audit.images_to_explain().filter(|image| !image.answer.is_allowed()) {
+        lines.push(format!("{}: {}: {}", image.answer.as_str(), format_image_name(image), image.why));
+    }
+    lines
 }
 
 /// The result as text: the totals, the workloads by namespace, then the reason of each refusal.
 pub fn render_audit_text(audit: &AuditResult, style: TextStyle) -> String {
     let mut text = format!("{}\n", audit.headline().paint(style));
-    let mut last_namespace = None;
-    for group in audit.group_workloads() {
-        if last_namespace != Some(group.namespace) {
-            let _ = writeln!(text, "\n{}", style.bold(&group.format_namespace()));
-            last_namespace = Some(group.namespace);
-        }
-        let _ = writeln!(text, "  {}", group.title());
-        for (image, _) in group.images(audit) {
-            let (symbol, word, color) = answer_symbol_word_color(image.answer);
-            let answer = style.paint(color, &format!("{symbol} {word:<9}"));
-            let name = shorten_digests(&format_image_name(image));
-            let _ = writeln!(text, "    {answer} {name}{}", audit.format_approved_version(image));
-        }
-    }
-    if audit.has_many_uncovered() {
-        let _ = writeln!(text, "\n{UNCOVERED_REASON}");
-        push_wrapped_line(&mut text, "  ", 2, &audit.format_uncovered_groups().join(", "));
-    }
-    for image in
-        audit.images_to_explain().filter(|image| !image.answer.is_allowed() || !image.notes.is_empty())
-    {
-        let _ = writeln!(text, "\n{}", shorten_digests(&format_image_name(image)));
-        if let AdmissionDecision::Refused(digest) = image.answer {
-            let _ = writeln!(text, "  {digest}");
-        }
-        for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
-            push_wrapped_line(&mut text, "  ", 2, &shorten_digests(&to_printable_line(line)));
-        }
-    }
+
+    render_workloads(&mut text, audit, style);
+    render_explanations(&mut text, audit);
+
     let startup_namespaces: Vec<String> =
         audit.node_startup_namespaces().into_iter().map(to_printable_line).collect();
     if !startup_namespaces.is_empty() {
@@ -327,11 +316,50 @@ pub fn render_audit_text(audit: &AuditResult, style: TextStyle) -> String {
         text.push('\n');
         push_wrapped_line(&mut text, "", 0, &line);
     }
+
     if let Some(unchecked) = describe_unchecked_kinds(&audit.unchecked) {
         text.push('\n');
         push_wrapped_line(&mut text, "", 0, &unchecked);
     }
+
     text
+}
+
+fn render_workloads(text: &mut String, audit: &AuditResult, style: TextStyle) {
+    let mut last_namespace = None;
+    for group in audit.group_workloads() {
+        if last_namespace != Some(group.namespace) {
+            let _ = writeln!(text, "\n{}", style.bold(&group.format_namespace()));
+            last_namespace = Some(group.namespace);
+        }
+
+        let _ = writeln!(text, "  {}", group.title());
+        for (image, _) in group.images(audit) {
+            let (symbol, word, color) = answer_symbol_word_color(image.answer);
+            let answer = style.paint(color, &format!("{symbol} {word:<9}"));
+            let name = shorten_digests(&format_image_name(image));
+            let _ = writeln!(text, "    {answer} {name}{}", audit.format_approved_version(image));
+        }
+    }
+}
+
+fn render_explanations(text: &mut String, audit: &AuditResult) {
+    if audit.has_many_uncovered() {
+        let _ = writeln!(text, "\n{UNCOVERED_REASON}");
+        push_wrapped_line(text, "  ", 2, &audit.format_uncovered_groups().join(", "));
+    }
+
+    for image in
+        audit.images_to_explain().filter(|image| !image.answer.is_allowed() || !image.notes.is_empty())
+    {
+        let _ = writeln!(text, "\n{}", shorten_digests(&format_image_name(image)));
+        if let AdmissionDecision::Refused(digest) = image.answer {
+            let _ = writeln!(text, "  {digest}");
+        }
+        for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
+            push_wrapped_line(text, "  ", 2, &shorten_digests(&to_printable_line(line)));
+        }
+    }
 }
 
 /// The name of an image.
@@ -401,6 +429,7 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
         let WorkloadGroup { namespace, kind, name, pod_count, .. } = group;
         WorkloadJson { namespace, kind, name, pods: pod_count, images: images.collect() }
     });
+
     let images = audit.images.iter().map(|image| AuditedImageJson {
         image: &image.image,
         running: image.running.as_ref().map(|running| match running {
@@ -419,6 +448,7 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
             .and_then(|name| audit.judged_by_name.get(&name))
             .map(to_verify_result_json),
     });
+
     let body = AuditJson {
         answer: audit.most_severe().map(|image| image.answer.as_str()),
         policy: audit.policy.into(),
@@ -435,6 +465,7 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
 /// The result in Markdown: the totals, and the images that would not run.
 pub fn render_audit_markdown(audit: &AuditResult) -> String {
     let mut text = audit.headline().to_markdown();
+
     if audit.blocked_images().next().is_some() {
         text.push_str("\n| image | answer | reason |\n|---|---|---|\n");
     }
@@ -445,12 +476,15 @@ pub fn render_audit_markdown(audit: &AuditResult) -> String {
         }
     }
     for image in audit.images_to_explain().filter(|image| !image.answer.is_allowed()) {
-        let [name, why] = [&format_image_name(image), &image.why].map(|text| markdown::escape_markdown(text));
+        let name = markdown::escape_markdown(&format_image_name(image));
+        let why = markdown::escape_markdown(&image.why);
         let _ = writeln!(text, "| {name} | {} | {why} |", answer_symbol_word_color(image.answer).1);
     }
+
     if let Some(unchecked) = describe_unchecked_kinds(&audit.unchecked) {
         let _ = writeln!(text, "\n{}", markdown::escape_markdown(&unchecked));
     }
+
     text
 }
 
@@ -462,27 +496,24 @@ pub fn render_audit_html(audit: &AuditResult) -> String {
                 page.add_paragraph(&unchecked);
             }
         });
+
         let cluster = audit.cluster.as_ref().map(TableCell::code);
         page.add_facts([("Policy", Some(TableCell::code(&audit.policy))), ("Cluster file", cluster)]);
+
         let mut last_namespace = None;
         for group in audit.group_workloads() {
             if last_namespace != Some(group.namespace) {
                 page.add_markup("<h2>").add_text(&group.format_namespace()).add_markup("</h2>\n");
                 last_namespace = Some(group.namespace);
             }
+
             page.add_markup("<h3>").add_text(&group.title()).add_markup("</h3>\n<ul>\n");
             for (image, _) in group.images(audit) {
-                page.add_markup(if image.answer.is_allowed() { "<li>" } else { "<li class=\"bad\">" });
-                let (symbol, word, _) = answer_symbol_word_color(image.answer);
-                page.add_text(&format!("{symbol} {word} "));
-                page.add_code(&format_image_name(image)).add_text(&audit.format_approved_version(image));
-                for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
-                    page.add_markup("<br>").add_sentence(line);
-                }
-                page.add_markup("</li>\n");
+                render_image_item(page, audit, image);
             }
             page.add_markup("</ul>\n");
         }
+
         let refused =
             audit.images.iter().filter(|image| matches!(image.answer, AdmissionDecision::Refused(_)));
         let refused: BTreeSet<ImageName> = refused.filter_map(AuditedImage::judged_name).collect();
@@ -492,6 +523,17 @@ pub fn render_audit_html(audit: &AuditResult) -> String {
             page.add_verified_image(verified);
         }
     })
+}
+
+fn render_image_item(page: &mut HtmlWriter, audit: &AuditResult, image: &AuditedImage) {
+    page.add_markup(if image.answer.is_allowed() { "<li>" } else { "<li class=\"bad\">" });
+    let (symbol, word, _) = answer_symbol_word_color(image.answer);
+    page.add_text(&format!("{symbol} {word} "));
+    page.add_code(&format_image_name(image)).add_text(&audit.format_approved_version(image));
+    for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
+        page.add_markup("<br>").add_sentence(line);
+    }
+    page.add_markup("</li>\n");
 }
 
 /// The result of `audit --exempt`.
@@ -505,18 +547,6 @@ pub(crate) struct ExemptionsReport {
 impl RenderReport for ExemptionsReport {
     fn render_text(&self, _: TextStyle) -> String {
         let mut text = if self.is_new_file { "version = 1\n".to_owned() } else { String::new() };
-        let describe_use = |namespaces: &BTreeSet<String>| {
-            let mut reason = "runs in ".to_owned();
-            for (number, namespace) in namespaces.iter().enumerate() {
-                if reason.len() + namespace.len() > 250 {
-                    let _ = write!(reason, " and {} more", namespaces.len() - number);
-                    break;
-                }
-                let _ =
-                    write!(reason, "{}{}", if number == 0 { "" } else { ", " }, to_printable_line(namespace));
-            }
-            reason
-        };
         for (repository, namespaces) in &self.repositories {
             // A TOML string is written like a JSON string.
             let reason = Value::from(describe_use(namespaces));
@@ -526,6 +556,7 @@ impl RenderReport for ExemptionsReport {
                 Value::from(repository.as_str())
             );
         }
+
         text.trim_end().to_owned()
     }
 
@@ -534,6 +565,18 @@ impl RenderReport for ExemptionsReport {
             self.repositories.iter().map(|(repository, namespaces)| UncoveredJson { repository, namespaces });
         to_json_document("application/vnd.quorate.exempt.v1+json", ExemptJson { exempt: exempt.collect() })
     }
+}
+
+fn describe_use(namespaces: &BTreeSet<String>) -> String {
+    let mut reason = "runs in ".to_owned();
+    for (number, namespace) in namespaces.iter().enumerate() {
+        if reason.len() + namespace.len() > 250 {
+            let _ = write!(reason, " and {} more", namespaces.len() - number);
+            break;
+        }
+        let _ = write!(reason, "{}{}", if number == 0 { "" } else { ", " }, to_printable_line(namespace));
+    }
+    reason
 }
 
 /// The result of `audit`.

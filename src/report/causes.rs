@@ -67,15 +67,19 @@ impl CausesText<'_> {
         let layer = group.layer.map(|layer| format!("{layer}: ")).unwrap_or_default();
         let programs = group.entries.iter().filter(|entry| entry.is_program).count();
         let printed = group.entries.len().min(programs + PRINTED_UNEXPLAINED_FILES);
+
         for (number, entry) in group.entries.iter().take(printed).enumerate() {
             self.add_line(0, &format!("≠ {}  {layer}{}", group.cause.code(), name_entry(entry)));
-            if let Some(step) = group.step.as_ref().filter(|_| number == 0) {
+            if number == 0
+                && let Some(step) = &group.step
+            {
                 self.add_line(4, &format!("in the step {step}"));
             }
             if number < DETAILED_ENTRIES {
                 self.add_values(4, entry);
             }
         }
+
         self.add_remainder(group, printed);
     }
 
@@ -86,6 +90,7 @@ impl CausesText<'_> {
             (None, _) => format_count(group.count, "field"),
         };
         self.add_line(0, &format!("≠ {}  {place}", group.cause.code()));
+
         let evidence = group.cause.evidence();
         let caution = match (evidence, group.programs) {
             (CauseEvidence::Path, _) => " This is a hint: only the paths were checked.".to_owned(),
@@ -101,6 +106,7 @@ impl CausesText<'_> {
             margin,
             &format!("{}{caution}", group.cause.meaning()),
         );
+
         let is_unchecked = evidence == CauseEvidence::Metadata;
         let programs = if is_unchecked { group.programs.min(PRINTED_UNCHECKED_PROGRAMS) } else { 0 };
         let printed = group.entries.len().min(programs.max(PRINTED_EXPLAINED_FILES));
@@ -111,6 +117,7 @@ impl CausesText<'_> {
             }
         }
         self.add_remainder(group, printed);
+
         self.text.extend(group.fixes.iter().map(|fix| describe_fix(fix, margin)));
     }
 }
@@ -157,6 +164,7 @@ pub(super) fn list_causes(groups: &[CauseGroup]) -> Vec<CauseJson> {
         let DifferingEntry { path, is_program, ours, theirs } = entry.clone();
         DifferingEntryJson { path, program: is_program, one: ours, other: theirs }
     };
+
     let group_json = |group: &CauseGroup| CauseJson {
         cause: group.cause.code(),
         evidence: group.cause.evidence().code(),
@@ -167,5 +175,6 @@ pub(super) fn list_causes(groups: &[CauseGroup]) -> Vec<CauseJson> {
         entries: group.entries.iter().map(entry_json).collect(),
         fixes: group.fixes.iter().map(FixJson::from).collect(),
     };
+
     groups.iter().map(group_json).collect()
 }

@@ -32,6 +32,7 @@ pub fn render_compare_text(compared: &[PlatformDifferences]) -> String {
         push_wrapped_line(&mut text, &format!("{sign} {platform}  "), 2, &line);
         text.push_str(&describe_differences(split, ["one  ", "other"]));
     }
+
     text.trim_end().to_owned()
 }
 
@@ -62,24 +63,27 @@ json_types! {
 
 /// The JSON document of `compare`.
 pub fn render_compare_json(compared: &[PlatformDifferences]) -> Value {
-    let platforms = compared.iter().map(|split| {
-        let differences = split.differences.iter().map(|found| ChangeJson {
-            cause: found.cause.code(),
-            at: &found.at,
-            one: &found.ours,
-            other: &found.theirs,
-        });
-        ComparedJson {
-            platform: split.platform.to_string(),
-            same: has_same_content(split),
-            cause: (!split.differences.is_empty()).then(|| split.most_severe_cause().code()),
-            config_digest: PairJson { one: split.ours.to_string(), other: split.theirs.to_string() },
-            differences: differences.collect(),
-            causes: list_causes(&split.causes),
-        }
-    });
+    let platforms = compared.iter().map(to_compared_json);
     let body = CompareJson { same: compared.iter().all(has_same_content), platforms: platforms.collect() };
     to_json_document("application/vnd.quorate.compare.v1+json", body)
+}
+
+fn to_compared_json(split: &PlatformDifferences) -> ComparedJson<'_> {
+    let differences = split.differences.iter().map(|found| ChangeJson {
+        cause: found.cause.code(),
+        at: &found.at,
+        one: &found.ours,
+        other: &found.theirs,
+    });
+
+    ComparedJson {
+        platform: split.platform.to_string(),
+        same: has_same_content(split),
+        cause: (!split.differences.is_empty()).then(|| split.most_severe_cause().code()),
+        config_digest: PairJson { one: split.ours.to_string(), other: split.theirs.to_string() },
+        differences: differences.collect(),
+        causes: list_causes(&split.causes),
+    }
 }
 
 /// The result of `compare`, for each platform.

@@ -81,6 +81,7 @@ impl<'a> VerdictDocument<'a> {
     pub(super) fn for_image_in(repository: &Repository, verdict: &Verdict) -> Self {
         let rows_lacking_votes =
             verdict.platforms.iter().filter(|row| find_missing_votes(verdict, row).is_some());
+
         Self {
             headline: verdict_headline(verdict),
             image: verdict.repository.at_digest(verdict.digest),
@@ -109,6 +110,7 @@ impl<'a> VerdictDocument<'a> {
         }
         notes.extend(verified.anchors.iter().map(describe_log_entry));
         notes.extend(verified.notes.iter().map(|note| format!("note: {}", note.text())));
+
         Self {
             tag: verified.tag.as_ref(),
             splits: splits.unwrap_or_default(),
@@ -155,6 +157,7 @@ impl BuildDisagreement {
             let values: Vec<String> = self.sides.iter().map(|(_, content)| value(content)).collect();
             (name, values.windows(2).any(|pair| pair.first() != pair.last()), values)
         };
+
         [
             field("narHash", |content| content.nar_hash.to_string()),
             field("configuration", |content| content.config_digest.to_string()),
@@ -170,6 +173,7 @@ impl BuildDisagreement {
             let name = TableCell { mark: differs.then_some(ResultTone::Bad), ..TableCell::plain(name) };
             rows.push([name].into_iter().chain(values.iter().map(TableCell::code)).collect());
         }
+
         ReportTable(rows)
     }
 }
@@ -177,7 +181,9 @@ impl BuildDisagreement {
 fn describe_build(verdict: &Verdict) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(group) = &verdict.group {
-        lines.extend(verdict.version.iter().map(|version| format!("version {version}")));
+        if let Some(version) = &verdict.version {
+            lines.push(format!("version {version}"));
+        }
         lines.push(format_commit(&group.commit, group.sequence));
         match (&group.source, &group.target) {
             (Some(source), Some(target)) => lines.push(format!("source {source}, target {target}")),
@@ -186,22 +192,29 @@ fn describe_build(verdict: &Verdict) -> Vec<String> {
             (None, None) => {}
         }
     }
-    lines.extend(verdict.environment.iter().map(|environment| format!("environment {environment}")));
+
+    if let Some(environment) = &verdict.environment {
+        lines.push(format!("environment {environment}"));
+    }
+
     lines
 }
 
 fn build_vote_table(verdict: &Verdict) -> ReportTable {
     let Some(first) = verdict.platforms.first() else { return ReportTable::default() };
+
     let builder = |cell: &BuilderCell| TableCell {
         detail: Some(cell.operator.clone()),
         ..TableCell::plain(&cell.builder)
     };
     let header =
         ["platform", "votes"].map(TableCell::plain).into_iter().chain(first.cells.iter().map(builder));
+
     let rows = verdict.platforms.iter().map(|row| {
         let start = [TableCell::code(&row.platform), TableCell::plain(format_vote_count(row))];
         start.into_iter().chain(row.cells.iter().map(TableCell::from_vote)).collect()
     });
+
     ReportTable([header.collect()].into_iter().chain(rows).collect())
 }
 
@@ -209,6 +222,7 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
     let has_remark = |cell: &&BuilderCell| {
         cell.reason.is_some() || cell.status == VoteStatus::Counted && cell.detail.is_some()
     };
+
     let mut remarks = Vec::new();
     for row in &verdict.platforms {
         for cell in row.cells.iter().filter(has_remark) {
@@ -218,6 +232,7 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
             remarks.push(VoteRemark { text, disagreement: find_disagreement(row, cell) });
         }
     }
+
     let waived = verdict
         .waived
         .iter()
@@ -226,6 +241,7 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
         verdict.ignored.iter().map(|one| format!("ignored {}: {}: {}", one.bundle, one.reason, one.detail));
     let dissents = verdict.other_dissents.iter().map(describe_other_dissent);
     remarks.extend(dissents.chain(waived).chain(ignored).map(|text| VoteRemark { text, disagreement: None }));
+
     remarks
 }
 
@@ -240,7 +256,11 @@ fn describe_other_dissent(
 }
 
 fn find_disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<BuildDisagreement> {
-    let sides = Some(list_differing_results(row, cell)).filter(|sides| !sides.is_empty())?;
+    let sides = list_differing_results(row, cell);
+    if sides.is_empty() {
+        return None;
+    }
+
     let verb = if cell.status == VoteStatus::Equivocation { "has conflicting votes" } else { "disagrees" };
     let title = format!("{}: {} {verb}", row.platform, cell.builder);
     Some(BuildDisagreement { title, sides, statements: cell.statements.keys().copied().collect() })
@@ -279,22 +299,19 @@ fn list_differing_results(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String,
 /// The command for each builder that can still vote for a platform, with a line end wherever a terminal needs one.
 fn suggest_attest_commands(repository: &Repository, verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
     let (Some(system), Some(digest)) = (row.system, row.digest) else { return Vec::new() };
-    // Users copy the command: only names that a shell does not interpret.
-    let is_shell_safe =
-        |name: &str| name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'));
-    let is_plain_ref = |git_ref: &&str| {
-        let rest = git_ref.strip_prefix("refs/");
-        rest.is_some_and(|rest| rest.split(['/', '+', '@']).all(is_shell_safe))
-    };
+
     let is_due = |cell: &&BuilderCell| {
         cell.status == VoteStatus::Missing || cell.reason == Some(Reason::VersionMissing)
     };
     let due = row.cells.iter().filter(|cell| cell.able).filter(is_due);
+
     // All builders must vote for the same target.
     let target = verdict.group.as_ref().and_then(|group| group.target.as_deref());
     let target = target.filter(|name| is_shell_safe(name) && !name.starts_with('-'));
+
     // Without the git tag, the release lacks its version.
-    let git_ref = verdict.git_ref.as_deref().filter(is_plain_ref);
+    let git_ref = verdict.git_ref.as_deref().filter(|git_ref| is_plain_ref(git_ref));
+
     let format_command = |cell: &BuilderCell| {
         let options = [
             Some(format!("--builder {}", cell.builder)),
@@ -304,18 +321,36 @@ fn suggest_attest_commands(repository: &Repository, verdict: &Verdict, row: &Pla
             Some("--result ./result".to_owned()),
         ];
         // The shell joins both lines to one word, so the digest stays whole.
-        let mut command = format!("quorate attest {repository}@\\\n{digest}");
-        let mut line = String::new();
-        for option in options.into_iter().flatten() {
-            if line.is_empty() || line.len() + option.len() + 3 > text_columns() {
-                command.push_str(&line);
-                command.push_str(" \\\n");
-                " ".clone_into(&mut line);
-            }
-            line.push(' ');
-            line.push_str(&option);
-        }
-        command + &line
+        append_wrapped_options(
+            format!("quorate attest {repository}@\\\n{digest}"),
+            options.into_iter().flatten(),
+        )
     };
+
     due.filter(|cell| is_shell_safe(&cell.builder)).map(format_command).collect()
+}
+
+/// Whether a shell leaves the name as it is. Users copy the suggested commands.
+fn is_shell_safe(name: &str) -> bool {
+    name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
+}
+
+fn is_plain_ref(git_ref: &str) -> bool {
+    let rest = git_ref.strip_prefix("refs/");
+    rest.is_some_and(|rest| rest.split(['/', '+', '@']).all(is_shell_safe))
+}
+
+/// Adds the options to a shell command, on continuation lines that fit the terminal.
+fn append_wrapped_options(mut command: String, options: impl Iterator<Item = String>) -> String {
+    let mut line = String::new();
+    for option in options {
+        if line.is_empty() || line.len() + option.len() + 3 > text_columns() {
+            command.push_str(&line);
+            command.push_str(" \\\n");
+            " ".clone_into(&mut line);
+        }
+        line.push(' ');
+        line.push_str(&option);
+    }
+    command + &line
 }

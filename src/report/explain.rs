@@ -46,7 +46,8 @@ impl ExplainReport {
 
     fn list_by_topic(&self) -> String {
         let width = self.codes.iter().map(|(_, one)| one.code.len()).max().unwrap_or(0) + 4;
-        let (mut text, mut last_topic) = (String::new(), "");
+        let mut text = String::new();
+        let mut last_topic = "";
         for &(topic, CodeExplanation { code, meaning, .. }) in &self.codes {
             if topic != last_topic {
                 if !last_topic.is_empty() {
@@ -57,6 +58,7 @@ impl ExplainReport {
             }
             push_wrapped_line(&mut text, &format!("  {code:<0$}", width - 2), width, meaning);
         }
+
         text
     }
 }

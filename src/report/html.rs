@@ -119,12 +119,14 @@ impl HtmlWriter {
             None if field.is_code => self.add_code(&field.text),
             None => self.add_text(&field.text),
         };
+
         if let Some(reason) = field.reason {
             self.add_markup(" <small>").add_code(reason).add_markup("</small>");
         }
         if let Some(detail) = &field.detail {
             self.add_markup(" <small>").add_sentence(detail).add_markup("</small>");
         }
+
         self
     }
 
@@ -173,17 +175,22 @@ impl HtmlWriter {
                 page.add_list(&document.refusals).add_error(problem);
             }
         });
+
         let image = TableCell {
             detail: document.tag.map(|tag| format!("(tag {tag})")),
             ..TableCell::code(&document.image)
         };
-        let build =
-            (!document.build_lines.is_empty()).then(|| TableCell::plain(document.build_lines.join(", ")));
+        let build = if document.build_lines.is_empty() {
+            None
+        } else {
+            Some(TableCell::plain(document.build_lines.join(", ")))
+        };
         self.add_facts([
             ("Image", Some(image)),
             ("Build", build),
             ("Policy", Some(TableCell::code(&document.policy))),
         ]);
+
         self.add_votes(document);
         if !document.attest_commands.is_empty() {
             self.add_markup("<h2>To add a vote</h2>\n<p>Build this commit and run one of these commands, in the CI job of ")
@@ -192,9 +199,11 @@ impl HtmlWriter {
         for command in document.attest_commands.iter().flatten() {
             self.add_preformatted(command);
         }
+
         for split in document.splits {
             self.add_image_differences(split);
         }
+
         self.add_list(&document.notes)
     }
 
@@ -207,6 +216,7 @@ impl HtmlWriter {
             // One line for each builder fits a phone.
             self.add_table(&document.votes.transposed());
         }
+
         self.add_list(document.remarks.iter().map(|remark| &remark.text));
         for disagreement in document.remarks.iter().filter_map(|remark| remark.disagreement.as_ref()) {
             self.add_markup("<h3>")
@@ -217,6 +227,7 @@ impl HtmlWriter {
                 self.add_facts([(&*format!("statement {number}"), Some(TableCell::code(statement)))]);
             }
         }
+
         self
     }
 
@@ -227,6 +238,7 @@ impl HtmlWriter {
             let at = TableCell { reason: Some(difference.cause.code()), ..TableCell::plain(&difference.at) };
             vec![at, TableCell::code(&difference.ours), TableCell::code(&difference.theirs)]
         }));
+
         self.add_markup("<h2>").add_text(&format!(
             "{}: the image of {} differs",
             split.platform,
@@ -237,9 +249,11 @@ impl HtmlWriter {
             .add_text(" ")
             .add_sentence(split.most_severe_cause().text());
         self.add_markup("</p>\n").add_table(&ReportTable(rows));
+
         if !split.causes.is_empty() {
             self.add_preformatted(&describe_causes(&split.causes, 0, ["image ", "theirs"]));
         }
+
         self
     }
 
@@ -264,7 +278,9 @@ impl HtmlWriter {
             .add_markup("</title>\n<style>")
             .add_markup(STYLESHEET)
             .add_markup("</style>\n</head>\n<body>\n<main>\n");
+
         body(&mut page);
+
         page.add_markup("</main>\n<footer><p>Written by quorate ")
             .add_text(env!("CARGO_PKG_VERSION"))
             .add_markup(". This page is not a proof: run the command again to check.</p></footer>\n");
@@ -279,6 +295,7 @@ pub fn render_verify_html(results: &[ImageVerifyResult]) -> String {
         [(_, Ok(one))] => format_page_title(&verdict::verdict_headline(&one.verdict), &one.verdict),
         _ => format!("quorate: {} images", results.len()),
     };
+
     HtmlWriter::render_page(&title, |page| {
         for (reference, result) in results {
             match result {

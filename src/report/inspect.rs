@@ -112,6 +112,26 @@ pub fn render_inspect_text(report: &InspectReport) -> String {
 }
 
 fn render_tree_branches(text: &mut String, indent: &str, node: &ManifestNode) {
+    let lines = list_tree_branches(node);
+    let last = lines.len().saturating_sub(1);
+    for (position, (line, below)) in lines.iter().enumerate() {
+        let (branch, trunk) = if position == last { ("└─ ", "   ") } else { ("├─ ", "│  ") };
+        let mut wrapped = String::new();
+        let columns = text_columns().saturating_sub(indent.chars().count() + branch.chars().count());
+        push_line_wrapped_at(&mut wrapped, "", 2, &shorten_digests(&to_printable_line(line)), columns);
+        for (number, part) in wrapped.lines().enumerate() {
+            let _ = writeln!(text, "{indent}{}{}", if number == 0 { branch } else { trunk }, part.trim_end());
+        }
+
+        if let Some(below) = below {
+            let _ = writeln!(text, "{indent}{trunk}{}", below.descriptor.digest);
+            render_tree_branches(text, &format!("{indent}{trunk}"), below);
+        }
+    }
+}
+
+/// The lines directly below a manifest, each with the child manifest that it introduces, if any.
+fn list_tree_branches(node: &ManifestNode) -> Vec<(String, Option<&ManifestNode>)> {
     let mut lines: Vec<(String, Option<&ManifestNode>)> = Vec::new();
     if let Some(problem) = &node.problem {
         lines.push((format!("✗ {problem}"), None));
@@ -122,34 +142,25 @@ fn render_tree_branches(text: &mut String, indent: &str, node: &ManifestNode) {
         lines.push((format!("{}, {} bytes", format_count(image.layers, "layer"), image.size), None));
         lines.push((format!("configuration {} for {}", image.config, image.platform), None));
     }
+
     lines.extend(node.evidence.iter().map(|bundle| (describe_bundle(bundle), None)));
     lines.extend(
         node.others.iter().map(|other| (format!("{}  {}", describe_attachment(other), other.digest), None)),
     );
-    for child in &node.children {
-        let Descriptor { platform, artifact_type, .. } = &child.descriptor;
-        let platform = platform.as_ref().map(ToString::to_string);
-        let attested =
-            find_attested_image(&child.descriptor).filter(|_| platform.as_deref() == Some("unknown/unknown"));
-        let attestation = attested.map(|image| format!("BuildKit's attestation of {image}"));
-        let kind =
-            attestation.or(platform).or(artifact_type.clone()).unwrap_or_else(|| "no platform".to_owned());
-        lines.push((kind, Some(child)));
+    lines.extend(node.children.iter().map(|child| (describe_child(&child.descriptor), Some(child))));
+
+    lines
+}
+
+fn describe_child(child: &Descriptor) -> String {
+    let platform = child.platform.as_ref().map(ToString::to_string);
+    if platform.as_deref() == Some("unknown/unknown")
+        && let Some(image) = find_attested_image(child)
+    {
+        return format!("BuildKit's attestation of {image}");
     }
-    let last = lines.len().saturating_sub(1);
-    for (position, (line, below)) in lines.iter().enumerate() {
-        let (branch, trunk) = if position == last { ("└─ ", "   ") } else { ("├─ ", "│  ") };
-        let mut wrapped = String::new();
-        let columns = text_columns().saturating_sub(indent.chars().count() + branch.chars().count());
-        push_line_wrapped_at(&mut wrapped, "", 2, &shorten_digests(&to_printable_line(line)), columns);
-        for (number, part) in wrapped.lines().enumerate() {
-            let _ = writeln!(text, "{indent}{}{}", if number == 0 { branch } else { trunk }, part.trim_end());
-        }
-        if let Some(below) = below {
-            let _ = writeln!(text, "{indent}{trunk}{}", below.descriptor.digest);
-            render_tree_branches(text, &format!("{indent}{trunk}"), below);
-        }
-    }
+
+    platform.or_else(|| child.artifact_type.clone()).unwrap_or_else(|| "no platform".to_owned())
 }
 
 /// The kind of an attachment: cosign's tag, or its type with the predicate type of a bundle.
@@ -159,6 +170,7 @@ fn describe_attachment(other: &Descriptor) -> String {
     {
         return format!("cosign's tag .{ending}");
     }
+
     let kind = other.artifact_type.as_deref().unwrap_or(&other.media_type);
     match other.annotations.get(PREDICATE_TYPE_ANNOTATION) {
         Some(predicate_type) => format!("{kind} ({predicate_type})"),
@@ -167,7 +179,20 @@ fn describe_attachment(other: &Descriptor) -> String {
 }
 
 fn describe_bundle(bundle: &InspectedBundle) -> String {
-    let describe_statement = |builder: &str| match &bundle.statement {
+    let stated_builder = bundle.statement.as_ref().map_or("", |statement| &statement.build.builder);
+    match &bundle.standing {
+        BundleVerification::Unverified => {
+            format!("? not verified: {}", describe_statement(bundle, stated_builder))
+        }
+        BundleVerification::Proven { builder, .. } => format!("✓ {}", describe_statement(bundle, builder)),
+        BundleVerification::Rejected { reason, detail } => {
+            format!("✗ {} ({reason}: {detail})", describe_statement(bundle, stated_builder))
+        }
+    }
+}
+
+fn describe_statement(bundle: &InspectedBundle, builder: &str) -> String {
+    match &bundle.statement {
         None if builder.is_empty() => format!("bundle {}", format_short_digest(bundle.bundle)),
         None => format!("provenance of {builder}, bundle {}", format_short_digest(bundle.bundle)),
         Some(statement) => {
@@ -179,14 +204,6 @@ fn describe_bundle(bundle: &InspectedBundle) -> String {
                 "{kind} of {builder}, {git_tag}{}",
                 format_commit(&statement.build.commit, statement.build.sequence)
             )
-        }
-    };
-    let stated_builder = bundle.statement.as_ref().map_or("", |statement| &statement.build.builder);
-    match &bundle.standing {
-        BundleVerification::Unverified => format!("? not verified: {}", describe_statement(stated_builder)),
-        BundleVerification::Proven { builder, .. } => format!("✓ {}", describe_statement(builder)),
-        BundleVerification::Rejected { reason, detail } => {
-            format!("✗ {} ({reason}: {detail})", describe_statement(stated_builder))
         }
     }
 }
@@ -251,6 +268,7 @@ fn to_manifest_node_json(node: &ManifestNode) -> ManifestNodeJson<'_> {
         predicate_type: other.annotations.get(PREDICATE_TYPE_ANNOTATION),
         tag: other.annotations.get(COSIGN_TAG_ANNOTATION),
     });
+
     ManifestNodeJson {
         descriptor: (&node.descriptor).into(),
         platform: to_optional_string(node.descriptor.platform.as_ref()),
@@ -272,6 +290,7 @@ fn to_inspected_bundle_json(inspected: &InspectedBundle) -> InspectedBundleJson<
             ("rejected", None, None, Some(reason.code()), Some(detail))
         }
     };
+
     let statement = inspected.statement.as_ref().map(|statement| StatementJson {
         name: statement.name.to_string(),
         predicate_type: statement.predicate_type(),
@@ -285,6 +304,7 @@ fn to_inspected_bundle_json(inspected: &InspectedBundle) -> InspectedBundleJson<
         nar_hash: statement.build.content.nar_hash.to_string(),
         config_digest: statement.build.content.config_digest.to_string(),
     });
+
     InspectedBundleJson {
         bundle: inspected.bundle.to_string(),
         standing,

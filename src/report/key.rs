@@ -43,7 +43,9 @@ impl RenderReport for KeyReport {
             Self::Public(key) => (key, None, None),
             Self::Log { key, private_file, line } => (key, Some(private_file.as_str()), Some(line.as_str())),
         };
-        let (public_key, fingerprint) = (key.to_pem(), key.fingerprint().to_string());
+
+        let public_key = key.to_pem();
+        let fingerprint = key.fingerprint().to_string();
         to_json_document(
             "application/vnd.quorate.key.v1+json",
             KeyJson { private_key, public_key, fingerprint, log_key },

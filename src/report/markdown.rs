@@ -65,13 +65,16 @@ pub(super) fn render_document_markdown(document: &VerdictDocument) -> String {
         let hint = escape_markdown(problem.hint_text().unwrap_or_default());
         let _ = writeln!(text, "\n**{}** Next: {hint}", escape_markdown(&problem.to_string()));
     }
+
     render_markdown_list(&mut text, &document.refusals);
     render_markdown_table(&mut text, &document.votes);
     render_markdown_list(&mut text, document.remarks.iter().map(|remark| &remark.text));
+
     for disagreement in document.remarks.iter().filter_map(|remark| remark.disagreement.as_ref()) {
         let _ = writeln!(text, "\n#### {}", escape_markdown(&disagreement.title));
         render_markdown_table(&mut text, &disagreement.to_table());
     }
+
     render_markdown_list(&mut text, &document.build_lines);
     let _ = writeln!(text, "- policy `{}`", document.policy);
     text

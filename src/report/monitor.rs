@@ -200,55 +200,20 @@ const FINDING_ADVICE: &str = "Ask the owner of the key. If the signature is righ
 pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
     let mut text = String::new();
     for log in &report.logs {
-        let line = match &log.progress {
-            LogScanOutcome::Read if log.from == log.to => {
-                format!("= {}  no new entries after {}", to_printable_line(&log.log), log.to)
-            }
-            LogScanOutcome::Read => {
-                format!("= {}  entries {} to {}", to_printable_line(&log.log), log.from, log.to)
-            }
-            LogScanOutcome::Searched => {
-                let (from, to) = (log.from, log.to);
-                format!("= {}  entries {from} to {to}, searched by key and name", to_printable_line(&log.log))
-            }
-            LogScanOutcome::Begun => {
-                format!(
-                    "= {}  new log, read from entry {} of {}",
-                    to_printable_line(&log.log),
-                    log.from,
-                    log.to
-                )
-            }
-            LogScanOutcome::Unread(error) => {
-                let why = [vec![error.to_string()], error.causes()].concat().join(": ");
-                style.paint(
-                    ResultTone::Pending,
-                    &format!("? {}  not read: {}", to_printable_line(&log.log), to_printable_line(&why)),
-                )
-            }
-            LogScanOutcome::Broken(broken, _) => {
-                let why = match broken {
-                    LogInconsistency::Shrunk => format!("had {} entries, now has {}", log.from, log.to),
-                    LogInconsistency::Split => "has shown two histories".to_owned(),
-                };
-                style.paint(
-                    ResultTone::Bad,
-                    &format!("✗ {}  {}: {why}", to_printable_line(&log.log), log.outcome_code()),
-                )
-            }
-        };
-        let _ = writeln!(text, "{line}");
+        let _ = writeln!(text, "{}", describe_log_scan(log, style));
         if let LogScanOutcome::Unread(error) = &log.progress
             && let Some(hint) = error.hint_text()
         {
             push_wrapped_line(&mut text, "  hint: ", 4, &to_printable_line(hint));
         }
     }
+
     for error in &report.trouble {
         let why = [vec![error.to_string()], error.causes()].concat().join(": ");
         let _ =
             writeln!(text, "{}", style.paint(ResultTone::Pending, &format!("? {}", to_printable_line(&why))));
     }
+
     for log in report.inconsistent_logs() {
         if let LogScanOutcome::Broken(_, before) = &log.progress {
             let _ = writeln!(text, "\nThe log signed both checkpoints:");
@@ -257,37 +222,58 @@ pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
             }
         }
     }
+
     for (standing, open) in report.findings() {
-        let _ = writeln!(
-            text,
-            "\n{}",
-            style.paint(ResultTone::Bad, &format!("✗ {}: {}", standing.as_str(), report.format_signer(open)))
-        );
-        push_wrapped_line(
-            &mut text,
-            "  ",
-            2,
-            &shorten_digests(&to_printable_line(&describe_open_signature(standing, open))),
-        );
-        push_wrapped_line(&mut text, "  signed by ", 4, &to_printable_line(&open.signer));
-        push_wrapped_line(
-            &mut text,
-            "  ",
-            4,
-            &format!("entry {} of {}, {}", open.index, to_printable_line(&open.log), open.since),
-        );
-        let (SignedDigest::Message(digest) | SignedDigest::Statement(digest)) = open.signed;
-        let _ = writeln!(text, "  {digest}");
+        let heading = format!("✗ {}: {}", standing.as_str(), report.format_signer(open));
+        let _ = writeln!(text, "\n{}", style.paint(ResultTone::Bad, &heading));
+        render_finding_details(&mut text, standing, open);
     }
     if report.findings().next().is_some() {
         text.push('\n');
         push_wrapped_line(&mut text, "", 0, FINDING_ADVICE);
     }
+
     if report.left_out > 0 {
         let _ = writeln!(text, "\n✗ and {} more signatures beyond the limit", report.left_out);
     }
+
     let _ = writeln!(text, "\n{}", report.describe_totals());
     text.trim_start().to_owned()
+}
+
+fn describe_log_scan(log: &LogScanReport, style: TextStyle) -> String {
+    let name = to_printable_line(&log.log);
+    let LogScanReport { from, to, .. } = log;
+
+    match &log.progress {
+        LogScanOutcome::Read if from == to => format!("= {name}  no new entries after {to}"),
+        LogScanOutcome::Read => format!("= {name}  entries {from} to {to}"),
+        LogScanOutcome::Searched => format!("= {name}  entries {from} to {to}, searched by key and name"),
+        LogScanOutcome::Begun => format!("= {name}  new log, read from entry {from} of {to}"),
+        LogScanOutcome::Unread(error) => {
+            let why = [vec![error.to_string()], error.causes()].concat().join(": ");
+            style.paint(ResultTone::Pending, &format!("? {name}  not read: {}", to_printable_line(&why)))
+        }
+        LogScanOutcome::Broken(broken, _) => {
+            let why = match broken {
+                LogInconsistency::Shrunk => format!("had {from} entries, now has {to}"),
+                LogInconsistency::Split => "has shown two histories".to_owned(),
+            };
+            style.paint(ResultTone::Bad, &format!("✗ {name}  {}: {why}", log.outcome_code()))
+        }
+    }
+}
+
+fn render_finding_details(text: &mut String, standing: OpenSignatureStatus, open: &OpenSignature) {
+    let detail = describe_open_signature(standing, open);
+    push_wrapped_line(text, "  ", 2, &shorten_digests(&to_printable_line(&detail)));
+    push_wrapped_line(text, "  signed by ", 4, &to_printable_line(&open.signer));
+
+    let entry = format!("entry {} of {}, {}", open.index, to_printable_line(&open.log), open.since);
+    push_wrapped_line(text, "  ", 4, &entry);
+
+    let (SignedDigest::Message(digest) | SignedDigest::Statement(digest)) = open.signed;
+    let _ = writeln!(text, "  {digest}");
 }
 
 json_types! {
@@ -343,10 +329,12 @@ pub fn render_monitor_json(report: &MonitorReport) -> Value {
         before: if let LogScanOutcome::Broken(_, before) = &log.progress { Some(before) } else { None },
         error: if let LogScanOutcome::Unread(error) = &log.progress { Some((&**error).into()) } else { None },
     });
+
     let open = [OpenSignatureStatus::Waiting, OpenSignatureStatus::Unread].into_iter();
     let open = open.flat_map(|state| {
         report.signatures_with(state).map(move |open| to_signature_json(report, state, open))
     });
+
     let body = MonitorJson {
         outcome: report.outcome(),
         time: report.time.to_string(),
@@ -404,14 +392,19 @@ pub fn render_monitor_metrics(report: &MonitorReport) -> String {
         }
     };
     let to_i64 = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-    let count_inconsistent = |code: FindingCode| {
-        report.inconsistent_logs().filter(|log| log.outcome_code() == code.code()).count()
+
+    let count_inconsistent = |kind: LogInconsistency| {
+        report
+            .logs
+            .iter()
+            .filter(|log| matches!(log.progress, LogScanOutcome::Broken(found, _) if found == kind))
+            .count()
     };
     let findings = [
         (FindingCode::Alone, report.signatures_with(OpenSignatureStatus::Alone).count()),
         (FindingCode::Unknown, report.signatures_with(OpenSignatureStatus::Unknown).count()),
-        (FindingCode::Shrunk, count_inconsistent(FindingCode::Shrunk)),
-        (FindingCode::Split, count_inconsistent(FindingCode::Split)),
+        (FindingCode::Shrunk, count_inconsistent(LogInconsistency::Shrunk)),
+        (FindingCode::Split, count_inconsistent(LogInconsistency::Split)),
     ];
     let findings = findings.map(|(code, count)| (format!("{{what=\"{code}\"}}"), to_i64(count)));
     add_gauge(
@@ -419,6 +412,7 @@ pub fn render_monitor_metrics(report: &MonitorReport) -> String {
         "Findings by kind",
         &findings.each_ref().map(|(labels, count)| (labels.as_str(), *count)),
     );
+
     add_gauge(
         "waiting",
         "Signatures that wait for other votes",
@@ -430,26 +424,31 @@ pub fn render_monitor_metrics(report: &MonitorReport) -> String {
         &[("", to_i64(report.count_unread()))],
     );
     add_gauge("last_run_timestamp_seconds", "Time of the last run", &[("", report.time.as_second())]);
+
     text
 }
 
 /// The result in Markdown.
 pub fn render_monitor_markdown(report: &MonitorReport) -> String {
-    let symbol = if report.outcome() == "clear" { "✓" } else { "✗" };
+    let is_clear = report.count_findings() == 0 && report.count_unread() == 0;
+    let symbol = if is_clear { "✓" } else { "✗" };
     let mut text = format!("### {symbol} {}\n", report.describe_totals());
+
     if report.findings().next().is_some() {
         text.push_str("\n| what | builder | log entry | |\n|---|---|---|---|\n");
     }
     for (standing, open) in report.findings() {
-        let [signer, log, detail] =
-            [&report.format_signer(open), &open.log, &describe_open_signature(standing, open)]
-                .map(|text| markdown::escape_markdown(text));
+        let signer = markdown::escape_markdown(&report.format_signer(open));
+        let log = markdown::escape_markdown(&open.log);
+        let detail = markdown::escape_markdown(&describe_open_signature(standing, open));
         let _ = writeln!(text, "| {} | {signer} | {} of {log} | {detail} |", standing.as_str(), open.index);
     }
+
     for log in report.inconsistent_logs() {
         let _ =
             writeln!(text, "\nThe log {} is {}.", markdown::escape_markdown(&log.log), log.outcome_code());
     }
+
     text
 }
 

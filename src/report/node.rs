@@ -68,6 +68,7 @@ impl NodeVerifyReport {
         if is_from_cache {
             line.push_str("; the registry does not answer, so cached votes decided");
         }
+
         if !answer.is_allowed() {
             if mode != EnforcementMode::Enforce {
                 let mode = if mode == EnforcementMode::Audit { "audit" } else { "warn" };
@@ -77,6 +78,7 @@ impl NodeVerifyReport {
                 line = format!("{line}; next: {next}");
             }
         }
+
         Self { image: image.to_owned(), answer, mode, line: truncate_explanation(to_printable_line(&line)) }
     }
 }
@@ -131,11 +133,13 @@ impl RenderReport for NodeCheckReport {
         if let Some(cluster) = self.cluster {
             let _ = writeln!(text, "cluster {cluster}");
         }
+
         text.push_str(if self.is_enforcing {
             "this node refuses images that are not approved\n"
         } else {
             "this node refuses nothing: the cluster file has no `node = \"enforce\"`\n"
         });
+
         if self.problems.is_empty() {
             let _ =
                 writeln!(text, "containerd runs quorate (`{}`)", to_printable_line(&self.verifier_folder));
@@ -143,6 +147,7 @@ impl RenderReport for NodeCheckReport {
         for WeakSpot { code, detail } in &self.problems {
             let _ = writeln!(text, "  ! {code}: {}", to_printable_line(detail));
         }
+
         text.trim_end().to_owned()
     }
 

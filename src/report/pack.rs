@@ -41,6 +41,7 @@ pub struct OfflineBundleSummary {
 /// The offline bundle as text, or the verdict of a refused image.
 pub fn render_pack_text(report: &PackReport, style: TextStyle) -> String {
     let Some(packed) = &report.packed else { return render_verdict_text(&report.verdict, style) };
+
     let mut text =
         ReportHeadline::new(ResultTone::Good, "packed").to_terminal_line(&report.verdict.repository, style);
     let _ = writeln!(text, "  {}", report.verdict.digest);

@@ -43,11 +43,13 @@ pub(crate) fn render_release_page(data: &PageData, checked: &JudgedPageData, now
     let verdict = &checked.verified.verdict;
     let document = VerdictDocument::from_verdict(verdict);
     let votes = collect_page_votes(checked);
+
     HtmlWriter::render_fragment(|page| {
         page.add_markup("<p class=\"name\">").add_text(&format_release_name(verdict)).add_markup("</p>\n");
         page.add_result_box(&release_page_headline(verdict, &document), |page| {
             render_verdict_explanation(page, data, verdict, &document, now);
         });
+
         let group = verdict.group.as_ref();
         let counted = votes.iter().filter(|vote| vote.cell.status == VoteStatus::Counted);
         page.add_facts([
@@ -57,6 +59,7 @@ pub(crate) fn render_release_page(data: &PageData, checked: &JudgedPageData, now
             ("Signed", counted.filter_map(PageVote::signed_at).max().map(format_date).map(TableCell::plain)),
         ]);
         render_page_age(page, data);
+
         page.add_votes(&document);
         if !votes.is_empty() {
             page.add_markup("<h3>Signatures</h3>\n");
@@ -64,6 +67,7 @@ pub(crate) fn render_release_page(data: &PageData, checked: &JudgedPageData, now
         for vote in &votes {
             vote.render_details(page);
         }
+
         render_comparison_section(page, verdict, &document);
         render_trust_section(page, data, checked, now);
         render_repeat_check_section(page, checked, &document);
@@ -104,6 +108,7 @@ fn render_verdict_explanation(
         ));
         return;
     };
+
     let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
     if cells.any(|cell| cell.reason == Some(Reason::TimeInFuture))
         || data
@@ -127,6 +132,7 @@ fn render_page_age(page: &mut HtmlWriter, data: &PageData) {
         None => page.add_text("This result is for the file that you chose."),
     };
     page.add_text(" It cannot show a later dissent, a withdrawal or a newer release.");
+
     // Other schemes, such as `javascript:`, are not links to a page.
     if let Some(url) =
         data.current_url.as_ref().filter(|url| url.starts_with("https://") || url.starts_with("http://"))
@@ -159,6 +165,7 @@ fn collect_page_votes(checked: &JudgedPageData) -> Vec<PageVote<'_>> {
             }));
         }
     }
+
     votes
 }
 
@@ -178,6 +185,7 @@ impl PageVote<'_> {
             AnyAttestation::Provenance(_) => None,
         };
         let entry = RawBundle::parse(&self.proven.bundle_bytes).ok().and_then(|sealed| sealed.log_index());
+
         page.add_markup("<details><summary>")
             .add_text(&format!("{}, {} ", self.cell.builder, self.row.platform));
         page.add_cell(&TableCell { reason: None, ..TableCell::from_vote(self.cell) })
@@ -200,6 +208,7 @@ fn render_comparison_section(page: &mut HtmlWriter, verdict: &Verdict, document:
         page.add_paragraph("Pull by digest to get exactly this image:");
         page.add_preformatted(&format!("docker pull {}", document.image));
     }
+
     page.add_paragraph("To compare an image that you already have, run this with docker or podman:")
         .add_preformatted(&format!(
             "docker image inspect --format '{{{{.RepoDigests}}}}' {}:TAG",
@@ -219,6 +228,7 @@ fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &Judged
         .add_markup("Compare it with the policy in the project's repository. <small>")
         .add_code(&verified.verdict.policy.to_string())
         .add_markup("</small></li>\n");
+
     for root in &checked.trusted_roots {
         page.add_markup("<li><strong>The trusted root.</strong> It has the keys of logs and authorities: ");
         page.add_text(&list_service_urls(root).join(", "))
@@ -226,9 +236,11 @@ fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &Judged
             .add_code(&Digest::of(root).to_string());
         page.add_markup("</small></li>\n");
     }
+
     page.add_markup("<li><strong>The clock of this device.</strong> It shows ")
         .add_text(&format_date(now))
         .add_markup(".</li>\n</ul>\n");
+
     // The text about the age of the page covers the note on offline bundles.
     let notes = verified
         .notes
@@ -238,6 +250,7 @@ fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &Judged
     for note in verified.anchors.iter().map(super::anchor::describe_log_entry).chain(notes) {
         page.add_paragraph(&format!("Note: {note}."));
     }
+
     page.add_markup("<details><summary>Read the policy</summary>\n")
         .add_preformatted(&data.policy)
         .add_markup("</details>\n");
@@ -249,6 +262,7 @@ fn list_service_urls(root: &[u8]) -> Vec<String> {
     let lists = ["tlogs", "certificateAuthorities", "timestampAuthorities"];
     let all = lists.iter().filter_map(|list| root.get(list)?.as_array()).flatten();
     let addresses = all.filter_map(|service| service.get("baseUrl").or(service.get("uri"))?.as_str());
+
     let mut addresses: Vec<String> = addresses.map(str::to_owned).collect();
     addresses.dedup();
     addresses
@@ -262,6 +276,7 @@ fn render_repeat_check_section(page: &mut HtmlWriter, checked: &JudgedPageData, 
             .add_markup("\">");
         page.add_text(name).add_markup("</button>");
     }
+
     let has_root = checked.files.iter().any(|(name, _)| name == TRUSTED_ROOT_FILE_NAME);
     let root = if has_root { format!(" --trusted-root {TRUSTED_ROOT_FILE_NAME}") } else { String::new() };
     let image = &document.image;

@@ -35,53 +35,17 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.policy-check.v1+json";
 pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule]) -> String {
     let mut text = format!("policy {}\n", policy.digest());
     for rule in rules {
-        let _ = writeln!(text, "\n{}", rule.repository());
-        for (name, value) in list_rule_settings(rule) {
-            push_wrapped_line(
-                &mut text,
-                &format!("  {name:<13} "),
-                16,
-                &shorten_digests(&to_printable_line(&value)),
-            );
-        }
-        let mut spots = find_weak_spots(policy, rule);
-        if policy.builders().len() == 1 {
-            render_single_builder_warning(&mut text, &mut spots);
-        }
-        render_weak_spots(&mut text, &spots);
+        render_image_rule(&mut text, policy, rule);
     }
+
     text.push_str("\nbuilders\n");
     for builder in policy.builders() {
         push_wrapped_line(&mut text, "  ", 4, &to_printable_line(&describe_builder(builder)));
     }
-    let custom_trusts: Vec<_> =
-        policy.trusts().iter().filter(|(_, rule)| **rule != TrustRule::default()).collect();
-    if !custom_trusts.is_empty() {
-        text.push_str("\ntrust\n");
-        for (name, rule) in custom_trusts {
-            push_wrapped_line(
-                &mut text,
-                "  ",
-                4,
-                &format!("{name}: {}", to_printable_line(&describe_trust_rule(rule))),
-            );
-        }
-    }
-    if !policy.release_logs().is_empty() {
-        text.push_str("\nrelease logs\n");
-    }
-    for anchor in policy.release_logs() {
-        let patterns = anchor.images.to_pattern_strings();
-        let images = if patterns.is_empty() { "all images".to_owned() } else { patterns.join(", ") };
-        let witnesses: Vec<String> =
-            anchor.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
-        let (log, age) = (anchor.key(), format_age(anchor.max_age));
-        let required =
-            anchor.log.smallest_quorum_size().map_or("enough".to_owned(), |required| required.to_string());
-        let witnesses = witnesses.join(", ");
-        let line = format!("{log}: for {images}; signed within {age} by {required} of {witnesses}");
-        push_wrapped_line(&mut text, "  ", 4, &to_printable_line(&line));
-    }
+
+    render_custom_trusts(&mut text, policy);
+    render_release_logs(&mut text, policy);
+
     for waiver in policy.waivers() {
         let line = format!(
             "waived until {}: {}: {}",
@@ -91,7 +55,59 @@ pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule]) -> String {
         );
         push_wrapped_line(&mut text, "", 2, &to_printable_line(&line));
     }
+
     text
+}
+
+fn render_image_rule(text: &mut String, policy: &Policy, rule: &ImageRule) {
+    let _ = writeln!(text, "\n{}", rule.repository());
+    for (name, value) in list_rule_settings(rule) {
+        push_wrapped_line(text, &format!("  {name:<13} "), 16, &shorten_digests(&to_printable_line(&value)));
+    }
+
+    let mut spots = find_weak_spots(policy, rule);
+    if policy.builders().len() == 1 {
+        render_single_builder_warning(text, &mut spots);
+    }
+    render_weak_spots(text, &spots);
+}
+
+fn render_custom_trusts(text: &mut String, policy: &Policy) {
+    let custom_trusts: Vec<_> =
+        policy.trusts().iter().filter(|(_, rule)| **rule != TrustRule::default()).collect();
+    if !custom_trusts.is_empty() {
+        text.push_str("\ntrust\n");
+        for (name, rule) in custom_trusts {
+            push_wrapped_line(
+                text,
+                "  ",
+                4,
+                &format!("{name}: {}", to_printable_line(&describe_trust_rule(rule))),
+            );
+        }
+    }
+}
+
+fn render_release_logs(text: &mut String, policy: &Policy) {
+    if !policy.release_logs().is_empty() {
+        text.push_str("\nrelease logs\n");
+    }
+
+    for anchor in policy.release_logs() {
+        let log = anchor.key();
+        let age = format_age(anchor.max_age);
+        let patterns = anchor.images.to_pattern_strings();
+        let images = if patterns.is_empty() { "all images".to_owned() } else { patterns.join(", ") };
+
+        let witnesses: Vec<String> =
+            anchor.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
+        let witnesses = witnesses.join(", ");
+        let required =
+            anchor.log.smallest_quorum_size().map_or("enough".to_owned(), |required| required.to_string());
+
+        let line = format!("{log}: for {images}; signed within {age} by {required} of {witnesses}");
+        push_wrapped_line(text, "  ", 4, &to_printable_line(&line));
+    }
 }
 
 /// Removes the weak spots that follow from having only one builder, and writes them as one line.
@@ -99,10 +115,12 @@ fn render_single_builder_warning(text: &mut String, spots: &mut Vec<WeakSpot>) {
     const CODES: [&str; 3] =
         [WeakSpotCode::QuorumBelowTwo.code(), WeakSpotCode::OneVoice.code(), WeakSpotCode::OneDomain.code()];
     let Some(quorum) = spots.iter().find(|spot| spot.code == CODES[0]) else { return };
+
     let found: Vec<&str> =
         CODES.into_iter().filter(|code| spots.iter().any(|spot| spot.code == *code)).collect();
     let line = format!("quorum of one: add a second builder. Now {} ({})", quorum.detail, found.join(", "));
     push_wrapped_line(text, "  ! ", 4, &line);
+
     spots.retain(|spot| !CODES.contains(&spot.code));
 }
 
@@ -120,11 +138,13 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     let platforms = |map: &BTreeMap<_, _>| {
         join(map.keys().map(|platform: &quorate_types::oci::Platform| platform.to_string()).collect())
     };
+
     let optional = rule.optional.keys().map(|platform| match rule.since.get(platform) {
         Some(since) => format!("{platform} (required from sequence {since})"),
         None => platform.to_string(),
     });
     let optional = join(optional.collect());
+
     let withdrawn = rule.withdrawn.iter().map(|one| {
         let commit = one.commit.as_ref().map(|commit| commit.as_str().chars().take(12).collect());
         let release = commit.map(|commit: String| format!("commit {commit}"));
@@ -134,11 +154,13 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
         format!("{}: {}", release.unwrap_or_default(), one.reason)
     });
     let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
+
     let distinct_by =
         rule.distinct_by.describe_extra_domains().map(|also| format!(", each from another {also}"));
     let distinct_by = format!("operators{}", distinct_by.unwrap_or_default());
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
     let environment = rule.run.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
+
     // Open targets and refs are no weak spots, so that `--strict` keeps accepting the policies that it accepted.
     let allows_any_target =
         rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.feed.targets.is_empty());
@@ -152,6 +174,7 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     } else {
         join_set(&rule.refs)
     };
+
     let lines = [
         ("platforms", platforms(&rule.required)),
         ("optional", optional),
@@ -208,11 +231,13 @@ fn describe_tag_rules(rule: &ImageRule) -> String {
         };
         let is_open = tag.feed.targets.is_empty() && tag.feed.accepts_any_ref();
         let moves = if is_open { moves.to_owned() } else { format!("{moves} from {}", tag.feed) };
+
         match groups.iter_mut().find(|(known, _)| *known == moves) {
             Some((_, names)) => names.push(tag.tags.to_string()),
             None => groups.push((moves, vec![tag.tags.to_string()])),
         }
     }
+
     let groups = groups.iter().map(|(moves, names)| format!("{}: {moves}", names.join(", ")));
     groups.collect::<Vec<_>>().join("; ")
 }
@@ -237,6 +262,7 @@ fn describe_trust_rule(rule: &TrustRule) -> String {
                     let _ = write!(text, " of {wanted} operators");
                 }
             }
+
             if witnesses.required_count() > 0 {
                 let names: Vec<String> = witnesses.trusted().iter().map(ToString::to_string).collect();
                 let _ = write!(
@@ -252,6 +278,7 @@ fn describe_trust_rule(rule: &TrustRule) -> String {
         TransparencyRequirement::Timestamp => "a timestamp, but no log".to_owned(),
         TransparencyRequirement::None => "neither a log nor a timestamp".to_owned(),
     };
+
     format!("{root}; {required_proofs}")
 }
 
@@ -271,12 +298,14 @@ fn describe_credential(credential: &BuilderCredential) -> String {
         AcceptedSigner::Key(key) => format!("{key:?}"),
         AcceptedSigner::Certificate(matcher) => format!("certificates of {matcher}"),
     };
+
     if let Some(from) = credential.window.from {
         let _ = write!(text, " from {from}");
     }
     if let Some(until) = credential.window.until {
         let _ = write!(text, " until {until}");
     }
+
     match credential.revoked {
         Revocation::Compromised => text.push_str(" compromised"),
         Revocation::From(from) => {
@@ -284,6 +313,7 @@ fn describe_credential(credential: &BuilderCredential) -> String {
         }
         Revocation::Never => {}
     }
+
     text
 }
 
@@ -296,6 +326,7 @@ pub(crate) fn render_cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot])
             format!("exempt{until}: {}{digest_suffix}: {}", exemption.repository_pattern(), exemption.reason);
         push_wrapped_line(&mut text, "  ", 4, &shorten_digests(&to_printable_line(&line)));
     }
+
     render_weak_spots(&mut text, spots);
     text
 }
@@ -307,6 +338,7 @@ pub(crate) fn to_cluster_json<'a>(cluster: &'a ClusterSettings, spots: &[WeakSpo
         until: to_optional_string(exemption.until),
         digest: to_optional_string(exemption.digest),
     });
+
     let weak = spots.iter().map(Into::into).collect();
     ClusterJson { digest: cluster.digest().to_string(), exempt: exempt.collect(), weak }
 }
@@ -331,6 +363,7 @@ impl RenderReport for WithdrawReport {
             let comment = platform.as_ref().map(|platform| format!("  # {platform}")).unwrap_or_default();
             let _ = writeln!(text, "  \"{config}\",{comment}");
         }
+
         // A TOML string is written like a JSON string.
         let _ = write!(text, "]\nreason = {}", Value::from(to_printable_line(reason)));
         text
@@ -521,6 +554,7 @@ pub(crate) fn render_policy_check_json(
         max_age: anchor.max_age.as_secs(),
         witnesses: to_strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
     });
+
     let body = PolicyJson {
         policy: policy.digest().into(),
         images: rules.iter().map(|rule| to_image_rule_json(policy, rule)).collect(),
@@ -547,6 +581,7 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson
         commit: to_optional_string(one.commit.as_ref()),
         reason: &one.reason,
     });
+
     ImageRuleJson {
         repository: rule.repository(),
         sources: to_strings(&rule.sources),
@@ -569,7 +604,8 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson
 }
 
 fn to_builder_json(builder: &Builder) -> BuilderJson<'_> {
-    let (mut keys, mut certificates) = (Vec::new(), Vec::new());
+    let mut keys = Vec::new();
+    let mut certificates = Vec::new();
     for credential in &builder.credentials {
         match &credential.may_sign {
             AcceptedSigner::Key(key) => keys.push(key.fingerprint().to_string()),
@@ -578,6 +614,7 @@ fn to_builder_json(builder: &Builder) -> BuilderJson<'_> {
             }
         }
     }
+
     let Builder { name, operator, trust, .. } = builder;
     BuilderJson { name, operator, trust, keys, certificates }
 }
@@ -593,6 +630,7 @@ fn to_trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
     };
     let witnesses =
         WitnessesJson { need: witnesses.required_count(), known: to_strings(witnesses.trusted()) };
+
     TrustJson {
         name,
         root: describe_trust_source(&rule.source),

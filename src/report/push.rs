@@ -94,6 +94,7 @@ pub fn render_push_text(report: &PushOutcome) -> String {
         }
         PushOutcome::Pushed(pushed) => pushed,
     };
+
     let mut text = String::new();
     for target in &pushed.targets {
         let image = pushed.digest_reference_in(target);
@@ -104,16 +105,19 @@ pub fn render_push_text(report: &PushOutcome) -> String {
             }
         }
         text.push('\n');
+
         if target.sent.is_ok() && !target.tags.is_empty() {
             let noun = if target.tags.len() == 1 { "tag" } else { "tags" };
             let _ = writeln!(text, "  {noun} {}", target.format_tags());
         }
     }
+
     let platform = pushed.system.map_or_else(|| pushed.config.platform.clone(), |system| system.platform());
     let _ = write!(text, "  {platform}, configuration\n  {}", pushed.config.digest);
     if pushed.dry_run {
         text.push_str("\ndry run: nothing was pushed");
     }
+
     text
 }
 
@@ -151,17 +155,20 @@ pub fn render_push_json(report: &PushOutcome) -> Value {
         PushOutcome::Refused(refused) => return to_json_document(MEDIA_TYPE, RefusedJson::from(refused)),
         PushOutcome::Pushed(pushed) => pushed,
     };
+
     let outcome = match (pushed.dry_run, pushed.targets.iter().all(|target| target.sent.is_ok())) {
         (true, _) => "dry-run",
         (false, true) => "pushed",
         (false, false) => "failed",
     };
+
     let failure = |error: &Error| TargetErrorJson { message: error.to_string(), causes: error.causes() };
     let targets = pushed.targets.iter().map(|target| TargetJson {
         repository: target.repository.to_string(),
         tags: to_strings(&target.tags),
         error: target.sent.as_ref().err().map(failure),
     });
+
     let body = PushJson {
         outcome,
         image: FirstTargetJson {
@@ -251,6 +258,7 @@ fn push_step_outputs(pushed: &PushedImage) -> StepOutputs {
         .targets
         .iter()
         .flat_map(|target| target.tags.iter().map(|tag| target.repository.at_tag(tag.clone()).to_string()));
+
     let mut outputs = vec![
         ("image", pushed.digest_reference()),
         ("digest", pushed.manifest.digest().to_string()),

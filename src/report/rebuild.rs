@@ -181,6 +181,7 @@ impl RebuildRow {
         let Some(vote @ RejectedVote { reason, detail, builder }) = rejected.first() else {
             return self.with_status(RebuildStatus::Waiting, WAITING);
         };
+
         let whose = builder.as_ref().map_or("a vote".to_owned(), |builder| format!("the vote of {builder}"));
         let more =
             if rejected.len() > 1 { format!(", and {} more", rejected.len() - 1) } else { String::new() };
@@ -189,6 +190,7 @@ impl RebuildRow {
             "use the project's current policy, and `--trusted-root FILE` if it has a private Sigstore; `quorate explain \
              {reason}` has more"
         ));
+
         if vote.needs_fix() {
             Self { hint, ..self.with_status(RebuildStatus::Rejected, detail) }
         } else {
@@ -214,6 +216,20 @@ impl RebuildRow {
         [name, self.platform.as_deref().unwrap_or_default(), &shorten_digests(&self.detail)]
             .map(to_printable_line)
     }
+
+    fn finding_id(&self) -> Option<String> {
+        let status =
+            if self.status == RebuildStatus::Dissented { RebuildStatus::Differs } else { self.status };
+        let commit = self.commit.as_ref().map_or("", CommitHash::as_str);
+        let platform = self.platform.as_deref().unwrap_or_default();
+        let name = format!("{} {commit} {platform} {}", self.repository, status.code());
+
+        if status == RebuildStatus::Unsigned {
+            // Each git tag of a commit has its own signature.
+            return Some(format!("{name} {}", self.git_ref.as_deref().unwrap_or_default()));
+        }
+        (status >= RebuildStatus::Contradiction).then_some(name)
+    }
 }
 
 /// The name of a branch or tag without `refs/heads/` or `refs/tags/`.
@@ -234,20 +250,7 @@ impl RebuildReport {
 
     /// A name for each finding. It stays the same if the commit gets another ref, or the dissent is signed.
     pub(crate) fn finding_ids(&self) -> BTreeSet<String> {
-        let name = |row: &RebuildRow| {
-            let status =
-                if row.status == RebuildStatus::Dissented { RebuildStatus::Differs } else { row.status };
-            let (commit, platform) =
-                (row.commit.as_ref().map_or("", CommitHash::as_str), row.platform.as_deref());
-            let name =
-                format!("{} {commit} {} {}", row.repository, platform.unwrap_or_default(), status.code());
-            if status == RebuildStatus::Unsigned {
-                // Each git tag of a commit has its own signature.
-                return Some(format!("{name} {}", row.git_ref.as_deref().unwrap_or_default()));
-            }
-            (status >= RebuildStatus::Contradiction).then_some(name)
-        };
-        self.builds.iter().filter_map(name).collect()
+        self.builds.iter().filter_map(RebuildRow::finding_id).collect()
     }
 
     /// The error from which the exit code follows.
@@ -255,6 +258,7 @@ impl RebuildReport {
         let builds = format_count(self.rows_with(self.outcome).count(), "build");
         let identical_images =
             format_count(usize::try_from(self.identical).unwrap_or(usize::MAX), "identical image");
+
         let error = match self.outcome {
             RebuildStatus::Differs => Error::refusal(format!(
                 "{builds} had another result than the published image, after {identical_images}"
@@ -278,6 +282,7 @@ impl RebuildReport {
             }
             _ => return None,
         };
+
         let hint = self.rows_with(self.outcome).find_map(|row| row.hint.clone());
         Some(error.hint(
             hint.unwrap_or_else(|| format!("`quorate explain {}` has the next step", self.outcome.code())),
@@ -288,8 +293,9 @@ impl RebuildReport {
         if self.builds.is_empty() {
             return "nothing to build: no branch or recent tag has a candidate for this system".to_owned();
         }
-        let (new, earlier) =
-            (self.rows_with(RebuildStatus::Voted).count(), self.rows_with(RebuildStatus::Already).count());
+
+        let new = self.rows_with(RebuildStatus::Voted).count();
+        let earlier = self.rows_with(RebuildStatus::Already).count();
         format!(
             "{}, {earlier} earlier, {} open",
             format_count(new, "new vote"),
@@ -302,6 +308,7 @@ impl RebuildReport {
         let head = |name: &str, kind: &str, help: &str| {
             format!("# HELP quorate_rebuild_{name} {help}\n# TYPE quorate_rebuild_{name} {kind}\n")
         };
+
         let mut text = head("builds", "gauge", "Refs and platforms of the last run, by status");
         for (status, code) in RebuildStatus::CODES {
             let _ = writeln!(
@@ -310,6 +317,7 @@ impl RebuildReport {
                 self.rows_with(status).count()
             );
         }
+
         for (name, kind, help, value) in [
             ("identical_total", "counter", "Votes for identical images", self.identical.to_string()),
             (
@@ -321,6 +329,7 @@ impl RebuildReport {
         ] {
             let _ = writeln!(text, "{}quorate_rebuild_{name} {value}", head(name, kind, help));
         }
+
         text
     }
 }
@@ -330,12 +339,15 @@ impl RenderReport for RebuildReport {
         let width = |column: usize| {
             self.builds.iter().map(|row| row.to_cells()[column].chars().count()).max().unwrap_or(0)
         };
-        let (mut text, name_width, platform_width) = (String::new(), width(0), width(1));
+        let name_width = width(0);
+        let platform_width = width(1);
+
+        let mut text = String::new();
         for rows in self.builds.chunk_by(|one, next| one.repository == next.repository) {
             let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
             for row in rows {
-                let ([name, platform, detail], (sign, color)) =
-                    (row.to_cells(), row.status.symbol_and_color());
+                let [name, platform, detail] = row.to_cells();
+                let (sign, color) = row.status.symbol_and_color();
                 let mut line = String::new();
                 push_wrapped_line(
                     &mut line,
@@ -344,6 +356,7 @@ impl RenderReport for RebuildReport {
                     &detail,
                 );
                 text.push_str(&line.replacen(sign, &style.paint(color, sign), 1));
+
                 text.push_str(&describe_causes(&row.groups, 4, ["one  ", "other"]));
                 for line in &row.log {
                     let _ = writeln!(text, "    | {line}");
@@ -355,6 +368,7 @@ impl RenderReport for RebuildReport {
                 };
             }
         }
+
         text + &self.describe_totals()
     }
 
@@ -376,6 +390,7 @@ impl RenderReport for RebuildReport {
                 escape_markdown(&row.repository)
             );
         }
+
         Some(text)
     }
 

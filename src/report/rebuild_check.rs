@@ -79,10 +79,12 @@ impl RenderReport for CheckReport {
         };
         let mut text = headline
             .to_terminal_line(format!("commit {:.12}, {}", self.commit.as_str(), self.platform), style);
+
         text.push_str(&describe_causes(&self.causes, 2, ["first ", "second"]));
         if let [one, other] = &self.images[..] {
             let _ = writeln!(text, "  the images:\n    {}\n    {}", one.display(), other.display());
         }
+
         if !self.warnings.is_empty() {
             let _ = writeln!(
                 text,
@@ -104,6 +106,7 @@ impl RenderReport for CheckReport {
                 let _ = writeln!(text, "      `quorate resolve {image}` prints the digest");
             }
         }
+
         text.trim_end().to_owned()
     }
 
@@ -115,6 +118,7 @@ impl RenderReport for CheckReport {
             detail: &warning.detail,
             fix: (&warning.fix).into(),
         });
+
         let body = CheckJson {
             same: self.is_same,
             commit: self.commit.as_str(),

@@ -66,6 +66,7 @@ pub(super) fn describe_differences(split: &PlatformDifferences, [one, other]: [&
     if !split.causes.is_empty() {
         return describe_causes(&split.causes, 2, [one, other]);
     }
+
     let mut text = String::new();
     for BuildDifference { at, ours, theirs, cause } in &split.differences {
         let at = if at.is_empty() { cause.code() } else { at };
@@ -97,6 +98,7 @@ pub(crate) fn to_split_json(split: &PlatformDifferences) -> SplitJson<'_> {
         ours,
         theirs,
     });
+
     SplitJson {
         platform: split.platform.to_string(),
         builders: &split.builders,

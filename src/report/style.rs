@@ -98,6 +98,7 @@ pub(super) fn format_short_digest(digest: impl Display) -> String {
 /// The same text with only the first digits of each SHA-256 digest, so that no line breaks inside a digest.
 pub(crate) fn shorten_digests(text: &str) -> String {
     const SCHEME: &str = "sha256:";
+
     let mut parts = text.split(SCHEME);
     let mut short = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -112,6 +113,7 @@ pub(crate) fn shorten_digests(text: &str) -> String {
             _ => short.push_str(part),
         }
     }
+
     short
 }
 
@@ -188,6 +190,7 @@ pub(super) fn push_line_wrapped_at(
     columns: usize,
 ) {
     text.push_str(prefix);
+
     let mut column = prefix.chars().count();
     for (number, word) in line.split(' ').enumerate() {
         let width = word.chars().count();
@@ -199,9 +202,11 @@ pub(super) fn push_line_wrapped_at(
             text.push(' ');
             column += 1;
         }
+
         text.push_str(word);
         column += width;
     }
+
     text.push('\n');
 }
 

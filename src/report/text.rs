@@ -29,12 +29,19 @@ pub fn render_verified_text(verified: &VerifiedImage, style: TextStyle) -> Strin
     if STDOUT_COLUMNS.get().is_some_and(|columns| headline.trim_end().chars().count() > *columns) {
         return render_document_text(&document, &verdict.repository, style);
     }
+
     render_heading(&document, &document.image, style) + &render_details(&document, style)
 }
 
 /// The results for several images as text.
 pub fn render_verify_list_text(results: &[ImageVerifyResult], style: TextStyle) -> String {
-    let render_result = |(reference, result): &ImageVerifyResult| match result {
+    let mut sections: Vec<String> = results.iter().map(|result| render_result(result, style)).collect();
+    sections.push(render_summary(results, style));
+    sections.join("\n")
+}
+
+fn render_result((reference, result): &ImageVerifyResult, style: TextStyle) -> String {
+    match result {
         Ok(verified) => {
             let mut text = render_verified_text(verified, style);
             if matches!(verified.verdict.outcome, VerdictOutcome::Short) {
@@ -59,10 +66,7 @@ pub fn render_verify_list_text(results: &[ImageVerifyResult], style: TextStyle) 
             }
             text
         }
-    };
-    let mut sections: Vec<String> = results.iter().map(render_result).collect();
-    sections.push(render_summary(results, style));
-    sections.join("\n")
+    }
 }
 
 /// The number of approved images, and one line for each image.
@@ -119,10 +123,12 @@ fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
     for refusal in &document.refusals {
         push_wrapped_line(&mut text, "✗ ", 2, &shorten_digests(&to_printable_line(refusal)));
     }
+
     if !document.votes.0.is_empty() {
         text.push('\n');
         render_text_table(&mut text, &document.votes, style);
     }
+
     if !document.remarks.is_empty() {
         text.push('\n');
     }
@@ -132,16 +138,19 @@ fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
             render_disagreement(&mut text, found);
         }
     }
+
     if !document.attest_commands.is_empty() {
         text.push_str("\nTo add a vote, build this commit and run (outside CI, add `--key FILE`):\n");
     }
     for command in document.attest_commands.iter().filter_map(|all| all.first()) {
         let _ = writeln!(text, "{command}");
     }
+
     text.push_str(&split::render_splits_text(document.splits));
     for note in &document.notes {
         let _ = writeln!(text, "{}", to_printable_line(note));
     }
+
     text
 }
 
@@ -156,6 +165,7 @@ fn render_disagreement(text: &mut String, disagreement: &BuildDisagreement) {
             let _ = writeln!(text, "  = {name}\n    {value}");
         }
     }
+
     for (number, statement) in (1..).zip(&disagreement.statements) {
         let _ = writeln!(text, "  statement {number}\n    {statement}");
     }
@@ -167,6 +177,7 @@ fn render_text_table(text: &mut String, table: &ReportTable, style: TextStyle) {
     if table_width(&all) <= text_columns() {
         return render_columns(text, &all, style);
     }
+
     let mut shown = Vec::new();
     for row in &table.0 {
         shown.push(row.clone());

@@ -45,8 +45,13 @@ impl VerifiedImage {
     /// The result for an image that is named by digest. It adds the notes that follow from the image and the logs.
     pub(crate) fn new(candidate: &Candidate, logs: ReleaseLogCheck, mut notes: Vec<VerdictNoteCode>) -> Self {
         let ReleaseLogCheck { verdict, entries, unreachable_logs } = logs;
-        notes.extend(candidate.is_single().then_some(VerdictNoteCode::Single));
-        notes.extend((!unreachable_logs.is_empty()).then_some(VerdictNoteCode::LogMissed));
+        if candidate.is_single() {
+            notes.push(VerdictNoteCode::Single);
+        }
+        if !unreachable_logs.is_empty() {
+            notes.push(VerdictNoteCode::LogMissed);
+        }
+
         Self { verdict, tag: None, notes, split: None, anchors: entries, holds: candidate.config_digests() }
     }
 }
@@ -103,19 +108,19 @@ pub fn describe_missing_votes(verdict: &Verdict) -> String {
             None => gaps.push((gap, vec![platform])),
         }
     }
+
     if gaps.is_empty() {
         return "the policy requires a vote from every builder".to_owned();
     }
+
     let platform_count = verdict.platforms.len();
-    let sentence = |(MissingVotesText { before_platform, after_platform }, platforms): &(
-        MissingVotesText,
-        Vec<String>,
-    )| {
+    let mut sentences = Vec::new();
+    for (MissingVotesText { before_platform, after_platform }, platforms) in &gaps {
         let is_all = platforms.len() == platform_count && platform_count > 1;
         let place = if is_all { "each platform".to_owned() } else { join_with_conjunction(platforms, "and") };
-        format!("{before_platform} {place}{after_platform}")
-    };
-    gaps.iter().map(sentence).collect::<Vec<_>>().join("; ")
+        sentences.push(format!("{before_platform} {place}{after_platform}"));
+    }
+    sentences.join("; ")
 }
 
 /// Why a release is not approved, in one line.
@@ -136,6 +141,7 @@ pub(crate) fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
         (_, Some(why)) => format!("{what} ({why})"),
         (_, None) => what.to_owned(),
     };
+
     let repairs = describe_repairs(verdict);
     let hint = if repairs.is_empty() { hint.to_owned() } else { format!("{hint}. {repairs}") };
     Some(Error::refusal(message).hint(hint))
@@ -156,6 +162,7 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
     const MISSING: &str = "votes are missing";
     let rows = &verdict.platforms;
     let is_rejected = |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == VoteStatus::Rejected);
+
     Some(match verdict.outcome {
         VerdictOutcome::Met(_) => return None,
         VerdictOutcome::Refused => {
@@ -213,6 +220,7 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     let rejected = |cell: &&BuilderCell| cell.status == VoteStatus::Rejected && cell.able;
     let reasons: BTreeSet<Reason> =
         short.flat_map(|row| row.cells.iter().filter(rejected)).filter_map(|cell| cell.reason).collect();
+
     if reasons.contains(&Reason::VersionMissing) {
         "some builders have not voted for the git tag of this version: run `quorate attest` there with `--ref`"
     } else if reasons.contains(&Reason::OtherGroup) {
@@ -229,13 +237,18 @@ pub fn describe_refusal_cause(verdict: &Verdict) -> Option<String> {
     if let Some(refusal) = verdict.refusals.first() {
         return Some(refusal.reason.to_string());
     }
+
     let status = match verdict.outcome {
         VerdictOutcome::Equivocation => VoteStatus::Equivocation,
         _ => VoteStatus::Dissent,
     };
     let cells = verdict.platforms.iter().flat_map(|row| &row.cells).filter(|cell| cell.status == status);
     let names: BTreeSet<String> = cells.map(|cell| to_printable_line(&cell.builder)).collect();
-    (!names.is_empty()).then(|| names.into_iter().collect::<Vec<_>>().join(", "))
+    if names.is_empty() {
+        return None;
+    }
+
+    Some(Vec::from_iter(names).join(", "))
 }
 
 /// Whether the index lacks a platform that this release must have. It is refused as soon as it has enough votes.
@@ -260,18 +273,25 @@ pub(super) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option
     if matches!(verdict.outcome, VerdictOutcome::Refused) {
         return None;
     }
-    let names = |cells: &[&BuilderCell]| {
-        cells.iter().map(|cell| to_printable_line(&cell.builder)).collect::<Vec<_>>()
-    };
-    if row.have >= row.need {
-        let silent: Vec<&BuilderCell> =
-            row.cells.iter().filter(|cell| cell.reason == Some(Reason::BuilderSilent)).collect();
-        let is_missing = matches!(verdict.outcome, VerdictOutcome::Short) && !silent.is_empty();
-        return is_missing.then(|| MissingVotesText {
-            before_platform: "the policy requires a vote from every builder on".to_owned(),
-            after_platform: format!(": {}", join_with_conjunction(&names(&silent), "and")),
-        });
+
+    if row.have < row.need {
+        return Some(describe_quorum_gap(verdict, row));
     }
+
+    let silent: Vec<&BuilderCell> =
+        row.cells.iter().filter(|cell| cell.reason == Some(Reason::BuilderSilent)).collect();
+    if !matches!(verdict.outcome, VerdictOutcome::Short) || silent.is_empty() {
+        return None;
+    }
+
+    Some(MissingVotesText {
+        before_platform: "the policy requires a vote from every builder on".to_owned(),
+        after_platform: format!(": {}", join_with_conjunction(&list_builder_names(&silent), "and")),
+    })
+}
+
+/// Describes a platform with fewer votes than its quorum, and names the builders that can still vote.
+fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow) -> MissingVotesText {
     let counted: Vec<&str> = row
         .cells
         .iter()
@@ -285,6 +305,7 @@ pub(super) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option
         .filter(may_vote)
         .filter(|cell| matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected))
         .partition(|cell| cell.status == VoteStatus::Rejected);
+
     let missing_count = row.need - row.have;
     let (votes, each) = if missing_count == 1 { ("vote is", "") } else { ("votes are", "each ") };
     let mut after_platform = match verdict.distinct_by.describe_extra_domains() {
@@ -292,7 +313,7 @@ pub(super) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option
         None => String::new(),
     };
     if !silent.is_empty() {
-        let _ = write!(after_platform, ": {}", join_with_conjunction(&names(&silent), "or"));
+        let _ = write!(after_platform, ": {}", join_with_conjunction(&list_builder_names(&silent), "or"));
     }
     if !rejected.is_empty() {
         let rejected = rejected.iter().map(|cell| {
@@ -301,5 +322,10 @@ pub(super) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option
         });
         let _ = write!(after_platform, "; rejected: {}", rejected.collect::<Vec<_>>().join(", "));
     }
-    Some(MissingVotesText { before_platform: format!("{missing_count} {votes} missing on"), after_platform })
+
+    MissingVotesText { before_platform: format!("{missing_count} {votes} missing on"), after_platform }
+}
+
+fn list_builder_names(cells: &[&BuilderCell]) -> Vec<String> {
+    cells.iter().map(|cell| to_printable_line(&cell.builder)).collect()
 }

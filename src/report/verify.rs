@@ -157,6 +157,7 @@ fn to_verify_json(verified: &VerifiedImage) -> VerifyJson<'_> {
         size: held.size,
         seen: held.seen.to_string(),
     });
+
     VerifyJson {
         verdict: to_verdict_json(&verified.verdict),
         tag: verified.tag.as_ref().map(Tag::as_str),
@@ -176,6 +177,7 @@ pub(super) fn to_verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
         source: group.source.as_deref(),
         target: group.target.as_deref(),
     });
+
     let waived = verdict.waived.iter().map(|waived| WaivedJson {
         statement: waived.statement.to_string(),
         builder: &waived.builder,
@@ -196,6 +198,7 @@ pub(super) fn to_verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
         reason: dissent.reason.code(),
         statements: to_strings(&dissent.statements),
     });
+
     VerdictJson {
         verdict: verdict.outcome.as_str(),
         image: ImageJson::new(&verdict.repository, verdict.digest),
@@ -230,6 +233,7 @@ fn to_builder_vote_json(cell: &BuilderCell) -> BuilderVoteJson<'_> {
             config_digest: content.config_digest.to_string(),
         })
     });
+
     BuilderVoteJson {
         builder: &cell.builder,
         operator: &cell.operator,

@@ -36,8 +36,10 @@ fn generate_common_schema() -> (String, String) {
     for (name, schema) in file.generator.definitions().clone() {
         definitions[definition_name(&name)] = file.finish_schema(schema);
     }
+
     // Other schemas may add fields to a verdict.
     definitions["verdict"].as_object_mut().unwrap().remove("additionalProperties");
+
     let description = "The definitions that the other schemas refer to.";
     let (name, text) = format_schema_file(
         COMMON_SCHEMA_FILE,
@@ -52,10 +54,12 @@ fn generate_document_schema(document: &DocumentSchema) -> (String, String) {
     let mut file = SchemaFile::new(&format!("application/vnd.quorate.{}.v1+json", document.name));
     let variants: Vec<Value> =
         document.variants.iter().map(|generate| generate(&mut file.generator).to_value()).collect();
+
     let mut schema = file.finish_schema(json!({ "type": "object", "anyOf": variants }));
     if !file.definitions.is_empty() {
         schema["$defs"] = json!(file.definitions);
     }
+
     format_schema_file(&format!("{}.v1.json", document.name), document.title, document.description, schema)
 }
 
@@ -75,6 +79,7 @@ impl SchemaFile {
         for generate in COMMON_TYPES {
             generate(&mut generator);
         }
+
         let common_types = generator.definitions().keys().cloned().collect();
         Self { media_type: media_type.to_owned(), generator, common_types, definitions: BTreeMap::new() }
     }
@@ -90,12 +95,14 @@ impl SchemaFile {
         if schema.get("properties").is_some() {
             forbid_unknown_fields(&mut schema);
         }
+
         let is_integer = schema["format"].as_str().is_some_and(|format| format.contains("int"));
         let keywords = schema.as_object_mut().unwrap();
         if is_integer {
             // The size of a Rust type is not part of the format.
             keywords.remove("format");
         }
+
         for (keyword, value) in keywords {
             match (keyword.as_str(), &mut *value) {
                 ("$ref", Value::String(target)) => *target = self.resolve_reference(target),
@@ -117,6 +124,7 @@ impl SchemaFile {
                 _ => {}
             }
         }
+
         schema
     }
 
@@ -127,6 +135,7 @@ impl SchemaFile {
         if self.common_types.iter().any(|common| common == type_name) {
             return format!("{COMMON_SCHEMA_FILE}#/$defs/{name}");
         }
+
         if !self.definitions.contains_key(&name) {
             // The entry ends the recursion of a type that contains itself.
             self.definitions.insert(name.clone(), Value::Null);
@@ -148,6 +157,7 @@ fn list_variants(mut object: Value) -> Vec<Value> {
     let Some(Value::Array(variants)) = object.as_object_mut().unwrap().remove("anyOf") else {
         return vec![object];
     };
+
     let mut variants: Vec<Value> = variants.into_iter().flat_map(list_variants).collect();
     for variant in &mut variants {
         for (name, field) in object["properties"].as_object().into_iter().flatten() {
@@ -174,6 +184,7 @@ fn forbid_unknown_fields(object: &mut Value) {
             forbid_null(field);
         }
     }
+
     object["required"] = json!(required);
     object["additionalProperties"] = false.into();
 }
@@ -182,6 +193,7 @@ fn forbid_null(field: &mut Value) {
     if let Some(Value::Array(types)) = field.get("type") {
         field["type"] = types[0].clone();
     }
+
     let keywords = field.as_object_mut().unwrap();
     if let Some(variants) = keywords.remove("anyOf") {
         keywords.extend(variants[0].as_object().unwrap().clone());
@@ -193,6 +205,7 @@ fn format_schema_file(name: &str, title: &str, description: &str, mut schema: Va
     schema["$id"] = format!("https://quorate.dev/schemas/{name}").into();
     schema["title"] = title.into();
     schema["description"] = description.into();
+
     let schema = OrderedSchemaJson { value: &schema, first_keys: KEYWORD_ORDER.map(str::to_owned).into() };
     (name.to_owned(), serde_json::to_string_pretty(&schema).unwrap() + "\n")
 }
@@ -213,6 +226,7 @@ impl Serialize for OrderedSchemaJson<'_> {
             };
             OrderedSchemaJson { value, first_keys }
         };
+
         match self.value {
             Value::Object(object) => {
                 let mut entries: Vec<_> = object.iter().collect();
