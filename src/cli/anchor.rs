@@ -171,9 +171,11 @@ impl CliCommand for AnchorArgs {
             AnchorSubcommand::Renew { signer, rules } => {
                 let policy = rules.read_given_or_local_policy(session)?;
                 let registry = open_log_registry(session, &policy, Access::Push)?;
+
                 let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
                 let anchors: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
                 let anchoring = check_log_keys(keys, &anchors, session)?;
+
                 let renewed = renew_release_logs(&registry, &policy, &anchoring).await?;
                 let notes = renewed.notes.clone();
                 Ok(CommandOutput::success(renewed).with_notes(notes))
@@ -214,8 +216,10 @@ async fn submit_images(
     for image in images {
         registry.announce_access(&image.repository, Access::Push)?;
     }
+
     let evidence_from = rules.announce_vote_repositories(&registry)?;
     let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+
     let submit_image = async |image: &Reference| {
         let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
         let keys = check_log_keys(keys, &policy.release_logs_for(&image.repository), session)?;
@@ -225,6 +229,7 @@ async fn submit_images(
             submit_to_release_logs(&registry, &policy, &trusts, (image, &evidence_from), &keys).await?;
         to_refusal_error(&verdict).map_or(Ok(submitted.anchored), Err)
     };
+
     let mut combined = report::AnchorReport::default();
     for (position, image) in images.iter().enumerate() {
         let logged = submit_image(image).await.inspect_err(|_| {
@@ -242,6 +247,7 @@ async fn submit_images(
         combined.notes.extend(logged.iter().flat_map(|release| release.notes.clone()));
         combined.anchored.extend(logged);
     }
+
     let notes = combined.notes.clone();
     Ok(CommandOutput::success(combined).with_notes(notes))
 }
@@ -257,14 +263,17 @@ async fn build_vote_transactions(
         return Err(Error::invalid_request("the policy has no contract for this image")
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
+
     let registry = session.patient_registry_client(timeouts::RELEASE_LOG_SECONDS)?;
     registry.announce_access(&image.repository, Access::Push)?;
     let evidence_from = rules.announce_vote_repositories(&registry)?;
     let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+
     let image_and_vote_sources = (image, &evidence_from[..]);
     let (verdict, calls) =
         crate::ops::contract_votes::build_contract_calls(&registry, &policy, &trusts, image_and_vote_sources)
             .await?;
+
     let calls: Vec<CallJson> = calls
         .iter()
         .map(|call| CallJson {
@@ -285,11 +294,13 @@ fn build_contract_creation(quorum: usize, policy: &Policy) -> Result<CommandOutp
         chain: None,
         data: ethereum::to_prefixed_hex(&creation.data),
     };
+
     let address = ethereum::to_prefixed_hex(&creation.address);
     let mut notes = vec![format!("the contract will be at {address}, on any chain")];
     notes.extend(
         builders_without_key.iter().map(|name| format!("`{name}` has no P-256 key, so it cannot vote there")),
     );
+
     Ok(CommandOutput::success(TransactionReport { calls: vec![call], address: Some(address) })
         .with_notes(notes))
 }
@@ -299,6 +310,7 @@ fn open_log_registry(session: &CommandSession, policy: &Policy, access: Access) 
     if policy.release_logs().is_empty() {
         return Err(Error::invalid_request("the policy has no release log").hint(ADD_LOG_HINT));
     }
+
     let registry = session.registry_client_for(access, timeouts::RELEASE_LOG_SECONDS)?;
     for anchor in policy.release_logs() {
         registry.announce_access(&anchor.reference().repository, access)?;
@@ -312,26 +324,29 @@ const ADD_LOG_HINT: &str =
 
 /// The keys of release logs. They must be Ed25519 keys.
 pub(super) fn load_log_keys(sources: &[KeySource], passphrase_variable: &str) -> Result<Vec<KeyPair>, Error> {
-    let load_key = |source: &KeySource| {
-        if source.is_empty() {
-            return Err(Error::invalid_request("the key of the release log is empty").hint(
-                "a CI job gets an empty value if a secret is not available to its branch, fork or environment",
-            ));
-        }
-        let hint = "use a file or `env:NAME`; `quorate anchor key LOG FILE` creates a key";
-        let pair = KeyPair::load(source, passphrase_variable).map_err(|error| {
-            let encrypted = error.to_string().contains("encrypted, and");
-            if encrypted { error } else { error.hint(hint) }
-        })?;
-        if pair.public().algorithm() == KeyAlgorithm::Ed25519 {
-            return Ok(pair);
-        }
-        Err(Error::invalid_request(format!(
-            "the key `{source}` is not an Ed25519 key, which a release log needs"
-        ))
-        .hint("`quorate anchor key LOG FILE` creates one"))
-    };
-    sources.iter().map(load_key).collect()
+    sources.iter().map(|source| load_log_key(source, passphrase_variable)).collect()
+}
+
+fn load_log_key(source: &KeySource, passphrase_variable: &str) -> Result<KeyPair, Error> {
+    if source.is_empty() {
+        return Err(Error::invalid_request("the key of the release log is empty").hint(
+            "a CI job gets an empty value if a secret is not available to its branch, fork or environment",
+        ));
+    }
+
+    let hint = "use a file or `env:NAME`; `quorate anchor key LOG FILE` creates a key";
+    let pair = KeyPair::load(source, passphrase_variable).map_err(|error| {
+        let encrypted = error.to_string().contains("encrypted, and");
+        if encrypted { error } else { error.hint(hint) }
+    })?;
+
+    if pair.public().algorithm() == KeyAlgorithm::Ed25519 {
+        return Ok(pair);
+    }
+    Err(Error::invalid_request(format!(
+        "the key `{source}` is not an Ed25519 key, which a release log needs"
+    ))
+    .hint("`quorate anchor key LOG FILE` creates one"))
 }
 
 /// The keys for these logs. Invalid URLs of witnesses are refused before the first request.
@@ -352,6 +367,7 @@ pub(super) fn check_log_keys(
         ))
         .hint("use the key of this log; `quorate anchor key LOG FILE` prints the public line of a key"));
     }
+
     for configured in anchors.iter().flat_map(|anchor| anchor.log.witnesses()) {
         let Some(url) = &configured.url else { continue };
         let url = super::signing::parse_service_url(url).map_err(|why| {
@@ -362,10 +378,12 @@ pub(super) fn check_log_keys(
         })?;
         require_secure_url(&url, &session.plain_http_hosts())?;
     }
+
     if anchors.iter().any(|anchor| anchor.log.witnesses().iter().all(|known| known.url.is_none())) {
         return Err(Error::invalid_request("the log file has no URL of a witness")
             .hint("add the URL after the key: `witness NAME KEY https://…`"));
     }
+
     Ok(log_signer)
 }
 
@@ -376,6 +394,7 @@ fn ensure_log_key(log_name: &str, file: &Path, passphrase_variable: &str) -> Res
         let (pair, pem) = KeyPair::generate_ed25519()?;
         (pair, Some(pem))
     };
+
     let repository = log_name.split('#').next().unwrap_or_default();
     let log_key = repository
         .parse::<quorate_types::oci::Repository>()
@@ -385,11 +404,13 @@ fn ensure_log_key(log_name: &str, file: &Path, passphrase_variable: &str) -> Res
         Error::invalid_request(format!("`{log_name}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;
+
     if let Some(pem) = new_pem {
         files::write_new_file(file, pem.as_bytes(), true).map_err(|error| {
             Error::invalid_request(format!("cannot write `{}`", format_path(file))).caused_by(error)
         })?;
     }
+
     Ok(CommandOutput::success(KeyReport::Log {
         key: pair.public().clone(),
         private_file: format_path(file),

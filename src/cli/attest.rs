@@ -151,11 +151,13 @@ impl CliCommand for AttestArgs {
                 }
             }
         }
+
         if *vote_repository != self.image.repository && !self.no_attach {
             notes.push(format!(
                 "`verify` and `promote` find the vote only with `--evidence-from {vote_repository}`"
             ));
         }
+
         Ok(match error {
             None => CommandOutput::success(reports).with_notes(notes),
             error => CommandOutput::new(reports, error),
@@ -170,7 +172,9 @@ impl AttestArgs {
         vote_repository: &Repository,
         session: &CommandSession,
     ) -> Result<Vec<AttestOutcome>, Error> {
-        self.bundle_out.as_deref().map_or(Ok(()), check_bundle_out_path)?;
+        if let Some(path) = &self.bundle_out {
+            check_bundle_out_path(path)?;
+        }
         let policy = self.read_policy_or_warn(session);
 
         let key = self.key.as_ref();
@@ -219,6 +223,7 @@ impl AttestArgs {
             policy.as_ref().and_then(|policy| policy.builders().iter().find(|b| b.has_name_or_id(builder)));
         let policy_slot = policy_builder.and_then(|builder| builder.slots.first());
         let slot = self.slot.as_ref().or(policy_slot).cloned();
+
         let request = AttestRequest {
             image: self.image.clone(),
             builds,
@@ -250,6 +255,7 @@ impl AttestArgs {
         {
             session.warn(&warning);
         }
+
         Ok(reports)
     }
 
@@ -282,13 +288,16 @@ impl AttestArgs {
         key: Option<&PublicKey>,
         session: &CommandSession,
     ) -> Option<String> {
-        self.build.builder.clone().or_else(|| {
-            let builder = policy.zip(key).filter(|_| !ci::is_ci_job());
-            let name =
-                builder.and_then(|(policy, key)| policy.find_builder(&key.clone().into()))?.name.clone();
-            session.print_note(&format!("using builder {name}, the owner of the key in the policy"));
-            Some(name)
-        })
+        if let Some(name) = &self.build.builder {
+            return Some(name.clone());
+        }
+        if ci::is_ci_job() {
+            return None;
+        }
+
+        let name = policy?.find_builder(&key?.clone().into())?.name.clone();
+        session.print_note(&format!("using builder {name}, the owner of the key in the policy"));
+        Some(name)
     }
 
     async fn restore_from_pack(
@@ -324,9 +333,11 @@ impl AttestArgs {
             return Err(Error::invalid_request("the signer of `--bundle` is not known")
                 .hint("add `--public-key` or `--policy`"));
         }
+
         // A policy without the key cannot verify it.
         let policy =
             policy.filter(|p| key.as_ref().is_none_or(|key| p.find_builder(&key.clone().into()).is_some()));
+
         self.announce_access(registry, vote_repository)?;
         let trusts = match &policy {
             Some(policy) => self.trust.load_policy_trusts(policy, registry, session).await?,
@@ -336,6 +347,7 @@ impl AttestArgs {
                     .await?,
             ),
         };
+
         let key = key.map(AcceptedSigner::Key);
         let may_sign = match (&policy, &key) {
             (Some(policy), key) => policy
@@ -344,6 +356,7 @@ impl AttestArgs {
                 .collect(),
             (None, key) => key.iter().zip(trusts.get(NamedTrusts::DEFAULT)).collect(),
         };
+
         let request = AttachBundleRequest {
             image: self.image.clone(),
             bundle,

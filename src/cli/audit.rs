@@ -100,13 +100,12 @@ struct PodSelectionArgs {
 
 impl PodSelectionArgs {
     async fn list_pods(&self) -> Result<ClusterPods, Error> {
-        let [selected, left_out] =
-            [&self.namespace, &self.leave_out].map(|names| BTreeSet::from_iter(flatten_lists(names)));
-        selected
-            .iter()
-            .chain(&left_out)
-            .chain(&self.vote_store)
-            .try_for_each(|name| check_namespace_name(name))?;
+        let selected = BTreeSet::from_iter(flatten_lists(&self.namespace));
+        let left_out = BTreeSet::from_iter(flatten_lists(&self.leave_out));
+        for name in selected.iter().chain(&left_out).chain(&self.vote_store) {
+            check_namespace_name(name)?;
+        }
+
         let login =
             KubernetesLogin::from_kubeconfig_or_pod(self.kubeconfig.as_deref(), self.context.as_deref())
                 .await
@@ -115,6 +114,7 @@ impl PodSelectionArgs {
                     let hint = format!("{hint}. To check manifests, name their files");
                     error.hint(hint)
                 })?;
+
         ClusterPods::list(KubernetesClient::new(login)?, &NamespaceFilter { selected, left_out }).await
     }
 }
@@ -146,6 +146,7 @@ impl CliCommand for AuditArgs {
         let policy = self.approval.rules.read_given_policy()?;
         let cluster =
             self.cluster.as_deref().map(|path| files::read_cluster_config(path, &policy)).transpose()?;
+
         let (manifest_files, pods) = if self.files.is_empty() {
             (Vec::new(), Some(self.pods.list_pods().await?))
         } else {
@@ -154,10 +155,12 @@ impl CliCommand for AuditArgs {
         let workloads_of_files =
             || manifest_files.iter().flat_map(|file| file.objects.workloads.iter().cloned()).collect();
         let workloads: Vec<Workload> = pods.as_ref().map_or_else(workloads_of_files, ClusterPods::workloads);
+
         let mut unchecked = BTreeMap::new();
         for (kind, count) in manifest_files.iter().flat_map(|file| &file.objects.unchecked) {
             *unchecked.entry(kind.clone()).or_default() += count;
         }
+
         if self.exempt {
             let repositories =
                 group_by_owner(&policy, list_uncovered_repositories(&policy, cluster.as_ref(), &workloads));
@@ -166,10 +169,13 @@ impl CliCommand for AuditArgs {
                 CommandOutput::success(exemptions).with_notes(report::describe_unchecked_kinds(&unchecked))
             );
         }
+
         let audit =
             self.judge_workloads(session, &policy, cluster.as_ref(), workloads, pods.as_ref()).await?;
         let audit = AuditResult { unchecked, ..audit };
-        let (error, mut notes) = (to_audit_error(&audit), Vec::new());
+
+        let error = to_audit_error(&audit);
+        let mut notes = Vec::new();
         if audit.images.is_empty() {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
             notes.push(format!("no object {what}"));
@@ -180,14 +186,19 @@ impl CliCommand for AuditArgs {
             }
         }
         notes.extend(explain_old_replica_sets(&audit));
-        if let Some(pods) = pods.filter(|_| self.pods.events) {
+
+        if self.pods.events
+            && let Some(pods) = pods
+        {
             notes.extend(pods.write_events(&audit).await);
         }
+
         let pinned_input =
             if self.pin { pin_approved_images(&manifest_files, &audit, &mut notes)? } else { None };
         // The next command in a pipe may ignore the exit code.
         let pinned_input =
             pinned_input.map(|text| if error.is_none() { text.into_bytes() } else { Vec::new() });
+
         Ok(CommandOutput::new(AuditReport { audit, pinned_input }, error).with_notes(notes))
     }
 }
@@ -198,6 +209,7 @@ impl AuditArgs {
             .into_iter()
             .filter_map(|manifest| self.parse_manifest_file(manifest, session).transpose())
             .collect::<Result<_, _>>()?;
+
         if manifest_files.iter().all(|file| file.objects.count == 0) {
             return Err(Error::invalid_request("the input has no objects")
                 .hint("with a pipe, check the command before `quorate`"));
@@ -218,6 +230,7 @@ impl AuditArgs {
             session.print_note(&format!("skipping `{name}`: it has no Kubernetes object"));
             Ok(None)
         };
+
         let text = match String::from_utf8(bytes) {
             Ok(text) => text,
             Err(error)
@@ -231,6 +244,7 @@ impl AuditArgs {
                 return Err(Error::invalid_request(format!("`{name}` is not UTF-8")).caused_by(error));
             }
         };
+
         let parsed = parse_objects_and_list_skipped(&text, self.pin);
         let is_not_kubernetes = match &parsed {
             // `kubectl` applies nothing without a `kind`.
@@ -240,6 +254,7 @@ impl AuditArgs {
         if is_not_kubernetes && !named {
             return skip_file();
         }
+
         let objects = if named {
             parsed.and_then(require_no_skipped_documents)
         } else {
@@ -250,17 +265,9 @@ impl AuditArgs {
                 objects
             })
         };
+
         let objects = objects.map_err(|error| {
-            let is_compose = || text.lines().any(|line| line.trim_end() == "services:");
-            let hint = if matches!(error, KubernetesObjectError::NoKind(_)) && is_compose() {
-                "this is a Compose file: check its images one by one with `quorate verify IMAGE`"
-            } else if text.contains("{{") {
-                "this is a Helm template: run `helm template CHART | quorate audit -`"
-            } else if matches!(error, KubernetesObjectError::NoKind(_)) {
-                "use the manifests that you apply, such as the output of `helm template` or `kustomize build`"
-            } else {
-                "or let `kubectl` read the file: `kubectl create --dry-run=client -o yaml -f FILE | quorate audit -`"
-            };
+            let hint = unreadable_objects_hint(&error, &text);
             Error::invalid_request(format!("cannot read the objects of `{name}`")).caused_by(error).hint(hint)
         })?;
         Ok(Some(ParsedManifestFile { path, text, objects }))
@@ -276,13 +283,15 @@ impl AuditArgs {
     ) -> Result<AuditResult, Error> {
         let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
+
         let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
         let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
-        for repository in
-            repositories.into_iter().filter(|repository| policy.find_image_rule(repository).is_some())
-        {
-            registry.announce_access(repository, Access::Pull)?;
+        for repository in repositories {
+            if policy.find_image_rule(repository).is_some() {
+                registry.announce_access(repository, Access::Pull)?;
+            }
         }
+
         let trusts = self.approval.rules.trust.load_policy_trusts(policy, &registry, session).await?;
         let build_request = |image: &Reference| {
             Ok(VerifyRequest {
@@ -300,6 +309,7 @@ impl AuditArgs {
                 explain: false,
             })
         };
+
         let rules = AuditRules { policy, cluster, trusts: &trusts };
         let audit = Box::pin(audit_workloads(&registry, rules, workloads, build_request)).await;
 
@@ -311,7 +321,22 @@ impl AuditArgs {
                 session.warn(&failure);
             }
         }
+
         Ok(audit)
+    }
+}
+
+fn unreadable_objects_hint(error: &KubernetesObjectError, text: &str) -> &'static str {
+    let has_no_kind = matches!(error, KubernetesObjectError::NoKind(_));
+
+    if has_no_kind && text.lines().any(|line| line.trim_end() == "services:") {
+        "this is a Compose file: check its images one by one with `quorate verify IMAGE`"
+    } else if text.contains("{{") {
+        "this is a Helm template: run `helm template CHART | quorate audit -`"
+    } else if has_no_kind {
+        "use the manifests that you apply, such as the output of `helm template` or `kustomize build`"
+    } else {
+        "or let `kubectl` read the file: `kubectl create --dry-run=client -o yaml -f FILE | quorate audit -`"
     }
 }
 
@@ -336,6 +361,7 @@ fn pin_approved_images(
                 pins.add(used, digest);
             }
         }
+
         let text = pins.apply_to(&file.text).map_err(|error| {
             Error::invalid_request(format!("cannot add digests to `{}`", format_path(&file.path)))
                 .caused_by(error)
@@ -343,6 +369,7 @@ fn pin_approved_images(
         })?;
         pinned_files.push((&file.path, text, pins.len()));
     }
+
     let mut pinned_input = None;
     for (path, text, count) in pinned_files {
         if path == Path::new("-") {
@@ -357,6 +384,7 @@ fn pin_approved_images(
             notes.push(format!("added {count} {digests} to `{}`", format_path(path)));
         }
     }
+
     Ok(pinned_input)
 }
 
@@ -394,11 +422,13 @@ fn group_by_owner(
         owner.filter(|owner| owner.matches('/').count() > 1)
     };
     let has_rule = |owner: &str| policy.image_rules().iter().any(|rule| rule.repository().starts_with(owner));
+
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for owner in repositories.keys().filter_map(|repository| find_owner(repository)) {
         *counts.entry(owner).or_default() += 1;
     }
     counts.retain(|owner, count| *count >= MIN_REPOSITORIES_FOR_WILDCARD && !has_rule(owner));
+
     let mut grouped: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (repository, namespaces) in repositories {
         let owner = find_owner(&repository).filter(|owner| counts.contains_key(owner));
@@ -416,6 +446,7 @@ fn explain_old_replica_sets(audit: &AuditResult) -> Option<String> {
     };
     let would_not_run =
         |image_index: &usize| audit.images.get(*image_index).is_some_and(|image| !image.answer.is_allowed());
+
     used_by(true).difference(&used_by(false)).any(would_not_run).then(|| {
         "only ReplicaSets use some of these images. A Deployment keeps its old ReplicaSets, scaled to zero. Without a \
          file, `quorate audit` checks only the Pods"
@@ -426,6 +457,7 @@ fn explain_old_replica_sets(audit: &AuditResult) -> Option<String> {
 /// The error if an image would not run.
 fn to_audit_error(audit: &AuditResult) -> Option<Error> {
     let worst = audit.most_severe().filter(|image| !image.answer.is_allowed())?;
+
     let (kind, hint) = match worst.answer {
         AdmissionDecision::Undecided(kind) => {
             (kind, "the output has the error of each image; the other results are valid")
@@ -435,6 +467,7 @@ fn to_audit_error(audit: &AuditResult) -> Option<Error> {
         }
         _ => (ErrorKind::No, "`quorate verify IMAGE` shows its votes"),
     };
+
     let count = audit.images.iter().filter(|image| !image.answer.is_allowed()).count();
     let message = format!("{count} of {} images would not run", audit.images.len());
     Some(Error::new(kind, message).hint(hint))

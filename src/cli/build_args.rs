@@ -170,19 +170,21 @@ impl BuildArgs {
         if self.system.is_some() {
             return Ok(detected);
         }
+
         for image in
             detected.built_image.iter_mut().chain(&mut detected.result).filter(|image| image.system.is_none())
         {
             let config = image.value.read_config(registry, None).await?;
             image.system = config.as_ref().and_then(ImageConfig::system);
-            detected
-                .known_config_digests
-                .extend(config.map(|config| PerSystem { system: image.system, value: config.digest }));
+            if let Some(config) = config {
+                detected.known_config_digests.push(PerSystem { system: image.system, value: config.digest });
+            }
             if let Some(system) = image.system {
                 printer
                     .print_message(&format!("note: using system {system} of the image in `{}`", image.value));
             }
         }
+
         // Values without a system belong to the only system.
         if let [system] = detected.list_systems()[..] {
             detected.system = Some(system);
@@ -210,10 +212,12 @@ impl BuildArgs {
             return Err(Error::invalid_request(format!("`--target {target}` contains a system"))
                 .hint("use a name without the system: all platforms of a release have the same target"));
         }
+
         let BuildOrigin { commit, sequence, source_uri, git_ref, notes } = origin?;
         for note in notes {
             printer.print_message(&format!("note: {note}"));
         }
+
         let git_ref = match git_ref {
             Some(name) => Some(self.expand_ref(name, printer)),
             None if self.no_infer => None,
@@ -225,6 +229,7 @@ impl BuildArgs {
             let options = self.options_for_system(system)?;
             let config_digest = options.resolve_config_digest(registry).await?;
             let content = BuildContent { config_digest, nar_hash: options.resolve_nar_hash(config_digest)? };
+
             let build = BuildPredicate {
                 commit: commit.clone(),
                 system,
@@ -236,6 +241,7 @@ impl BuildArgs {
                 target: self.target.clone(),
                 remarks: self.collect_remarks(system)?,
             };
+
             // An invalid statement must not be signed.
             let predicate = build.to_predicate();
             predicate.map_err(|why| {
@@ -243,6 +249,7 @@ impl BuildArgs {
             })?;
             builds.push(build);
         }
+
         Ok(builds)
     }
 
@@ -251,9 +258,14 @@ impl BuildArgs {
         let mut problems = Vec::new();
         let mut hints = Vec::new();
 
-        let options = [("`--builder`", builder.is_none()), ("`--system`", self.list_systems().is_empty())];
-        let missing: Vec<_> =
-            options.iter().filter(|(_, is_missing)| *is_missing).map(|(option, _)| *option).collect();
+        let mut missing = Vec::new();
+        if builder.is_none() {
+            missing.push("`--builder`");
+        }
+        if self.list_systems().is_empty() {
+            missing.push("`--system`");
+        }
+
         if !missing.is_empty() {
             problems.push(format!("{} must be given", missing.join(" and ")));
             hints.push("`--builder` is the name in the policy, and a CI job must always give it");
@@ -321,6 +333,7 @@ impl BuildArgs {
             .chain(self.config_digest.iter().filter_map(|option| option.system))
             .chain(self.nar_hash.iter().filter_map(|option| option.system))
             .chain(self.closure_manifest.iter().filter_map(|option| option.system));
+
         for system in mentioned {
             if !systems.contains(&system) {
                 systems.push(system);
@@ -339,6 +352,7 @@ impl BuildArgs {
         };
         let closure = self.find_value_for_system("--closure-manifest", &self.closure_manifest, system)?;
         let split_caches = |list: &String| list.split_whitespace().map(str::to_owned).collect();
+
         Ok(BuildRemarks {
             built_at: self.built_at,
             flake_lock_hash: self.flake_lock.as_ref().map(hash_file).transpose()?,
@@ -379,6 +393,7 @@ impl BuildArgs {
             return Err(Error::invalid_request(format!("`{option}` has no system"))
                 .hint(format!("write `{option} SYSTEM=…`, or add `--system`")));
         }
+
         let mut matching = values.iter().filter(|given| given.system.or(self.system) == Some(system));
         match (matching.next(), matching.next()) {
             (found, None) => Ok(found.map(|given| &given.value)),
@@ -397,6 +412,7 @@ impl SystemBuildOptions<'_> {
             };
             tree::resolve_store_path(path).and_then(|path| tree::compute_nar_hash(&path)).map_err(failed)
         });
+
         match (self.nar_hash, computed.transpose()?) {
             (Some(given), Some(computed)) if given != computed => {
                 Err(Error::invalid_request(format!("`--nar-hash` is {given}, but `--result` has {computed}")))
@@ -409,40 +425,18 @@ impl SystemBuildOptions<'_> {
 
     /// The given or the computed configuration digest. They must be equal.
     async fn resolve_config_digest(&self, registry: &Registry) -> Result<Digest, Error> {
-        let (given, system) = (self.config_digest, self.system);
         let (option, built) = match (self.built_image, self.result) {
             (Some(built), _) => ("--built-image", built.clone()),
             (None, Some(built)) => ("--result", built.clone()),
-            (None, None) => {
-                let from_metadata = match self.metadata {
-                    Some(path) => Some(
-                        pushed_config::fetch_pushed_config_digest(
-                            registry,
-                            path,
-                            system,
-                            self.release_repositories,
-                        )
-                        .await?,
-                    ),
-                    None => None,
-                };
-                return match (given, from_metadata) {
-                    (Some(given), Some(read)) if given != read => Err(Error::invalid_request(format!(
-                        "`--config-digest` is {given}, but `--build-metadata` has {read}"
-                    ))),
-                    (given, read) => read.or(given).ok_or_else(|| {
-                        Error::invalid_request("the image configuration of the build is not known").hint(
-                            "add one of `--result`, `--built-image`, `--build-metadata` and `--config-digest`",
-                        )
-                    }),
-                };
-            }
+            (None, None) => return self.resolve_config_digest_without_image(registry).await,
         };
+
         let computed = match self.known_config_digest {
             Some(known) => Some(known),
-            None => built.config_digest(registry, system).await?,
+            None => built.config_digest(registry, self.system).await?,
         };
-        match (given, computed) {
+
+        match (self.config_digest, computed) {
             (Some(given), Some(computed)) if given != computed => Err(Error::invalid_request(format!(
                 "`--config-digest` is {given}, but `{option}` has {computed}"
             ))
@@ -451,6 +445,32 @@ impl SystemBuildOptions<'_> {
             // Every path has a narHash, but not every path is an image.
             (Some(given), None) if self.built_image.is_none() => Ok(given),
             (_, None) => Err(built.unknown_format_error()),
+        }
+    }
+
+    /// Takes the digest from `--build-metadata` or `--config-digest`.
+    async fn resolve_config_digest_without_image(&self, registry: &Registry) -> Result<Digest, Error> {
+        let from_metadata = match self.metadata {
+            Some(path) => Some(
+                pushed_config::fetch_pushed_config_digest(
+                    registry,
+                    path,
+                    self.system,
+                    self.release_repositories,
+                )
+                .await?,
+            ),
+            None => None,
+        };
+
+        match (self.config_digest, from_metadata) {
+            (Some(given), Some(read)) if given != read => Err(Error::invalid_request(format!(
+                "`--config-digest` is {given}, but `--build-metadata` has {read}"
+            ))),
+            (given, read) => read.or(given).ok_or_else(|| {
+                Error::invalid_request("the image configuration of the build is not known")
+                    .hint("add one of `--result`, `--built-image`, `--build-metadata` and `--config-digest`")
+            }),
         }
     }
 }

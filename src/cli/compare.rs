@@ -52,12 +52,15 @@ impl CliCommand for CompareArgs {
         for source in [&self.one, &self.other] {
             announce_pull_access(&registry, source)?;
         }
+
         let compared = compare_images(&registry, &self.one, &self.other).await?;
-        let error = (!compared.iter().all(report::has_same_content)).then(|| {
-            Error::refusal("the images differ")
-                .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause")
-        });
-        Ok(CommandOutput::new(report::CompareReport(compared), error))
+        if compared.iter().all(report::has_same_content) {
+            return Ok(CommandOutput::success(report::CompareReport(compared)));
+        }
+
+        let error = Error::refusal("the images differ")
+            .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause");
+        Ok(CommandOutput::new(report::CompareReport(compared), Some(error)))
     }
 }
 

@@ -70,6 +70,7 @@ pub(super) fn apply_help_pages(command: Command, groups: &[HelpGroup], is_short:
     let command = command.mut_args(|arg| set_help_visibility(arg, &SHORT_HELP_GLOBAL_OPTIONS, is_short));
     let global_args: Vec<Arg> = command.get_arguments().filter(|arg| arg.is_global_set()).cloned().collect();
     let command = apply_subcommand_pages(command, "", groups, &global_args, is_short);
+
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}{}\n{{options}}{{after-help}}",
         render_command_list(&command, groups, is_short),
@@ -88,16 +89,12 @@ fn apply_subcommand_pages(
 ) -> Command {
     let names: Vec<String> =
         command.get_subcommands().map(|subcommand| subcommand.get_name().to_owned()).collect();
+
     names.into_iter().fold(command, |command, name| {
         let path = format!("{path} {name}").trim_start().to_owned();
         command.mut_subcommand(name, |command| {
-            apply_subcommand_pages(
-                apply_help_page(command, &path, groups, global_args, is_short),
-                &path,
-                groups,
-                global_args,
-                is_short,
-            )
+            let command = apply_help_page(command, &path, groups, global_args, is_short);
+            apply_subcommand_pages(command, &path, groups, global_args, is_short)
         })
     })
 }
@@ -116,6 +113,7 @@ fn apply_help_page(
             "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{commands}\n{{subcommands}}{{after-help}}"
         ));
     };
+
     let examples = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     let example = extract_first_example(&examples);
     let mut command = command
@@ -124,6 +122,7 @@ fn apply_help_page(
     if let Some(help) = page.policy_help {
         command = command.mut_arg("policy", |arg| arg.help(help));
     }
+
     let hidden_options = page.hidden_options.concat();
     if let Some(timeout) = global_args.iter().find(|arg| arg.get_id() == "timeout")
         && !hidden_options.contains(&"timeout")
@@ -131,6 +130,7 @@ fn apply_help_page(
     {
         command = command.arg(timeout.clone().help(format!("Time limit [default: {default}]")));
     }
+
     for id in &hidden_options {
         // clap copies a common option into each command that does not have it.
         command = match global_args.iter().find(|arg| arg.get_id() == id) {
@@ -138,6 +138,7 @@ fn apply_help_page(
             None => command.mut_arg(id, |arg| arg.hide(true)),
         };
     }
+
     command.after_help(format!("{example}`quorate {path} --help` shows all options."))
 }
 

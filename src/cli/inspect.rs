@@ -50,10 +50,15 @@ impl CliCommand for InspectArgs {
             Some(policy) => Some(self.trust.load_policy_trusts(policy, &registry, session).await?),
             None => None,
         };
+
         registry.announce_access(&self.image.repository, Access::Pull)?;
         let inspected =
             inspect_image(&registry, &InspectRequest { image: self.image.clone(), policy, trusts }).await?;
-        let note = "the votes are not verified; add `--policy FILE` to verify them";
-        Ok(CommandOutput::success(inspected).with_notes((!is_verified).then(|| note.to_owned())))
+
+        let mut output = CommandOutput::success(inspected);
+        if !is_verified {
+            output.notes.push("the votes are not verified; add `--policy FILE` to verify them".to_owned());
+        }
+        Ok(output)
     }
 }

@@ -57,29 +57,7 @@ impl CliCommand for KeyArgs {
 
     async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            KeySubcommand::Generate { file } => {
-                let mut public = file.clone().into_os_string();
-                public.push(".pub");
-                let public = PathBuf::from(public);
-                if public.exists() {
-                    return Err(Error::invalid_request(format!("`{}` exists already", format_path(&public)))
-                        .hint("nothing was written; use another file name"));
-                }
-                let (key_pair, pem) = KeyPair::generate()?;
-                let write = |path: &Path, bytes: &[u8], is_secret: bool| {
-                    files::write_new_file(path, bytes, is_secret).map_err(|error| {
-                        Error::invalid_request(format!("cannot write `{}`", format_path(path)))
-                            .caused_by(error)
-                    })
-                };
-                write(file, pem.as_bytes(), true)?;
-                write(&public, key_pair.public().to_pem().as_bytes(), false)?;
-                Ok(CommandOutput::success(KeyReport::Generated {
-                    key: key_pair.public().clone(),
-                    private_file: format_path(file),
-                    public_file: format_path(&public),
-                }))
-            }
+            KeySubcommand::Generate { file } => generate_key_files(file),
             KeySubcommand::Public { key, key_passphrase_env } => {
                 let public = match key {
                     KeySource::Program(path) => SigningProgram::new(path).await?.public().clone(),
@@ -89,4 +67,29 @@ impl CliCommand for KeyArgs {
             }
         }
     }
+}
+
+fn generate_key_files(file: &Path) -> Result<CommandOutput, Error> {
+    let mut public = file.as_os_str().to_owned();
+    public.push(".pub");
+    let public = PathBuf::from(public);
+    if public.exists() {
+        return Err(Error::invalid_request(format!("`{}` exists already", format_path(&public)))
+            .hint("nothing was written; use another file name"));
+    }
+
+    let (key_pair, pem) = KeyPair::generate()?;
+    let write = |path: &Path, bytes: &[u8], is_secret: bool| {
+        files::write_new_file(path, bytes, is_secret).map_err(|error| {
+            Error::invalid_request(format!("cannot write `{}`", format_path(path))).caused_by(error)
+        })
+    };
+    write(file, pem.as_bytes(), true)?;
+    write(&public, key_pair.public().to_pem().as_bytes(), false)?;
+
+    Ok(CommandOutput::success(KeyReport::Generated {
+        key: key_pair.public().clone(),
+        private_file: format_path(file),
+        public_file: format_path(&public),
+    }))
 }

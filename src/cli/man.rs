@@ -37,15 +37,18 @@ impl CliCommand for ManArgs {
     async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
         let mut command = Cli::with_help(false).disable_help_subcommand(true);
         command.build();
+
         let Some(folder) = &self.folder else {
             let (name, page) = render_man_page(&command)?;
             let text = String::from_utf8_lossy(&page).into_owned();
             return Ok(CommandOutput::success(ManReport(vec![ManPage { file: name, text: Some(text) }])));
         };
+
         let write_error = |path: &Path, error: std::io::Error| {
             Error::invalid_request(format!("cannot write `{}`", format_path(path))).caused_by(error)
         };
         std::fs::create_dir_all(folder).map_err(|error| write_error(folder, error))?;
+
         let mut written = Vec::new();
         let mut pending_commands = vec![&command];
         while let Some(command) = pending_commands.pop() {
@@ -55,6 +58,7 @@ impl CliCommand for ManArgs {
             written.push(format_path(&file));
             pending_commands.extend(command.get_subcommands());
         }
+
         written.sort();
         let pages = written.into_iter().map(|file| ManPage { file, text: None }).collect();
         Ok(CommandOutput::success(ManReport(pages)))
@@ -63,9 +67,9 @@ impl CliCommand for ManArgs {
 
 /// The file name and the content of a command's page.
 fn render_man_page(command: &clap::Command) -> Result<(String, Vec<u8>), Error> {
-    let man =
-        // With an empty date, readers would show the source as the date.
-        Man::new(command.clone()).date(" ").source(concat!("quorate ", env!("CARGO_PKG_VERSION")));
+    // With an empty date, readers would show the source as the date.
+    let man = Man::new(command.clone()).date(" ").source(concat!("quorate ", env!("CARGO_PKG_VERSION")));
+
     let mut page = Vec::new();
     man.render(&mut page).map_err(|error| Error::undecided("cannot write the page").caused_by(error))?;
     Ok((man.get_filename(), page))

@@ -113,6 +113,7 @@ impl MonitorArgs {
             return Err(Error::invalid_request("`--timeout` must be longer than `--settle`")
                 .hint("use a shorter `--settle`"));
         }
+
         let policy = self.rules.read_given_or_local_policy(session)?;
         let registry = session.registry_client(timeouts::MONITOR_SECONDS)?;
         let trusts =
@@ -124,17 +125,14 @@ impl MonitorArgs {
             )
             .hint("use `transparency = \"rekor\"` in the policy"));
         }
-        if let Some((name, _)) =
-            flatten_lists(&self.log_url).iter().find(|(name, _)| logs.iter().all(|log| log.name() != name))
-        {
-            let known: Vec<&str> = logs.iter().map(MonitoredLog::name).collect();
-            return Err(Error::invalid_request(format!("`--log-url`: the policy has no log `{name}`"))
-                .hint(format!("use one of: {}", known.join(", "))));
-        }
+
+        self.check_log_names(&logs)?;
+
         let evidence_from = self.rules.announce_vote_repositories(&registry)?;
         for (_, url) in &flatten_lists(&self.log_url) {
             require_secure_url(url, &session.plain_http_hosts())?;
         }
+
         let request = MonitorRequest {
             state: read_monitor_state(&self.state)?,
             from: self.from,
@@ -147,6 +145,7 @@ impl MonitorArgs {
             first: self.first,
             progress: Some(self.state.clone()),
         };
+
         let unread_hint = match require_searchable_rules(&policy, &request.places) {
             Ok(()) => "run the command again: it continues with the missing entries",
             Err(error) if request.state.is_none() => return Err(error),
@@ -159,6 +158,7 @@ impl MonitorArgs {
         let (mut state, round) = monitor_logs(&registry, &policy, &trusts, &evidence_from, &request).await;
         let notified =
             self.notify_new_findings(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
+
         let metrics = report::render_monitor_metrics(&round);
         // If no log could be read, the next run is a first run too.
         let state_saved = if state.trees.is_empty() {
@@ -167,6 +167,7 @@ impl MonitorArgs {
             super::option_files::write_option_file(&self.state, &state.to_bytes())
         };
         let metrics_written = self.service.write_metrics(&metrics);
+
         // Findings are the first error, also if a notification failed.
         let mut errors = to_monitor_error(&round, unread_hint)
             .into_iter()
@@ -174,6 +175,17 @@ impl MonitorArgs {
         let error = errors.next();
         errors.for_each(|error| session.printer.print_error(&error));
         Ok((CommandOutput::new(round, error), metrics))
+    }
+
+    fn check_log_names(&self, logs: &[MonitoredLog<'_>]) -> Result<(), Error> {
+        for (name, _) in &flatten_lists(&self.log_url) {
+            if logs.iter().all(|log| log.name() != name) {
+                let known: Vec<&str> = logs.iter().map(MonitoredLog::name).collect();
+                return Err(Error::invalid_request(format!("`--log-url`: the policy has no log `{name}`"))
+                    .hint(format!("use one of: {}", known.join(", "))));
+            }
+        }
+        Ok(())
     }
 
     /// Sends notifications about new findings. After an error, the next run sends them again.
@@ -185,6 +197,7 @@ impl MonitorArgs {
     ) -> Result<(), Error> {
         let findings = round.finding_ids();
         state.told.retain(|name| findings.contains(name));
+
         if self.service.has_notification_target() && !findings.is_subset(&state.told) {
             self.service.send_notification(service, &report::render_monitor_json(round)).await?;
             state.told = findings;
@@ -215,6 +228,7 @@ impl MonitorArgs {
                         &format!("no log of the policy signed it: {}", rejections.join("; ")),
                     ));
                 }
+
                 checkpoints.push(given);
             }
         }
@@ -228,6 +242,7 @@ fn to_monitor_error(round: &MonitorReport, unread_hint: &str) -> Option<Error> {
     if round.count_findings() > 0 {
         return Some(Error::refusal(totals).hint("`quorate explain CODE` has the fix of each finding"));
     }
+
     let logs_without_state: Vec<&str> = round.logs_without_state().map(|log| log.log.as_str()).collect();
     if !logs_without_state.is_empty() {
         return Some(

@@ -170,19 +170,9 @@ impl NodeCheckArgs {
             .map(|path| files::read_cluster_config(&path, &policy))
             .transpose()?;
         let registry = self.settings.registry_client(session)?;
-        let dump = if self.config == Path::new("-") {
-            files::read_stdin()
-                .map_err(|error| Error::invalid_request("cannot read stdin").caused_by(error))?
-        } else {
-            read_option_file(&self.config)?
-        };
-        let mut containerd = ContainerdConfig::parse(&String::from_utf8_lossy(&dump)).map_err(|error| {
-            Error::invalid_request(
-                "this is not the output of `containerd config dump` of containerd 2.1 or later",
-            )
-            .caused_by(error)
-            .hint("run `containerd config dump | quorate node check`")
-        })?;
+
+        let mut containerd = self.read_containerd_config()?;
+
         let timeout_seconds = session.options.timeout.unwrap_or(timeouts::NODE_SECONDS);
         let timeout = SignedDuration::from_secs(i64::try_from(timeout_seconds).unwrap_or(i64::MAX));
         containerd
@@ -192,18 +182,41 @@ impl NodeCheckArgs {
                 |one: &Repository| find_image_coverage(&policy, cluster.as_ref(), one, None, clock::now());
             containerd.check_sandbox_image(|one| !matches!(standing(one), ImageCoverage::Uncovered));
         }
+
         let probe_timeout = session.timeout_or(timeouts::NODE_SECONDS).saturating_sub(DEADLINE_MARGIN);
         let hosts =
             containerd::probe_configured_hosts(&containerd, &policy, &registry.with_deadline(probe_timeout))
                 .await;
         containerd.problems.extend(hosts.iter().filter_map(ContainerdHostProbe::unreachable_problem));
-        let error = (!containerd.problems.is_empty()).then(|| {
-            Error::refusal("containerd does not check all images with quorate")
-                .hint("`quorate explain CODE` has the fix of each problem")
-        });
+
+        let error = if containerd.problems.is_empty() {
+            None
+        } else {
+            Some(
+                Error::refusal("containerd does not check all images with quorate")
+                    .hint("`quorate explain CODE` has the fix of each problem"),
+            )
+        };
         let report = NodeCheckReport::new(&containerd, &policy, cluster.as_ref());
         Ok(CommandOutput::new(report, error)
             .with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note)))
+    }
+
+    fn read_containerd_config(&self) -> Result<ContainerdConfig, Error> {
+        let dump = if self.config == Path::new("-") {
+            files::read_stdin()
+                .map_err(|error| Error::invalid_request("cannot read stdin").caused_by(error))?
+        } else {
+            read_option_file(&self.config)?
+        };
+
+        ContainerdConfig::parse(&String::from_utf8_lossy(&dump)).map_err(|error| {
+            Error::invalid_request(
+                "this is not the output of `containerd config dump` of containerd 2.1 or later",
+            )
+            .caused_by(error)
+            .hint("run `containerd config dump | quorate node check`")
+        })
     }
 }
 
@@ -216,17 +229,20 @@ impl NodeVerifyArgs {
             Ok(_) => self.judge_image(cluster.as_deref(), session).await,
             Err(error) => ImageDecision::from_error(error),
         };
+
         let ImageDecision { decision: answer, reason, uses_kept_votes } = image_answer;
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(EnforcementMode::Enforce);
         let report = NodeVerifyReport::new(&self.image, answer, &reason, uses_kept_votes, mode);
         let line = &report.line;
+
         if is_pull_allowed(answer, mode) {
             if mode != EnforcementMode::Audit && (uses_kept_votes || !answer.is_allowed()) {
                 syslog::send_syslog_warning(&self.log, &format!("{}: {line}", self.image));
             }
             return CommandOutput::success(report);
         }
+
         let error = match answer {
             AdmissionDecision::Undecided(kind) => Error::new(kind, line),
             _ => Error::refusal(line),
@@ -237,19 +253,20 @@ impl NodeVerifyArgs {
     async fn judge_image(&self, cluster: Option<&Path>, session: &CommandSession) -> ImageDecision {
         let start = Instant::now();
         let timeout = session.timeout_or(timeouts::NODE_SECONDS);
-        match self.prepare_check(cluster, session).await {
-            Ok((guard, pulled)) => {
-                let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
-                // The digest that the node has resolved follows the name in the Pod, which may have its own.
-                let is_pinned = self.image.matches('@').count() > 1;
-                let answer = guard.decide_pull(&pulled, is_pinned, time_left).await;
-                if let Some(trouble) = guard.take_storage_error() {
-                    session.printer.print_error(&trouble);
-                }
-                answer
-            }
-            Err(error) => ImageDecision::from_error(&error),
+        let (guard, pulled) = match self.prepare_check(cluster, session).await {
+            Ok(prepared) => prepared,
+            Err(error) => return ImageDecision::from_error(&error),
+        };
+
+        let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
+        // The digest that the node has resolved follows the name in the Pod, which may have its own.
+        let is_pinned = self.image.matches('@').count() > 1;
+        let answer = guard.decide_pull(&pulled, is_pinned, time_left).await;
+
+        if let Some(trouble) = guard.take_storage_error() {
+            session.printer.print_error(&trouble);
         }
+        answer
     }
 
     async fn prepare_check(
@@ -260,12 +277,14 @@ impl NodeVerifyArgs {
         let pulled = self.parse_pulled_image()?;
         let policy = self.settings.read_policy()?;
         let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
+
         let registry = self.settings.registry_client(session)?;
         let trust =
             self.settings.trust_args().with_root_cache(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
         let trusts =
             trust.load_policy_trusts(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), session).await?;
         let evidence_from = self.settings.rules.announce_vote_repositories(&registry)?;
+
         let rules = rules::AdmissionRules { policy, cluster, trusts, evidence_from };
         Ok((AdmissionGuard::new(rules, registry, VoteFolder::open(&self.keep.join("heard"))?), pulled))
     }
@@ -275,6 +294,7 @@ impl NodeVerifyArgs {
             Error::invalid_request(format!("`{}` has no digest", self.image))
                 .hint("`quorate resolve IMAGE` prints the digest")
         })?;
+
         let digest = digest
             .parse()
             .map_err(|error| Error::invalid_request("the digest of the image is invalid").caused_by(error))?;
@@ -298,12 +318,15 @@ pub(super) fn translate_containerd_args(arguments: impl IntoIterator<Item = OsSt
     {
         return ProgramArguments { arguments, is_from_containerd: false };
     }
+
     // Newer versions of containerd may add arguments.
     let find_value = |name: &str| {
         let at = arguments.iter().position(|argument| argument == name)?;
         arguments.get(at + 1).map(|value| value.to_string_lossy().into_owned())
     };
-    let [name, digest] = ["-name", "-digest"].map(|name| find_value(name).unwrap_or_default());
+    let name = find_value("-name").unwrap_or_default();
+    let digest = find_value("-digest").unwrap_or_default();
+
     let program = arguments.first().cloned().unwrap_or_default();
     let arguments =
         vec![program, "node".into(), "verify".into(), "--".into(), format!("{name}@{digest}").into()];

@@ -35,6 +35,7 @@ impl<'a> ReportOutputs<'a> {
             )?;
             self.report_file = Some(file);
         }
+
         self.ci.as_ref().map_or(Ok(()), CiOutput::check_writable)
     }
 
@@ -49,10 +50,12 @@ impl<'a> ReportOutputs<'a> {
         if let Some(error) = error {
             printer.print_error(error);
         }
+
         let written = self
             .report_file
             .map_or(Ok(()), |file| write_html_report(file, &report.render_html().unwrap_or_default()));
         let step_results = self.ci.as_ref().map_or(Ok(()), |ci| write_step_results(ci, output));
+
         let output_errors: Vec<Error> =
             [printed, written, step_results].into_iter().filter_map(Result::err).collect();
         for error in &output_errors {
@@ -66,6 +69,7 @@ impl<'a> ReportOutputs<'a> {
                     .hint("run the same command again: it prints the same result"),
             );
         }
+
         output_errors.is_empty()
     }
 
@@ -90,6 +94,7 @@ fn write_step_results(
 ) -> Result<(), Error> {
     let mut outputs = report.step_outputs();
     outputs.push(("json", report.render_json().to_string()));
+
     let summary = match (report.render_markdown(), error) {
         (Some(summary), Some(error)) => markdown::add_next_step(summary, error),
         (None, Some(error)) => markdown::render_error_markdown(error),

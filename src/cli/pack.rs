@@ -70,10 +70,12 @@ impl CliCommand for PackArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
         let page_template = self.page.as_deref().map(read_empty_page).transpose()?;
+
         let access = if self.attach { Access::Push } else { Access::Pull };
         let registry = session.registry_client_for(access, timeouts::CHECK_SECONDS)?;
         let repository = &self.image.reference.repository;
         registry.announce_access(repository, access)?;
+
         let request = PackRequest {
             image: self.image.reference.clone(),
             evidence_from: self.approval.rules.announce_vote_repositories(&registry)?,
@@ -83,6 +85,7 @@ impl CliCommand for PackArgs {
         };
         let trust = &self.approval.rules.trust;
         let (trusts, roots) = trust.load_trusts_and_roots(&policy, &registry, session).await?;
+
         let mut notes = Vec::new();
         let write_bundle = |bundle: &[u8]| match (&self.out, &page_template) {
             (None, _) => Ok(()),
@@ -97,6 +100,7 @@ impl CliCommand for PackArgs {
                 write_pack_output("release page", path, page.as_bytes())
             }
         };
+
         let note = |note: VerdictNoteCode| session.print_note(note.text());
         let report = Box::pin(pack_image(
             &registry,
@@ -108,6 +112,7 @@ impl CliCommand for PackArgs {
             note,
         ))
         .await?;
+
         Ok(match to_refusal_error(&report.verdict) {
             None => CommandOutput::success(report).with_notes(notes),
             error => CommandOutput::new(report, error),
@@ -130,6 +135,7 @@ impl PackArgs {
         })?;
         let page_error = || Error::undecided("cannot make the release page");
         let text = files::read_file(&path).map_err(|error| page_error().caused_by(error))?;
+
         let now = clock::now();
         let data = PageData {
             repository: self.image.reference.repository.to_string(),
@@ -140,6 +146,7 @@ impl PackArgs {
             created: Some(now),
             current_url: self.current_url.as_ref().map(Url::to_string),
         };
+
         let verdict = data.judge(now).map_err(|error| page_error().caused_by(error))?.verified.verdict;
         if verdict.policy != policy.digest() {
             return Err(page_error()
@@ -160,6 +167,7 @@ fn read_empty_page(path: &Path) -> Result<ReleasePageTemplate, Error> {
             .caused_by(error)
             .hint(hint)
     })?;
+
     ReleasePageTemplate::parse(&file).ok_or_else(|| {
         Error::invalid_request(format!("`{}` is not an empty release page", format_path(path))).hint(hint)
     })

@@ -191,11 +191,13 @@ impl CliCommand for PolicyArgs {
                 let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
                 registry.announce_access(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw::fetch_config_digests(&registry, image).await?;
+
                 let version = match &image.target {
                     TagOrDigest::Tag(tag) => ReleaseVersion::from_tag(tag).map(|_| tag.clone()),
                     TagOrDigest::Digest(_) => None,
                 };
-                let (repository, reason) = (image.repository.clone(), reason.clone());
+                let repository = image.repository.clone();
+                let reason = reason.clone();
                 Ok(CommandOutput::success(WithdrawReport { repository, digest, version, configs, reason }))
             }
             PolicySubcommand::AddBuilder { name, operator, public_key, issuer, san, claims, policy } => {
@@ -208,6 +210,7 @@ impl CliCommand for PolicyArgs {
                     }
                 };
                 let builder = AddBuilderReport::new(name, operator, &identity_fields);
+
                 let extended_policy =
                     files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))
                         .map_err(offer_new_policy)?;
@@ -274,11 +277,13 @@ fn check_policy(
         ))
         .hint("add an `[[image]]`; without it, every release of this repository is refused"));
     }
+
     let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?.map(|cluster| {
         let spots = cluster.weak_spots(&policy, clock::now());
         (cluster, spots)
     });
     let report = PolicyCheckReport { policy, image: image.cloned(), cluster };
+
     let weak_spot_count = report.count_weak_spots();
     if strict && weak_spot_count > 0 {
         let plural = if weak_spot_count == 1 { "" } else { "s" };

@@ -71,11 +71,13 @@ impl<T: FromStr> FromStr for ValueOrAny<T> {
 
 /// The given policy, or the policy in the current folder, with a note.
 pub(super) fn find_policy_path(given: Option<&Path>, session: &CommandSession) -> Option<PathBuf> {
-    given.map(Path::to_owned).or_else(|| {
-        let local = files::find_default_policy()?;
-        session.print_note(&format!("using the policy `{}`", format_path(&local)));
-        Some(local)
-    })
+    if let Some(given) = given {
+        return Some(given.to_owned());
+    }
+
+    let local = files::find_default_policy()?;
+    session.print_note(&format!("using the policy `{}`", format_path(&local)));
+    Some(local)
 }
 
 impl PolicySourceArgs {
@@ -111,6 +113,7 @@ impl PolicySourceArgs {
             ))
             .hint("the policy or one of its key files has changed; check the change before you use the new digest"));
         }
+
         Ok(policy)
     }
 

@@ -158,6 +158,7 @@ impl CliCommand for PromoteArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
+
         let access = if self.dry_run { Access::Pull } else { Access::Push };
         let destination = self.to.as_ref().unwrap_or(&self.image.reference.repository);
         if *destination != self.image.reference.repository {
@@ -165,14 +166,17 @@ impl CliCommand for PromoteArgs {
         }
         registry.announce_access(destination, access)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
+
         let raised_quorum = self.approval.resolve_raised_quorum(
             &policy,
             destination,
             &VerdictPurpose::Promote(flatten_lists(&self.tags)),
         )?;
-        let (expect_old, untag) = (self.collect_expected_tags()?, self.list_tags_to_remove(&policy)?);
+        let expect_old = self.collect_expected_tags()?;
+        let untag = self.list_tags_to_remove(&policy)?;
         let trust_args = &self.approval.rules.trust;
         let trusts = trust_args.load_policy_trusts(&policy, &registry, session).await?;
+
         let service = ServiceClient::with_client(registry.http());
         let trust_and_services;
         let mut warning = None;
@@ -180,20 +184,20 @@ impl CliCommand for PromoteArgs {
             trust_and_services = trust_args
                 .load_trust_and_services(&self.signing, TransparencyLevel::default(), &registry, session)
                 .await?;
-            warning = self.signing.token_exposure_warning(self.key.as_ref(), &trust_and_services.1);
-            Some(
-                self.prepare_record_signer(&policy, &trust_and_services.1, &service, &trust_and_services.0)
-                    .await?,
-            )
+            let (trust, services) = &trust_and_services;
+            warning = self.signing.token_exposure_warning(self.key.as_ref(), services);
+            Some(self.prepare_record_signer(&policy, services, &service, trust).await?)
         } else {
             None
         };
+
         let anchoring = if self.anchor.is_empty() {
             None
         } else {
             let keys = load_log_keys(&flatten_lists(&self.anchor), &self.key_passphrase_env)?;
             Some(check_log_keys(keys, &policy.release_logs_for(destination), session)?)
         };
+
         let request = PromoteRequest {
             log_keys: anchoring.as_ref(),
             image: self.image.reference.clone(),
@@ -218,30 +222,39 @@ impl CliCommand for PromoteArgs {
             dry_run: self.dry_run,
             interrupt: &session.interrupt,
         };
+
         let progress = |text: &str| session.printer.print_message(text);
         let mut report = tokio::select! {
             report = promote_release(&registry, &policy, &trusts, &request, &progress) => report?,
             never = acknowledge_interrupt(&session.interrupt, session.printer) => match never {},
         };
-        if let Some(text) = warning.filter(|_| report.record.is_some()) {
+
+        if report.record.is_some()
+            && let Some(text) = warning
+        {
             session.warn(&text);
         }
-        report.page_url =
-            self.page_url.clone().filter(|_| report.is_released() && !self.dry_run).map(String::from);
-        let error = match report.outcome() {
-            PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
-                let mut notes = report.notes();
-                notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
-                return Ok(CommandOutput::success(report).with_notes(notes));
-            }
-            PromotionOutcome::Undecided => report.unfinished.clone(),
-            PromotionOutcome::Refused => {
-                to_refusal_error(&report.verdict).or_else(|| to_tag_refusal_error(&report))
-            }
-        };
-        let error = error.unwrap_or_else(|| Error::refusal("no tag moved: no tag can name this release"));
-        Ok(CommandOutput::new(report, Some(error)))
+        let links_page = report.is_released() && !self.dry_run;
+        report.page_url = if links_page { self.page_url.clone().map(String::from) } else { None };
+        Ok(to_command_output(report))
     }
+}
+
+fn to_command_output(report: PromoteReport) -> CommandOutput {
+    let error = match report.outcome() {
+        PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
+            let mut notes = report.notes();
+            notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
+            return CommandOutput::success(report).with_notes(notes);
+        }
+        PromotionOutcome::Undecided => report.unfinished.clone(),
+        PromotionOutcome::Refused => {
+            to_refusal_error(&report.verdict).or_else(|| to_tag_refusal_error(&report))
+        }
+    };
+
+    let error = error.unwrap_or_else(|| Error::refusal("no tag moved: no tag can name this release"));
+    CommandOutput::new(report, Some(error))
 }
 
 impl PromoteArgs {
@@ -276,9 +289,10 @@ impl PromoteArgs {
         service: &'a ServiceClient,
         trust: &'a SigstoreTrust,
     ) -> Result<PromotionRecordSigner<'a>, Error> {
-        let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
-        let key = self.signing.load_key(key, "QUORATE_PROMOTE_KEY", passphrase_variable).await?;
+        let key =
+            self.signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
         let hand = self.signing.select_signing_method(key, services)?;
+
         if let Some(key) = hand.public_key() {
             check_signer_is_not_builder(policy, &key.clone().into())?;
         }
@@ -291,6 +305,7 @@ impl PromoteArgs {
         let mut tags = flatten_lists(&self.untag);
         tags.sort();
         tags.dedup();
+
         tags.into_iter()
             .map(|tag| {
                 CandidateTag::new(tag.clone(), rules.iter().copied()).map_err(|error| {
@@ -329,6 +344,7 @@ fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
         let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
         return Some(Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
     };
+
     let error = Error::refusal(format!("no tag moved, because `{tag}` cannot move ({reason})"));
     Some(match (reason, before) {
         (Reason::TagImmutable, _) if report.is_frozen_release_line(tag) => {
@@ -346,6 +362,7 @@ fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
 fn build_metadata_hint(report: &PromoteReport) -> Option<String> {
     let approval = report.verdict.approval()?;
     let git_tag = approval.git_ref()?.strip_prefix("refs/tags/").filter(|git_tag| git_tag.contains('+'))?;
+
     let own_tag: Option<Tag> = git_tag.replace('+', "-").parse().ok();
     let next_step = match own_tag.filter(|own| approval.permitted_tag_kind(own).is_some()) {
         Some(own) => {
@@ -355,6 +372,7 @@ fn build_metadata_hint(report: &PromoteReport) -> Option<String> {
         }
         None => "choose a new version".to_owned(),
     };
+
     Some(format!(
         "build metadata does not count: without what follows the `+`, `{git_tag}` is the version of another release; {next_step}"
     ))

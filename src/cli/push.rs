@@ -171,12 +171,14 @@ impl CliCommand for PushArgs {
             policy: self.policy.as_deref().map(files::read_policy).transpose()?,
             dry_run: self.dry_run,
         };
+
         let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
         if !self.dry_run {
             for (repository, _) in &request.targets {
                 registry.announce_access(repository, Access::Push)?;
             }
         }
+
         let result = push_image(&registry, &request).await?;
         let mut notes = Vec::new();
         let error = match &result {
@@ -194,6 +196,7 @@ impl CliCommand for PushArgs {
                 error
             }
         };
+
         let report = PushReport { result, is_written: error.is_none() && !self.dry_run };
         Ok(CommandOutput::new(report, error).with_notes(notes))
     }
@@ -211,6 +214,7 @@ impl PushArgs {
         if let Some(number) = self.tag_pr {
             common_tags.push(parse_prefixed_tag(&self.pr_prefix, &number.to_string())?);
         }
+
         let mut targets: Vec<(Repository, Vec<Tag>)> = Vec::new();
         for (repository, own_tag) in &self.targets {
             let position = targets.iter().position(|(known, _)| known == repository).unwrap_or_else(|| {
@@ -225,6 +229,7 @@ impl PushArgs {
                 }
             }
         }
+
         Ok(targets)
     }
 
@@ -243,6 +248,7 @@ impl PushArgs {
                     .caused_by(error)
                 })
         };
+
         let digest = pushed.manifest.digest();
         if let Some(path) = &self.digest_file {
             write(path, digest.to_string().as_bytes())?;
@@ -259,6 +265,7 @@ impl PushArgs {
                 write(&folder.join(format!("{name}-{suffix}.json")), descriptor.as_bytes())?;
             }
         }
+
         Ok(())
     }
 }
@@ -273,6 +280,7 @@ fn parse_prefixed_tag(prefix: &str, rest: &str) -> Result<Tag, Error> {
 fn to_push_error(pushed: &PushedImage) -> Option<Error> {
     let failed: Vec<&Error> = pushed.targets.iter().filter_map(|target| target.sent.as_ref().err()).collect();
     let first = *failed.first()?;
+
     let message =
         format!("the image could not be pushed to {} of {} repositories", failed.len(), pushed.targets.len());
     let error = Error::new(first.kind(), message);

@@ -34,6 +34,7 @@ impl CliCommand for ResolveArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         registry.announce_access(&self.image.repository, Access::Pull)?;
+
         let found = fetch_required_manifest(&registry, &self.image).await?;
         let manifest = Descriptor::from_content(&found.media_type, &found.bytes);
         Ok(CommandOutput::success(ResolveReport { repository: self.image.repository.clone(), manifest }))

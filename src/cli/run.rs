@@ -34,12 +34,14 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         Ok(cli) => cli,
         Err(code) => return code,
     };
+
     let ci = CiOutput::detect(options.ci);
     let printer = Printer::new(options.color, options.quiet, ci.is_some());
     fit_reports_to_stdout();
     if options.verbose {
         printer.enable_tracing();
     }
+
     let settings = command.settings(RunSettings::new(options.timeout.map(Duration::from_secs)));
     let session = CommandSession { options, printer, interrupt: Arc::default() };
     let mut outputs = ReportOutputs::new(&session, ci);
@@ -53,6 +55,7 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
                 Some(error),
             )
         });
+
     let is_delivered = outputs.deliver_report(&finished);
     match &finished.error {
         Some(error) => to_exit_code(error.kind()),
@@ -84,12 +87,14 @@ fn parse_arguments(
         let _ = write!(std::io::stderr(), "{}", command.render_help());
         return Err(to_exit_code(ErrorKind::Request));
     }
+
     let matches = command.try_get_matches_from(arguments);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
         // Help and version are results.
         if error.exit_code() == 0 {
             return error.print().map_or(to_exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS);
         }
+
         print_argument_error(&error);
         if is_from_containerd {
             // containerd only reads stdout.
@@ -109,6 +114,7 @@ fn print_argument_error(error: &clap::Error) {
         return Printer::new(ColorChoice::Auto, false, CiOutput::detect(ci::CiOutputMode::Auto).is_some())
             .print_error(&redacted);
     }
+
     if CiOutput::detect(ci::CiOutputMode::Auto).is_some() {
         let text = error.render().to_string();
         let text = text.trim_start_matches("error: ").trim_end();
@@ -130,14 +136,17 @@ fn run_command(
         .worker_threads(std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 4)))
         .build()
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
+
     let CommandSession { printer, interrupt, .. } = session;
     interrupt
         .listen_with_time_limit(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
+
+    let shows_progress = settings.shows_progress && !session.options.verbose;
     // A separate task, because the work may block its thread.
-    let progress =
-        (settings.shows_progress && !session.options.verbose).then(|| runtime.spawn(printer.show_progress()));
+    let progress = shows_progress.then(|| runtime.spawn(printer.show_progress()));
     let result = runtime.block_on(interrupt.run_until_interrupted(command.run(session)));
+
     if let Some(progress) = progress {
         progress.abort();
     }

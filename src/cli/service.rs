@@ -59,8 +59,11 @@ impl ServiceArgs {
         mut run_once: impl AsyncFnMut() -> Result<(CommandOutput, String), Error>,
         final_document: impl FnOnce() -> Value,
     ) -> Result<CommandOutput, Error> {
-        self.notify_url.iter().try_for_each(|url| require_secure_url(url, &session.plain_http_hosts()))?;
+        if let Some(url) = &self.notify_url {
+            require_secure_url(url, &session.plain_http_hosts())?;
+        }
         let Some(every) = self.every else { return Ok(run_once().await?.0) };
+
         let status_pages = Arc::new(Mutex::new(StatusPages::default()));
         if let Some(address) = self.status {
             let server = HttpServer::listen(address, None).await?;
@@ -74,6 +77,7 @@ impl ServiceArgs {
                 Duration::ZERO,
             ));
         }
+
         session.interrupt.hold();
         loop {
             match run_once().await {
@@ -91,6 +95,7 @@ impl ServiceArgs {
                     session.printer.print_error(&error);
                 }
             }
+
             tokio::select! {
                 () = session.interrupt.wait() => return Ok(CommandOutput::success(ServiceEndedReport(final_document()))),
                 () = tokio::time::sleep(every) => {}
@@ -151,6 +156,7 @@ fn print_run_result(output: &CommandOutput, session: &CommandSession) -> Result<
         }
         OutputFormat::Text => output.report.render_text(session.style()),
     };
+
     session
         .printer
         .print_result(&text)

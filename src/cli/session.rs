@@ -171,6 +171,7 @@ impl CommandSession {
         for source in &self.options.creds {
             credentials = credentials.with_source(source.clone());
         }
+
         let http = self.http_client_with(default_timeout, ca_file)?;
         Ok(Registry::with_client(http, credentials, flatten_lists(&self.options.token_realm)))
     }

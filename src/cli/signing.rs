@@ -123,6 +123,7 @@ impl SigningArgs {
             return Err(Error::invalid_request("`--identity-token` contains the token")
                 .hint("other users can read arguments: use a file or `env:NAME`"));
         }
+
         let fulcio = services.fulcio.clone().ok_or_else(|| {
             Error::invalid_request("there is no key and no certificate authority to sign with")
                 .hint("add `--key FILE`, or `--fulcio-url URL` to sign without a key")
@@ -139,12 +140,14 @@ impl SigningArgs {
     ) -> Option<String> {
         let fulcio =
             services.fulcio.as_ref().filter(|fulcio| !BuiltInInstance::is_built_in_fulcio(fulcio))?;
-        (key.is_none() && self.token_audience == DEFAULT_AUDIENCE).then(|| {
-            format!(
-                "{fulcio} received an identity token for `{DEFAULT_AUDIENCE}`: until the token expires, this server could use it to \
-                 sign as this job at the public Fulcio; if the server supports its own audience, add `--token-audience NAME`"
-            )
-        })
+        if key.is_some() || self.token_audience != DEFAULT_AUDIENCE {
+            return None;
+        }
+
+        Some(format!(
+            "{fulcio} received an identity token for `{DEFAULT_AUDIENCE}`: until the token expires, this server could use it to \
+             sign as this job at the public Fulcio; if the server supports its own audience, add `--token-audience NAME`"
+        ))
     }
 
     /// The services: from the options, from the `published_config` list next to the trusted root, or the built-in list of the
@@ -156,19 +159,15 @@ impl SigningArgs {
         plain_http: &[String],
         printer: Printer,
     ) -> Result<SigningServices, Error> {
-        let given = self;
-        let has_urls = given.fulcio_url.is_some() || given.rekor_url.is_some() || given.tsa_url.is_some();
+        let has_urls = self.fulcio_url.is_some() || self.rekor_url.is_some() || self.tsa_url.is_some();
         let now = clock::now();
-        let services = match (&given.signing_config, has_urls) {
+
+        let services = match (&self.signing_config, has_urls) {
             (Some(path), _) => {
                 let services =
                     SigningServices::parse_config(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
                 // A runner may have variables with the URLs, while the project has a file with the same services.
-                let urls_match_file =
-                    given.fulcio_url.iter().all(|url| services.fulcio.as_ref() == Some(url))
-                        && given.rekor_url.iter().all(|url| services.logs.iter().any(|log| log.url == *url))
-                        && given.tsa_url.iter().all(|url| services.tsas.contains(url));
-                if !urls_match_file {
+                if !self.are_urls_in(&services) {
                     return Err(Error::invalid_request(
                         "`--signing-config` and the URLs of other services cannot be combined",
                     )
@@ -177,13 +176,13 @@ impl SigningArgs {
                 services
             }
             (None, true) => SigningServices {
-                fulcio: given.fulcio_url.clone(),
-                logs: given
+                fulcio: self.fulcio_url.clone(),
+                logs: self
                     .rekor_url
                     .iter()
-                    .map(|url| RekorLog { url: url.clone(), version: given.rekor_version })
+                    .map(|url| RekorLog { url: url.clone(), version: self.rekor_version })
                     .collect(),
-                tsas: given.tsa_url.iter().cloned().collect(),
+                tsas: self.tsa_url.iter().cloned().collect(),
             },
             (None, false) => match (published_config, trusted_instance) {
                 (Some(config), _) => SigningServices::parse_config(&String::from_utf8_lossy(config), now)?,
@@ -198,11 +197,18 @@ impl SigningArgs {
                 (None, None) => SigningServices::NONE,
             },
         };
+
         let service_urls = services.fulcio.iter().chain(services.logs.iter().map(|log| &log.url));
         for url in service_urls.chain(&services.tsas) {
             require_secure_url(url, plain_http)?;
         }
         Ok(services)
+    }
+
+    fn are_urls_in(&self, services: &SigningServices) -> bool {
+        self.fulcio_url.iter().all(|url| services.fulcio.as_ref() == Some(url))
+            && self.rekor_url.iter().all(|url| services.logs.iter().any(|log| log.url == *url))
+            && self.tsa_url.iter().all(|url| services.tsas.contains(url))
     }
 }
 
@@ -211,6 +217,7 @@ fn require_nonempty_source(source: Option<&KeySource>, option: &str, variable: &
     if !source.is_some_and(KeySource::is_empty) {
         return Ok(());
     }
+
     let is_from_variable = std::env::var_os(variable).is_some_and(|value| value.is_empty());
     let what = if is_from_variable { format!("the variable `{variable}`") } else { format!("`{option}`") };
     Err(Error::invalid_request(format!("{what} is empty")).hint(
@@ -234,6 +241,7 @@ pub(super) fn require_secure_url(url: &Url, plain_http: &[String]) -> Result<(),
         return Err(Error::invalid_request("the URL of a service contains a login")
             .hint("remove the login: these services need none"));
     }
+
     let host = url.host_str().unwrap_or_default();
     match url.scheme() {
         "https" => Ok(()),

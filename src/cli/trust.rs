@@ -201,12 +201,15 @@ impl TrustArgs {
         session: &CommandSession,
     ) -> Result<(NamedTrusts, Vec<(String, Vec<u8>)>), Error> {
         let note = |text: &str| session.print_note(text);
-        let (mut trusts, mut root_files) = (Vec::new(), Vec::new());
+
+        let mut trusts = Vec::new();
+        let mut root_files = Vec::new();
         for ((name, rule), source) in policy.trusts().iter().zip(self.list_trust_sources(policy, session)?) {
             let (trust, json) = self.root_loader(registry).load_for_rule(&source, rule, note).await?;
             root_files.push((name.clone(), json));
             trusts.push((name.clone(), trust));
         }
+
         Ok((trusts.into_iter().collect(), root_files))
     }
 
@@ -255,6 +258,7 @@ impl TrustArgs {
             )
             .hint("name the log: `--rekor-url URL --tsa-url URL`, or `--signing-config FILE`"));
         }
+
         let services = signing.select_services(
             self.instance(),
             published,

@@ -97,9 +97,11 @@ pub(super) fn normalize_image_name(text: &str) -> String {
     };
     let name = IMAGE_NAME_PREFIXES.iter().find_map(|scheme| text.strip_prefix(scheme));
     let text = name.filter(|name| !text.starts_with(LAYOUT_SCHEME) || is_host(name)).unwrap_or(text);
+
     if text.starts_with(LAYOUT_SCHEME) || ArchiveFormat::from_scheme_prefix(text).is_some() {
         return text.to_owned();
     }
+
     let find_tag_start = || text.rfind(':').filter(|at| text.rfind('/').is_none_or(|slash| slash < *at));
     let (repository, target) = text.split_at(text.find('@').or_else(find_tag_start).unwrap_or(text.len()));
     format!("{}{target}", repository.to_ascii_lowercase())

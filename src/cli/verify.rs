@@ -103,8 +103,10 @@ impl CliCommand for VerifyArgs {
         let policy = self.approval.rules.read_given_policy()?;
         let source = self.select_source()?;
         let bundles = files::read_bundle_files(&flatten_lists(&self.bundle))?;
+
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
+
         let trust = &self.approval.rules.trust;
         let trusts = if matches!(source, VerifySource::Registry | VerifySource::AttachedPack) {
             for image in &self.images {
@@ -115,11 +117,13 @@ impl CliCommand for VerifyArgs {
             // Files are checked without a network.
             trust.to_offline().load_policy_trusts(&policy, &registry, session).await?
         };
+
         let build_request = |image| self.build_request(image, &policy, &source, &evidence_from, &bundles);
         let requests = self.images.iter().map(build_request).collect();
         let answers = check_images(&registry, &policy, &trusts, requests, Duration::MAX).await;
         let results: Vec<report::ImageVerifyResult> =
             self.images.iter().map(|image| image.reference.clone()).zip(answers).collect();
+
         let error = match results.as_slice() {
             [(_, Err(error))] => return Err(error.clone()),
             [(_, Ok(verified))] => match to_refusal_error(&verified.verdict) {
@@ -137,6 +141,7 @@ impl CliCommand for VerifyArgs {
             },
             all => most_severe_error(all),
         };
+
         Ok(CommandOutput::new(VerifyReport { results, is_partial: !self.platform.is_empty() }, error))
     }
 }
@@ -191,9 +196,11 @@ impl VerifyArgs {
 
 /// Adds a hint to the refusal of a single platform's image, if an index in the repository contains it.
 async fn add_parent_index_hint(refusal: Error, registry: &Registry, verdict: &Verdict) -> Error {
-    let (repository, digest) = (&verdict.repository, verdict.digest);
+    let repository = &verdict.repository;
+    let digest = verdict.digest;
     let registry = registry.with_deadline(PARENT_SEARCH_TIMEOUT.min(registry.time_left()));
     let parents = find_parent_indexes(&registry, repository, &[digest].into()).await;
+
     match parents.get(&digest).and_then(|indexes| indexes.first()) {
         Some(index) => refusal.hint(format!(
             "name the index that contains it: `{repository}@{index}`. Or set `single = true` in the image rule"
@@ -208,6 +215,7 @@ fn most_severe_error(results: &[report::ImageVerifyResult]) -> Option<Error> {
         (image, Ok(verified)) => {
             let error = to_refusal_error(&verified.verdict)?;
             let hint = error.hint_text().unwrap_or_default().to_owned();
+
             let refused = results.iter().filter(|(_, result)| {
                 result.as_ref().is_ok_and(|verified| verified.verdict.approval().is_none())
             });
@@ -217,6 +225,7 @@ fn most_severe_error(results: &[report::ImageVerifyResult]) -> Option<Error> {
             } else {
                 format!("; also refused: {}", others.join(", "))
             };
+
             Some(Error::refusal(format!("{image}: {error}{also}")).hint(hint))
         }
         (_, Err(error)) => Some(error.clone()),

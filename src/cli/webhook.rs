@@ -190,6 +190,7 @@ impl WebhookCertificateArgs {
         let folder = certificate::CertificateFolder::new(&self.folder);
         let server_name = format!("{WEBHOOK_NAME}.{}.svc", self.namespace);
         let issued = folder.issue_certificate(&server_name)?;
+
         if let Some(end) = issued.previous_authority_expiry {
             let (verb, when) = if end < clock::now() { ("ended", "now") } else { ("ends", "before that") };
             session.warn(&format!(
@@ -198,6 +199,7 @@ impl WebhookCertificateArgs {
                 format_path(&folder.file_path("ca.crt"))
             ));
         }
+
         Ok(CommandOutput::success(CertificateReport {
             folder: format_path(&self.folder),
             namespace: self.namespace.clone(),
@@ -211,6 +213,7 @@ impl WebhookManifestsArgs {
     fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         refuse_unused_options(session)?;
         check_evidence_from(&flatten_lists(&self.evidence_from))?;
+
         let WebhookInstallPlan { installation, warnings } = plan_webhook_install(WebhookInstallRequest {
             image: &self.image,
             policy: &self.policy,
@@ -231,6 +234,7 @@ impl WebhookManifestsArgs {
             tls_hosts: &flatten_lists(&session.options.tls),
             token_realms: &flatten_lists(&session.options.token_realm),
         })?;
+
         for warning in warnings {
             session.warn(&warning);
         }
@@ -245,6 +249,7 @@ impl WebhookManifestsArgs {
             require_secure_url(url, &session.plain_http_hosts())?;
             return Ok(Some((url, root)));
         }
+
         if std::env::var_os("QUORATE_TUF_URL").is_some() {
             return Ok(None);
         }
@@ -258,6 +263,7 @@ fn refuse_unused_options(session: &CommandSession) -> Result<(), Error> {
     let login_hint = "create the Secret `quorate-registry` with `kubectl create secret docker-registry`: the webhook reads \
                  registries with the login in it";
     let timeout_hint = "leave it out: the API server sets how long the webhook may take";
+
     for (option, is_given, variable, hint) in [
         ("--creds", !session.options.creds.is_empty(), "QUORATE_CREDS", login_hint),
         ("--creds-env", !session.options.creds_env.is_empty(), "QUORATE_CREDS_ENV", login_hint),
@@ -293,6 +299,7 @@ impl WebhookServeArgs {
             vote_store_namespace: self.vote_store.as_deref(),
             refuses_only_pods: self.refuse_only_pods,
         };
+
         serve_webhook(request, source, session.printer, &session.interrupt).await?;
         Ok(CommandOutput::success(ServiceEndedReport(report::render_webhook_ended_json())))
     }
@@ -302,6 +309,7 @@ impl WebhookServeArgs {
         let cluster =
             self.cluster.as_deref().map(|path| files::read_cluster_config(path, &policy)).transpose()?;
         let trust_sources = self.rules.trust.list_trust_sources(&policy, session)?;
+
         Ok(WebhookSettings {
             policy,
             cluster,

@@ -40,6 +40,7 @@ impl AssembleArgs {
                 flatten_lists(&self.arch).into_iter().map(|ArchSuffix(suffix)| suffix).collect();
             return error.hint(format!("`quorate promote` writes `{tag}` after the votes. Assemble the index under a candidate tag:\n{}", self.format_command(repository, tag, &suffixes)));
         }
+
         error
     }
 
@@ -79,12 +80,14 @@ impl AssembleArgs {
                 words.push(format!("--from-tags {base}"));
             }
         }
+
         if !suffixes.is_empty() {
             words.push(format!("--arch {}", suffixes.join(",")));
         }
         words.extend(
             self.policy.iter().map(|path| format!("--policy {}", quote_for_shell(&format_path(path)))),
         );
+
         words.join(" ")
     }
 }

@@ -174,6 +174,7 @@ impl IndexDestination {
 fn parse_index_destination(text: &str) -> Result<IndexDestination, String> {
     const DIGEST_NOT_ALLOWED: &str =
         "the images determine the digest of the index; use a repository or a tag";
+
     let text = &*normalize_image_name(text);
     if text.starts_with(LAYOUT_SCHEME) {
         let LayoutReference { path, entry } = text.parse()?;
@@ -187,6 +188,7 @@ fn parse_index_destination(text: &str) -> Result<IndexDestination, String> {
         };
         return Ok(IndexDestination { store: ImageStore::Layout(path), tag });
     }
+
     match text.parse::<Reference>() {
         Ok(Reference { repository, target: TagOrDigest::Tag(tag) }) => {
             Ok(IndexDestination { store: ImageStore::Repository(repository), tag: Some(tag) })
@@ -215,6 +217,7 @@ impl FromStr for ArchSuffix {
                 format!("no tag suffix is known for `{platform}`: write how the tag ends, without a slash")
             });
         }
+
         let is_plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
         if text.is_empty() || !text.bytes().all(is_plain) {
             return Err("write how the tags end, such as `amd64,arm64`".to_owned());
@@ -267,6 +270,7 @@ impl CliCommand for AssembleArgs {
             return Err(Error::invalid_request("`--raw` and `--output json` cannot be combined")
                 .hint("leave one option out; `-o json` lists every image of the index"));
         }
+
         // Without images, the policy determines them, also the policy in the current folder.
         let local_policy =
             if self.policy.is_none() && self.has_no_sources() { files::find_default_policy() } else { None };
@@ -276,21 +280,22 @@ impl CliCommand for AssembleArgs {
             .or(local_policy.as_ref())
             .map(|path| files::read_policy(path))
             .transpose()?;
-        let rules = policy.as_ref().zip(self.target.repository().ok());
-        let rules =
-            rules.map(|(policy, repository)| policy.rules_for_repository(repository)).unwrap_or_default();
+        let rules = match (&policy, self.target.repository()) {
+            (Some(policy), Ok(repository)) => policy.rules_for_repository(repository),
+            _ => Vec::new(),
+        };
+
         let (mut request, mut notes) = match self.build_request(&rules) {
             Ok(built) => built,
             Err(error) => return Err(self.add_working_command(error, &rules, session).await),
         };
+
         let stores = || request.sources.iter().map(|source| source.place.store());
         // Layers may be large.
         let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
-        let registry = session.patient_registry_client(if reads_layers {
-            timeouts::TRANSFER_SECONDS
-        } else {
-            timeouts::CHECK_SECONDS
-        })?;
+        let timeout = if reads_layers { timeouts::TRANSFER_SECONDS } else { timeouts::CHECK_SECONDS };
+        let registry = session.patient_registry_client(timeout)?;
+
         for store in stores() {
             if let ImageStore::Repository(repository) = store {
                 registry.announce_access(&repository, Access::Pull)?;
@@ -299,18 +304,21 @@ impl CliCommand for AssembleArgs {
         if let ImageStore::Repository(repository) = &self.target.store {
             registry.announce_access(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
         }
+
         if self.has_no_sources() && self.platforms.is_empty() {
             for source in self.find_new_platforms(&rules, &registry).await? {
                 notes.push(format!("using `{}` for a platform in `since`", source.place));
                 request.sources.push(source);
             }
         }
+
         let has_ambiguous_platforms =
             self.has_no_sources() && self.platforms.is_empty() && !have_same_required_platforms(&rules);
         let result = assemble_index(&registry, request).await.map_err(|error| match error.kind() {
             ErrorKind::Request if has_ambiguous_platforms => error.hint(AMBIGUOUS_PLATFORMS_HINT),
             _ => error,
         })?;
+
         let error = match &result {
             AssembleOutcome::Assembled(assembled) => {
                 if self.index_type.is_none() && assembled.index.media_type == media_type::DOCKER_INDEX {
@@ -329,6 +337,7 @@ impl CliCommand for AssembleArgs {
                     .hint(refusal.fault.hint()),
             ),
         };
+
         let report = AssembleReport {
             result,
             prints_raw_index: self.raw,
@@ -342,18 +351,8 @@ impl AssembleArgs {
     /// The request, with notes.
     fn build_request(&self, rules: &[&ImageRule]) -> Result<(AssembleRequest, Vec<String>), Error> {
         let repository = || self.target.repository();
-        let invalid_annotation =
-            |error| Error::invalid_request("an annotation cannot be set").caused_by(error);
-        let mut annotations = Annotations::default();
-        for annotation in &self.annotations {
-            annotations.add(annotation).map_err(|error| {
-                Error::invalid_request(format!("the annotation `{annotation}` cannot be set"))
-                    .caused_by(error)
-            })?;
-        }
-        if let Some(time) = self.commit_time {
-            annotations.add_to_index(CREATED_ANNOTATION, time.to_string()).map_err(invalid_annotation)?;
-        }
+        let mut annotations = self.collect_annotations()?;
+
         let mut sources: Vec<ImageSource> = self.sources.iter().cloned().map(ImageSource::from).collect();
         sources.extend(self.list_arch_sources()?);
         let mut notes = Vec::new();
@@ -363,6 +362,7 @@ impl AssembleArgs {
                 sources.iter().map(|source| format!("`{}`", source.place)).collect();
             notes.push(format!("using {} for the platforms of the policy", source_names.join(", ")));
         }
+
         if let Some(folder) = &self.digests {
             sources.extend(build_outputs::read_digest_folder(folder, repository()?)?);
         }
@@ -374,10 +374,11 @@ impl AssembleArgs {
             sources.extend(plan.sources);
             let mut planned = Annotations::default();
             for (key, value) in plan.annotations {
-                planned.add_to_index(&key, value).map_err(invalid_annotation)?;
+                planned.add_to_index(&key, value).map_err(invalid_annotation_error)?;
             }
             annotations.add_missing(planned);
         }
+
         let mut tags = Vec::new();
         for tag in self.target.tag.iter().cloned().chain(flatten_lists(&self.tags)) {
             tags.push(CandidateTag::new(tag, rules.iter().copied())?);
@@ -395,6 +396,7 @@ impl AssembleArgs {
         }
         let mut seen = BTreeSet::new();
         tags.retain(|tag| seen.insert(tag.tag().clone()));
+
         let request = AssembleRequest {
             store: self.target.store.clone(),
             tags,
@@ -412,6 +414,23 @@ impl AssembleArgs {
             dry_run: self.dry_run,
         };
         Ok((request, notes))
+    }
+
+    fn collect_annotations(&self) -> Result<Annotations, Error> {
+        let mut annotations = Annotations::default();
+        for annotation in &self.annotations {
+            annotations.add(annotation).map_err(|error| {
+                Error::invalid_request(format!("the annotation `{annotation}` cannot be set"))
+                    .caused_by(error)
+            })?;
+        }
+
+        if let Some(time) = self.commit_time {
+            annotations
+                .add_to_index(CREATED_ANNOTATION, time.to_string())
+                .map_err(invalid_annotation_error)?;
+        }
+        Ok(annotations)
     }
 
     /// Whether only the policy can determine the images.
@@ -434,6 +453,7 @@ impl AssembleArgs {
                  `TAG-amd64` and so on",
             ));
         };
+
         let suffixes = required.iter().filter_map(NixSystem::for_platform).map(|system| system.tag_suffix());
         suffixes.map(|suffix| to_suffixed_source(repository, tag, suffix)).collect()
     }
@@ -477,10 +497,12 @@ impl AssembleArgs {
 
     /// The images of `--arch`.
     fn list_arch_sources(&self) -> Result<Vec<ImageSource>, Error> {
-        let (base, arch) = (self.find_base_tag()?, flatten_lists(&self.arch));
+        let base = self.find_base_tag()?;
+        let arch = flatten_lists(&self.arch);
         if arch.is_empty() {
             return Ok(Vec::new());
         }
+
         let (repository, tag) = base.ok_or_else(|| {
             Error::invalid_request("`--arch` needs a tag for its suffixes")
                 .hint("add a tag to TARGET, or add `--from-tags`")
@@ -495,6 +517,7 @@ impl AssembleArgs {
             let required = flatten_lists(&self.platforms).into_iter().map(|platform| platform.0).collect();
             return Some(RequiredPlatforms { required, optional: BTreeSet::new(), by: "`--platforms`" });
         }
+
         let (required, optional): (BTreeSet<_>, BTreeSet<_>) = rules
             .iter()
             .flat_map(|rule| rule.platforms().map(|(platform, _)| platform.clone()))
@@ -506,6 +529,7 @@ impl AssembleArgs {
     fn write_output_files(&self, assembled: &AssembledIndex) -> Result<(), Error> {
         let digest = assembled.index.digest().to_string();
         let metadata = to_pretty_json(&report::render_buildx_metadata(assembled));
+
         for (path, text) in [(&self.digest_file, digest), (&self.metadata_file, metadata)] {
             if let Some(path) = path {
                 files::write_file(path, text.as_bytes()).map_err(|error| {
@@ -520,4 +544,8 @@ impl AssembleArgs {
         }
         Ok(())
     }
+}
+
+fn invalid_annotation_error(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {
+    Error::invalid_request("an annotation cannot be set").caused_by(cause)
 }

@@ -157,9 +157,8 @@ impl InitArgs {
         let private_variables =
             ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
         if self.transparency != Some(TransparencyLevel::None)
-            && let Some(name) = private_variables
-                .iter()
-                .find(|name| sigstore.files.is_empty() && read_nonempty_env_var(name).is_some())
+            && sigstore.files.is_empty()
+            && let Some(name) = private_variables.iter().find(|name| read_nonempty_env_var(name).is_some())
         {
             session.warn(&format!(
                 "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
@@ -230,11 +229,13 @@ impl InitArgs {
             return Err(Error::invalid_request("`--forge-login-env` only works with Forgejo and Gitea")
                 .hint("leave out the option, and follow the printed steps"));
         }
+
         // The value may be the login itself, so the error does not show it.
         let login = read_nonempty_env_var(variable).map(Secret::new).ok_or_else(|| {
             Error::invalid_request("the variable of `--forge-login-env` is not set")
                 .hint("export a variable with `user:password`, and give the option its name")
         })?;
+
         let service = ServiceClient::with_client(session.registry_client(FORGE_TIMEOUT_SECONDS)?.http());
         ForgeApi::log_in(service, project.repository(), &login).await.map(Some)
     }

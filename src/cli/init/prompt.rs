@@ -88,6 +88,7 @@ impl TerminalPrompt {
                 Err(why) => question = format!("{why}\n{about}:"),
             }
         }
+
         Err(Error::invalid_request(format!("`{option}` is missing")).hint(format!("the option sets {about}")))
     }
 
@@ -134,6 +135,7 @@ fn describe_value(value: &MissingValue) -> String {
             "a Dockerfile, or the command that builds the image as `$RESULT`; or `--package`, the flake package of the image"
         }
     };
+
     match value {
         MissingValue::Build { finding: Some(finding) } => {
             format!("{description} ({})", to_printable_line(finding))
@@ -163,6 +165,7 @@ fn missing_options_error(missing: &[MissingValue]) -> Error {
     let verb = if missing.len() == 1 { "is" } else { "are" };
     let needs_job_image = missing.contains(&MissingValue::JobImage);
     let job_image = if needs_job_image { describe_job_image() } else { String::new() };
+
     Error::invalid_request(format!("{} {verb} missing", options.join(", ")))
         .hint(format!("add these options:{}{job_image}", lines.concat()))
 }

@@ -38,15 +38,18 @@ impl RebuildArgs {
             return Err(Error::invalid_request("`--check` builds for one system")
                 .hint("run it once for each `--system`"));
         };
+
         let tell = |text: &str| session.printer.print_message(&to_printable_line(text));
         if has_uncommitted_changes().await {
             tell(
                 "warning: only the commit HEAD is built, and this checkout has changes that are not committed",
             );
         }
+
         // Each checkout has a folder and a lock of its own, so a running second builder does not block the check.
         let name = Digest::of(checkout.as_os_str().as_encoded_bytes()).to_hex();
         let folder = StateFolder::open(&state.join("checks").join(format!("{name:.12}")))?;
+
         let options = self.machine.or_command(&format!("sh ./{BUILD_SCRIPT}"));
         let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let images = self.list_images_of_checkout();
@@ -73,9 +76,12 @@ impl RebuildArgs {
         // The first signal ends the build.
         let report = session.interrupt.run_with_grace_period(Duration::ZERO, Box::pin(check.run())).await;
         let report = report.unwrap_or_else(|| Err(Error::interrupted("interrupted")))?;
-        let error = (!report.is_same)
-            .then(|| Error::refusal("two builds of this commit differ").hint(report.describe_next_step()));
-        Ok(CommandOutput::new(report, error))
+
+        if report.is_same {
+            return Ok(CommandOutput::success(report));
+        }
+        let error = Error::refusal("two builds of this commit differ").hint(report.describe_next_step());
+        Ok(CommandOutput::new(report, Some(error)))
     }
 
     /// The repositories in the project's policy, if it has a readable one.

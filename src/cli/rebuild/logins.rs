@@ -104,6 +104,7 @@ impl LoginCheck<'_> {
         if client.find_secret(repository).await.is_none() {
             return Ok(false);
         }
+
         match client.login_can_push(repository).await {
             Err(error) if self.may_be_offline && error.is_outage() => {
                 self.session.warn(&format!(

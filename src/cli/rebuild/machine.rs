@@ -78,9 +78,10 @@ impl BuildMachineArgs {
 
     /// The binary caches of a flake's build.
     pub(super) fn binary_caches(&self) -> Option<Vec<String>> {
-        self.build
-            .is_none()
-            .then(|| flatten_lists(&self.cache).into_iter().filter(|cache| cache != "none").collect())
+        if self.build.is_some() {
+            return None;
+        }
+        Some(flatten_lists(&self.cache).into_iter().filter(|cache| cache != "none").collect())
     }
 
     /// A machine that keeps its builds away from the secrets.
@@ -96,6 +97,7 @@ impl BuildMachineArgs {
             ))
             .hint("leave the variable out"));
         }
+
         let is_descriptor =
             |path: &&PathBuf| FILE_DESCRIPTOR_FOLDERS.iter().any(|folder| path.starts_with(folder));
         if let Some(path) = secrets.files.iter().find(is_descriptor) {
@@ -105,12 +107,14 @@ impl BuildMachineArgs {
             ))
             .hint("name the file itself, or use `env:NAME`"));
         }
+
         let to_absolute = |path: &PathBuf| {
             let found = path.metadata().and_then(|_| std::path::absolute(path));
             found.map_err(|error| {
                 Error::invalid_request(format!("cannot mount `{}`", path.display())).caused_by(error)
             })
         };
+
         let ids = if self.build.is_some() { Some(IdMapping::detect().await) } else { None };
         let sandbox = Sandbox {
             network: self.network,
@@ -138,24 +142,34 @@ impl BuildMachineArgs {
         sandbox: Option<Sandbox>,
         logins: &LoginCheck<'_>,
     ) -> Result<BuildMachine, Error> {
-        let flake = || {
-            let (caches, mut cache_keys) =
-                (self.binary_caches().unwrap_or_default(), flatten_lists(&self.cache_key));
-            if caches.iter().any(|cache| cache.trim_end_matches('/') == NIXOS_CACHE.trim_end_matches('/')) {
-                cache_keys.push(NIXOS_CACHE_KEY.to_owned());
-            }
-            BuildRecipe::Flake(NixSettings { caches, cache_keys }, self.package.clone())
-        };
-        let recipe = self.build.clone().map_or_else(flake, BuildRecipe::Command);
+        let recipe = self.to_recipe();
         let pull_login = match &self.pull_login {
             Some(path) => Some(PullLogin::read(path).await?),
             None => None,
         };
-        let (git_hosts, timeout) = (flatten_lists(&self.git_host), self.build_timeout);
-        let machine =
-            BuildMachine { recipe, sandbox, git_hosts, pull_login, timeout, min_free_gb: self.min_free };
+        let machine = BuildMachine {
+            recipe,
+            sandbox,
+            git_hosts: flatten_lists(&self.git_host),
+            pull_login,
+            timeout: self.build_timeout,
+            min_free_gb: self.min_free,
+        };
 
         Box::pin(logins.check(&machine)).await?;
         Ok(machine)
+    }
+
+    fn to_recipe(&self) -> BuildRecipe {
+        if let Some(command) = &self.build {
+            return BuildRecipe::Command(command.clone());
+        }
+
+        let caches = self.binary_caches().unwrap_or_default();
+        let mut cache_keys = flatten_lists(&self.cache_key);
+        if caches.iter().any(|cache| cache.trim_end_matches('/') == NIXOS_CACHE.trim_end_matches('/')) {
+            cache_keys.push(NIXOS_CACHE_KEY.to_owned());
+        }
+        BuildRecipe::Flake(NixSettings { caches, cache_keys }, self.package.clone())
     }
 }

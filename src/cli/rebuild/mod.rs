@@ -160,24 +160,9 @@ impl CliCommand for RebuildArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        if self.work.is_some() && self.handover_folder().is_none() {
-            return Err(Error::invalid_request("`--work` needs `--build-only` or `--sign-only`"));
-        }
-        if self.build_only.is_some()
-            && !(session.options.creds.is_empty() && session.options.creds_env.is_empty())
-        {
-            return Err(Error::invalid_request(
-                "with `--build-only`, the build could read the registry login",
-            )
-            .hint("remove the login from this container or job; for a private registry, see `--work`"));
-        }
-        if self.record_dissent && self.build_only.is_none() && !self.needs_policy() {
-            return Err(Error::invalid_request(
-                "`--record-dissent` needs a policy: without verified votes, any pushed image could cause a dissent",
-            )
-            .hint("add `--policy FILE`, or leave out `--record-dissent`"));
-        }
+        self.check_option_combinations(session)?;
         hide_open_files_from_children();
+
         let path = self.state.clone().or_else(|| files::state_folder("rebuild"));
         let path = path.ok_or_else(|| {
             Error::invalid_request("this user has no home folder").hint("add `--state DIR`")
@@ -185,6 +170,7 @@ impl CliCommand for RebuildArgs {
         if self.check {
             return Box::pin(self.check_checkout(&path, session)).await;
         }
+
         let mut folder = StateFolder::open(&path)?;
         // A service only retries in its first run.
         let mut retry = self.retry;
@@ -200,6 +186,7 @@ impl CliCommand for RebuildArgs {
             let run = session.interrupt.run_with_grace_period(Duration::ZERO, run).await;
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
+
         let final_document = || RebuildReport::new(Vec::new(), 0, clock::now()).render_json();
         self.service.run_once_or_repeat(session, run_once, final_document).await
     }
@@ -216,6 +203,29 @@ impl RebuildArgs {
         self.rules.policy.is_some() || self.rules.policy_digest.0.is_some() || self.scope.source.is_none()
     }
 
+    fn check_option_combinations(&self, session: &CommandSession) -> Result<(), Error> {
+        if self.work.is_some() && self.handover_folder().is_none() {
+            return Err(Error::invalid_request("`--work` needs `--build-only` or `--sign-only`"));
+        }
+
+        if self.build_only.is_some()
+            && !(session.options.creds.is_empty() && session.options.creds_env.is_empty())
+        {
+            return Err(Error::invalid_request(
+                "with `--build-only`, the build could read the registry login",
+            )
+            .hint("remove the login from this container or job; for a private registry, see `--work`"));
+        }
+
+        if self.record_dissent && self.build_only.is_none() && !self.needs_policy() {
+            return Err(Error::invalid_request(
+                "`--record-dissent` needs a policy: without verified votes, any pushed image could cause a dissent",
+            )
+            .hint("add `--policy FILE`, or leave out `--record-dissent`"));
+        }
+        Ok(())
+    }
+
     /// The result of one run, and its metrics. Each run reads the policy again.
     async fn run_once(
         &self,
@@ -224,19 +234,22 @@ impl RebuildArgs {
         known_manifests: Option<&KnownManifests>,
         session: &CommandSession,
     ) -> Result<(CommandOutput, String), Error> {
-        let policy = self.needs_policy().then(|| self.rules.read_given_policy()).transpose()?;
+        let policy = if self.needs_policy() { Some(self.rules.read_given_policy()?) } else { None };
         let policy = policy.as_ref();
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let registry = &known_manifests.map(|known| registry.with_known_manifests(known)).unwrap_or(registry);
+
         let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if is_signing {
             self.load_signer(policy, registry, session).await?.method.public_key().cloned()
         } else {
             None
         };
+
         let builder = policy.map(|policy| self.find_own_builder(policy, key.as_ref())).transpose()?;
         let scope = self.scope.resolve_scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
         let machine = self.create_machine(&scope.projects, folder.path(), registry, session).await?;
+
         let trusts = match policy {
             Some(policy) => Some(self.rules.trust.load_policy_trusts(policy, registry, session).await?),
             None => None,
@@ -247,6 +260,7 @@ impl RebuildArgs {
         for project in &scope.projects {
             registry.announce_access(&project.repository, Access::Pull)?;
         }
+
         let sign: SignVoteCallback<'_> = &|request| self.sign_vote(request, policy, session).boxed_local();
         let builds = self.handover_folder().cloned().unwrap_or_else(|| folder.path().join("builds"));
         let rebuild = RebuildRun {
@@ -264,22 +278,23 @@ impl RebuildArgs {
                 .and_then(|()| builds.canonicalize())
                 .map_err(unwritable_path_error(&builds))?,
             published_folder: folder.path().join("published"),
-            given_jobs: self
-                .work
-                .as_deref()
-                .filter(|_| self.build_only.is_some())
-                .map(read_jobs)
-                .transpose()?,
+            given_jobs: match &self.work {
+                Some(path) if self.build_only.is_some() => Some(read_jobs(path)?),
+                _ => None,
+            },
             dry_run: self.dry_run,
             retry,
             progress: &|text| session.printer.print_message(&quorate_types::text::to_printable_line(text)),
         };
+
         let (report, jobs) = rebuild.run(folder).await?;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
             RebuildWorkList::V1 { jobs }.write(path, builds)?;
         }
-        let (notified, metrics) =
-            (self.notify_of_new_findings(&report, folder, session).await, report.render_metrics());
+
+        let notified = self.notify_of_new_findings(&report, folder, session).await;
+        let metrics = report.render_metrics();
+
         let mut errors = [report.to_error(), notified.err(), self.service.write_metrics(&metrics).err()]
             .into_iter()
             .flatten();
@@ -330,12 +345,10 @@ impl RebuildArgs {
         {
             return Ok(());
         }
-        self.service
-            .send_notification(
-                &ServiceClient::with_client(&session.http_client(timeouts::TRANSFER_SECONDS)?),
-                &report.render_json(),
-            )
-            .await?;
+
+        let service = ServiceClient::with_client(&session.http_client(timeouts::TRANSFER_SECONDS)?);
+        self.service.send_notification(&service, &report.render_json()).await?;
+
         folder.state.notified.extend(findings);
         folder.save()
     }
@@ -353,6 +366,7 @@ impl RebuildArgs {
             (None, Some(key)) => (policy.find_builder(&key.clone().into()), "with this key".to_owned()),
             (None, None) => return Err(unknown_builder_error()),
         };
+
         found.ok_or_else(|| {
             Error::invalid_request(format!("the policy has no builder {what}")).hint(
                 "the project adds it with `quorate policy add-builder NAME --operator NAME --public-key FILE >> quorate.toml`",
@@ -367,7 +381,8 @@ impl RebuildArgs {
             .ok_or_else(unknown_builder_error)?;
         let slot = self.slot.as_ref().or(builder.and_then(|builder| builder.slots.first()));
         // The signing half does not know which caches the other half used.
-        let substituters = self.machine.binary_caches().filter(|_| self.sign_only.is_none());
+        let substituters = if self.sign_only.is_some() { None } else { self.machine.binary_caches() };
+
         Ok(VoterSettings {
             name: name.clone(),
             key,
@@ -393,6 +408,7 @@ impl RebuildArgs {
                 .iter()
                 .filter_map(|named| named.rsplit('=').next().map(str::to_owned)),
         );
+
         for source in self.key.iter().chain(&self.signing.identity_token) {
             match source {
                 KeySource::File(path) => secrets.files.push(path.clone()),
@@ -418,6 +434,7 @@ impl RebuildArgs {
             policy,
         };
         let signer = options.load_signer(registry, session).await?;
+
         match signer.describe_missing_proof() {
             Some(problem) => Err(Error::invalid_request(problem)),
             None => Ok(signer),
@@ -444,12 +461,14 @@ impl RebuildArgs {
             service: &service,
             trust: &signer.trust,
         };
+
         if let Some(policy) = policy
             && let Some(rejection) =
                 predict_signer_rejection(policy, &signing.identify_signer().await?, clock::now())
         {
             return Err(uncounted_vote_error(rejection));
         }
+
         attest::attest_under_policy(&registry, &signing, &request, policy, |text| session.warn(text)).await
     }
 }

@@ -96,10 +96,12 @@ impl RebuildScopeArgs {
                 return Err(Error::invalid_request(format!("the policy has no rule for `{repository}`"))
                     .hint("name a repository of the policy, or none"));
             }
+
             let rules = rules.unwrap_or_default();
             let targets: Vec<&String> = rules.iter().flat_map(|rule| &rule.targets).collect();
-            if let Some(target) =
-                self.target.as_ref().filter(|one| !targets.is_empty() && !targets.contains(one))
+            if let Some(target) = &self.target
+                && !targets.is_empty()
+                && !targets.contains(&target)
             {
                 return Err(Error::invalid_request(format!(
                     "the policy does not allow the target `{target}` for `{repository}`"
@@ -108,6 +110,7 @@ impl RebuildScopeArgs {
             }
             let target_count = if self.target.is_some() { 1 } else { targets.len().max(1) };
             images.extend((0..target_count).map(|target| (repository.clone(), target)));
+
             for (url, source_uri) in
                 self.list_git_sources(&repository, &rules.iter().flat_map(|rule| &rule.sources).collect())?
             {
@@ -120,6 +123,7 @@ impl RebuildScopeArgs {
                 });
             }
         }
+
         // Otherwise another builder could have one image confirmed as another.
         if images.len() > 1 && (has_fixed_recipe || self.target.is_some()) {
             return Err(Error::invalid_request(
@@ -127,6 +131,7 @@ impl RebuildScopeArgs {
             )
             .hint("name one IMAGE and one `--target`, and run the command once for each"));
         }
+
         Ok(RebuildScope {
             projects,
             systems: self.select_systems(builder)?,
@@ -160,6 +165,7 @@ impl RebuildScopeArgs {
         if !self.images.is_empty() {
             return Ok(self.images.clone());
         }
+
         let names = policy.and_then(|policy| {
             policy.image_rules().iter().map(|rule| rule.repository().parse().ok()).collect()
         });
@@ -186,6 +192,7 @@ impl RebuildScopeArgs {
             }
             return Ok(allowed.iter().map(|uri| (to_git_url(uri), Some((*uri).clone()))).collect());
         };
+
         let uri = to_source_uri(self.source_uri.as_ref().unwrap_or(url)).or_else(|| self.source_uri.clone());
         if !allowed.is_empty() && uri.as_ref().is_none_or(|uri| !allowed.contains(uri)) {
             return Err(Error::invalid_request(format!("`--source` is not in the `sources` of `{image}`"))
@@ -202,8 +209,9 @@ impl RebuildScopeArgs {
                 Error::invalid_request("the system of this machine is not known").hint("add `--system`")
             })?);
         }
-        if let Some(system) =
-            systems.iter().find(|system| builder.is_some_and(|builder| !builder.can_vote_for(**system)))
+
+        if let Some(builder) = builder
+            && let Some(system) = systems.iter().find(|system| !builder.can_vote_for(**system))
         {
             return Err(Error::invalid_request(format!(
                 "the policy does not let this builder vote for {system} ({})",
@@ -211,6 +219,7 @@ impl RebuildScopeArgs {
             ))
             .hint("use `--system` with one of the builder's `systems`"));
         }
+
         Ok(systems.into_iter().collect())
     }
 }

@@ -52,6 +52,7 @@ fn find_key_file() -> Option<PathBuf> {
     // A GitLab variable of the type "file" contains the path of the secret.
     let paths_in_variables =
         std::env::vars_os().map(|(_, value)| PathBuf::from(value)).filter(|path| path.is_absolute());
+
     entries
         .filter_map(|entry| Some(entry.ok()?.path()))
         .chain(paths_in_variables)
