@@ -41,11 +41,13 @@ pub async fn find_current_checkout() -> Result<Option<GitCheckout>, String> {
     if !is_in_checkout().await? {
         return Ok(None);
     }
+
     let head = read_git_line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
     let status = run_git(&LIST_CHANGES_ARGUMENTS).await?;
     if !status.is_success {
         return Err(status.describe_failure());
     }
+
     Ok(Some(GitCheckout {
         head: head
             .parse()
@@ -66,6 +68,7 @@ pub(crate) async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
     if find_head_commit().await.as_ref() != Some(commit) {
         return Vec::new();
     }
+
     let listed = run_git(&["for-each-ref", "--points-at=HEAD", "--format=%(refname)", "refs/tags"]).await;
     listed.map(|listed| listed.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
 }
@@ -86,6 +89,7 @@ pub async fn find_checkout_root() -> Result<Option<PathBuf>, String> {
     if !is_in_checkout().await? {
         return Ok(None);
     }
+
     let relative = run_git(&["rev-parse", "--show-cdup"]).await?;
     if relative.is_success {
         Ok(Some(relative.stdout.trim_end_matches(['\r', '\n']).into()))
@@ -109,6 +113,7 @@ pub(crate) async fn find_pushed_head(folder: &Path) -> Option<(String, String)> 
         async |arguments: &[&str]| read_git_line(&[&["-C", folder][..], arguments].concat()).await.ok();
     let url = line(&["config", "--get", "remote.origin.url"]).await?;
     let commit = line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
+
     let remotes = ["for-each-ref", "--count=1", "--contains", &commit, "refs/remotes/origin"];
     line(&remotes).await.map(|_| (url, commit))
 }
@@ -135,6 +140,7 @@ pub(crate) async fn grep_remote_file(
     let repository = format!("--git-dir={}", folder.path().to_str()?);
     run_git(&[&repository, "init", "--quiet", "--bare"]).await.ok()?;
     run_git(&[&repository, "fetch", "--quiet", "--depth=1", "--", url, commit.as_str()]).await.ok()?;
+
     let plain = ["-h", "--no-line-number", "--no-column", "--no-color"];
     read_git_line(
         &[&[&repository, "grep"][..], &plain, &["-e", pattern, commit.as_str(), "--", file]].concat(),
@@ -187,6 +193,7 @@ async fn is_in_checkout() -> Result<bool, String> {
             Err(inside.describe_failure())
         };
     }
+
     Ok(inside.single_line()? == "true")
 }
 
@@ -204,6 +211,7 @@ pub async fn find_committer_time(commit: &CommitHash) -> Result<Option<u64>, Str
     if !output.is_success {
         return if output.is_owned_by_another_user() { Err(output.describe_failure()) } else { Ok(None) };
     }
+
     output.single_line()?.parse().map(Some).map_err(|_| "`git show` printed no time".to_owned())
 }
 
@@ -235,6 +243,7 @@ impl GitOutput {
                     --add safe.directory \"$PWD\"` in its top folder"
                 .to_owned();
         }
+
         let words: String = self.stderr.lines().next().unwrap_or_default().chars().take(300).collect();
         format!("`git` failed: {words}")
     }
@@ -265,16 +274,21 @@ async fn try_run_git(arguments: &[&str]) -> Result<Option<GitOutput>, String> {
         .env("GIT_TERMINAL_PROMPT", "0")
         .env("GIT_NO_LAZY_FETCH", "1")
         .stderr(Stdio::piped());
+
     let mut stdout = Vec::new();
     let run = ProgramRun::new(&mut git, GIT_TIMEOUT)
         .stream_output(|chunk| append_up_to(MAX_GIT_OUTPUT_BYTES, &mut stdout, chunk));
-    let (ok, stderr) = match run.await {
+    let (is_success, stderr) = match run.await {
         Ok(output) => (output.status.success(), output.stderr),
         // Longer output is cut off. It is enough to know that there are changes.
         Err(ProgramError::TooMuchOutput(_)) => (true, Vec::new()),
         Err(ProgramError::NotStarted(error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(format!("`git` {error}")),
     };
-    let [text, errors] = [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    Ok(Some(GitOutput { is_success: ok, stdout: text, stderr: errors }))
+
+    Ok(Some(GitOutput {
+        is_success,
+        stdout: String::from_utf8_lossy(&stdout).into_owned(),
+        stderr: String::from_utf8_lossy(&stderr).into_owned(),
+    }))
 }

@@ -42,7 +42,11 @@ impl CiOutput {
         let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
         // Forgejo and Gitea set this variable too.
         let is_actions_job = variable("GITHUB_ACTIONS").is_some_and(|value| value == "true");
-        (setting == CiOutputMode::Auto && is_actions_job).then(|| Self {
+        if setting != CiOutputMode::Auto || !is_actions_job {
+            return None;
+        }
+
+        Some(Self {
             outputs: variable("GITHUB_OUTPUT").map(PathBuf::from),
             summary: variable("GITHUB_STEP_SUMMARY").map(PathBuf::from),
         })
@@ -61,10 +65,14 @@ impl CiOutput {
     /// # Errors
     /// When an output file cannot be written. Later steps depend on the outputs.
     pub fn write_outputs_and_summary(&self, outputs: &[(&str, String)], summary: &str) -> Result<(), Error> {
-        if let Some(path) = self.outputs.as_deref().filter(|_| !outputs.is_empty()) {
+        if let Some(path) = &self.outputs
+            && !outputs.is_empty()
+        {
             append_to_file(path, &format_step_outputs(outputs, &random_delimiter()?))?;
         }
-        if let Some(path) = self.summary.as_deref().filter(|_| !summary.is_empty()) {
+        if let Some(path) = &self.summary
+            && !summary.is_empty()
+        {
             append_to_file(path, &format!("{}\n\n", summary.trim_end()))?;
         }
         Ok(())
@@ -109,6 +117,7 @@ pub(super) fn format_error_annotation(error: &Error) -> String {
     if let Some(hint) = error.hint_text() {
         let _ = write!(text, "\nhint: {hint}");
     }
+
     // The runner decodes these three. It finds commands of the old form (`##[`) anywhere in a line.
     let text = strip_hidden_chars(&text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
     format!("::error title=quorate::{}", text.replace("##[", "## ["))

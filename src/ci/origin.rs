@@ -60,7 +60,8 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
         && given.git_ref.as_ref().is_some_and(|git_ref| git_ref.starts_with("refs/"));
     let needs_lookup = infer && !is_complete;
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let job = needs_lookup.then(|| detect_ci_job(variable)).flatten();
+
+    let job = if needs_lookup { detect_ci_job(variable) } else { None };
     let checkout = if needs_lookup { git::find_current_checkout().await } else { Ok(None) };
     let mut notes = Vec::new();
 
@@ -81,23 +82,16 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
                  release, and the output of this command:\n\
                  git show --no-patch --format='--commit %H --sequence %ct' HEAD"));
         }
+
         let (commit, taken_from) = derive_built_commit(job.as_ref(), checkout.as_ref()).await?;
         notes.push(format!("commit {commit}, from {taken_from}"));
         commit
     };
+
     let sequence = if let Some(sequence) = given.sequence {
         sequence
     } else {
-        let time = if needs_lookup { git::find_committer_time(&commit).await } else { Ok(None) };
-        let time = time.map_err(|why| {
-            Error::undecided(format!("git cannot read the time of the commit {commit}"))
-                .caused_by(why)
-                .hint("give the release order: `--sequence`")
-        })?;
-        let sequence = time.ok_or_else(|| {
-            Error::invalid_request("`--sequence` must be given")
-                .hint("the usual value is the output of `git show --no-patch --format=%ct COMMIT`")
-        })?;
+        let sequence = derive_sequence(&commit, needs_lookup).await?;
         notes.push(format!("sequence {sequence}, the committer time of the commit"));
         sequence
     };
@@ -113,6 +107,7 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
     if checkout.as_ref().is_some_and(|checkout| checkout.changed) {
         notes.push("the checkout has changes that are not in the commit: were they built?".to_owned());
     }
+
     let mut given_or_derived =
         |field: &str, given: Option<String>, from_job: Option<String>, from_git: Option<String>| {
             if given.is_some() {
@@ -124,9 +119,11 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
             notes.push(format!("{field} {value}, from {taken_from}"));
             Some(value)
         };
+
     let job_field = |field: fn(&CiJob) -> &Option<String>| job.as_ref().and_then(|job| field(job).clone());
     let origin = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
     let source_uri = given_or_derived("source", given.source_uri, job_field(|job| &job.source_uri), origin);
+
     let checked_out = checkout.and_then(|checkout| checkout.git_ref);
     let job_ref = job_field(|job| &job.git_ref);
     // A branch can be named like a version. The job or the checkout knows which kind a short name has.
@@ -135,7 +132,22 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
         .and_then(|full| full.strip_prefix("refs/heads/").or_else(|| full.strip_prefix("refs/tags/")));
     let given_ref = given.git_ref.filter(|name| Some(name.as_str()) != built_name);
     let git_ref = given_or_derived("ref", given_ref, job_ref, checked_out);
+
     Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
+}
+
+async fn derive_sequence(commit: &CommitHash, may_use_git: bool) -> Result<u64, Error> {
+    let time = if may_use_git { git::find_committer_time(commit).await } else { Ok(None) };
+    let time = time.map_err(|why| {
+        Error::undecided(format!("git cannot read the time of the commit {commit}"))
+            .caused_by(why)
+            .hint("give the release order: `--sequence`")
+    })?;
+
+    time.ok_or_else(|| {
+        Error::invalid_request("`--sequence` must be given")
+            .hint("the usual value is the output of `git show --no-patch --format=%ct COMMIT`")
+    })
 }
 
 /// The commit that was built. The job and the checkout must agree, and the checkout must not have changes.
@@ -150,7 +162,8 @@ async fn derive_built_commit(
         )
         .hint("name the commit that was built with `--commit`")),
         (_, Some(checkout)) if checkout.changed => {
-            let (head, files) = (&checkout.head, describe_changed_files().await);
+            let head = &checkout.head;
+            let files = describe_changed_files().await;
             Err(Error::invalid_request(format!("the checkout has changes that are not in {head}: {files}")).hint(
                 "undo or commit them, and build again; if the build was not made from them, give `--commit`",
             ))
@@ -176,6 +189,7 @@ async fn describe_changed_files() -> String {
 fn detect_ci_job(variable: impl Fn(&str) -> Option<String>) -> Option<CiJob> {
     let is_true = |name: &str| variable(name).is_some_and(|value| value == "true");
     let full_ref = |prefix: &str, name: &str| variable(name).map(|value| format!("{prefix}{value}"));
+
     let system =
         match (is_true("GITHUB_ACTIONS"), is_true("GITLAB_CI"), is_true("BUILDKITE"), is_true("CIRCLECI")) {
             (true, false, false, false) if variable("FORGEJO_ACTIONS").is_some() => "Forgejo Actions",
@@ -186,6 +200,7 @@ fn detect_ci_job(variable: impl Fn(&str) -> Option<String>) -> Option<CiJob> {
             (false, false, false, true) => "CircleCI",
             _ => return None,
         };
+
     let (commit_variable, repository, git_ref) = match system {
         "GitLab CI" => (
             "CI_COMMIT_SHA",
@@ -219,6 +234,7 @@ fn detect_ci_job(variable: impl Fn(&str) -> Option<String>) -> Option<CiJob> {
             variable("GITHUB_REF"),
         ),
     };
+
     Some(CiJob {
         system,
         commit: variable(commit_variable).and_then(|commit| commit.parse().ok()),

@@ -61,6 +61,7 @@ pub(crate) fn ci_file_copies(forge: Forge, archives: Option<&str>) -> Vec<Genera
         Forge::GitLab => (&GITLAB_FILES[..], ""),
         Forge::Forgejo | Forge::Gitea => (&FORGEJO_FILES[..], ".forgejo/quorate/"),
     };
+
     let archives = format!("released_archives='{}'", archives.unwrap_or_default());
     let copy = |&(path, text): &(&'static str, &str)| {
         let text = text
@@ -80,6 +81,7 @@ pub(crate) async fn fetch_released_archives(origin: &WorkflowSource) -> Option<S
     let line = git::grep_remote_file(origin.repository().url(), origin.commit(), file, "^released_archives=")
         .await?;
     let archives = line.strip_prefix("released_archives='")?.strip_suffix('\'')?;
+
     // The text becomes a part of shell scripts.
     let is_plain = archives.chars().all(|c| c.is_ascii_alphanumeric() || " =:/._-".contains(c));
     is_plain.then(|| archives.to_owned())
@@ -102,6 +104,7 @@ pub(crate) async fn find_installation_origin() -> Option<WorkflowSource> {
             .parse()
             .ok();
     }
+
     let program = std::env::current_exe().ok()?;
     let list = files::read_file(&program.parent()?.parent()?.join(".crates2.json")).ok()?;
     match find_install_source(&list)? {
@@ -125,6 +128,7 @@ fn find_install_source(list: &[u8]) -> Option<CargoInstallSource> {
     let CargoInstallList { installs } = serde_json::from_slice(list).ok()?;
     let package_id = installs.keys().find_map(|name| name.strip_prefix("quorate "))?;
     let (_, source) = package_id.strip_suffix(')')?.split_once(" (")?;
+
     if let Some(folder) = source.strip_prefix("path+file://") {
         return Some(CargoInstallSource::Folder(Path::new(folder).to_owned()));
     }
