@@ -23,25 +23,27 @@ const DOCKER_METADATA_VARIABLE: &str = "DOCKER_METADATA_OUTPUT_JSON";
 /// # Errors
 /// When the folder is empty or contains anything else.
 pub fn read_digest_folder(folder: &Path, repository: &Repository) -> Result<Vec<ImageSource>, Error> {
+    list_sorted_entries(folder)?.iter().map(|entry| read_digest_entry(entry, repository)).collect()
+}
+
+fn read_digest_entry(entry: &DirEntry, repository: &Repository) -> Result<ImageSource, Error> {
     let hint = "each file must be empty and named by the 64 hex digits of a digest; `merge-multiple: true` \
                 makes actions/download-artifact put all of them into one folder";
-    list_sorted_entries(folder)?
-        .iter()
-        .map(|entry| {
-            let wrong = |why: String| {
-                Error::invalid_request(format!("`{}` does not name an image", entry.path().display()))
-                    .caused_by(why)
-                    .hint(hint)
-            };
-            let metadata = entry.metadata().map_err(|error| wrong(error.to_string()))?;
-            if !metadata.is_file() {
-                return Err(wrong("it is not a file".to_owned()));
-            }
-            parse_digest_file_name(&entry.file_name().to_string_lossy(), metadata.len(), repository)
-                .map(|source| with_stating_file(&entry.path(), source))
-                .map_err(|error| wrong(error.to_string()))
-        })
-        .collect()
+
+    let wrong = |why: String| {
+        Error::invalid_request(format!("`{}` does not name an image", entry.path().display()))
+            .caused_by(why)
+            .hint(hint)
+    };
+
+    let metadata = entry.metadata().map_err(|error| wrong(error.to_string()))?;
+    if !metadata.is_file() {
+        return Err(wrong("it is not a file".to_owned()));
+    }
+
+    parse_digest_file_name(&entry.file_name().to_string_lossy(), metadata.len(), repository)
+        .map(|source| with_stating_file(&entry.path(), source))
+        .map_err(|error| wrong(error.to_string()))
 }
 
 /// The images in a JSON or `.env` file, or in all such files of a folder. `.env` files for other images are
@@ -55,6 +57,7 @@ pub fn read_descriptor_files(path: &Path, repository: &Repository) -> Result<Vec
     } else {
         vec![path.to_owned()]
     };
+
     let mut sources = Vec::new();
     for path in &paths {
         let bytes = read_build_output(path)?;
@@ -81,6 +84,7 @@ pub fn read_descriptor_files(path: &Path, repository: &Repository) -> Result<Vec
             }
         }
     }
+
     if sources.is_empty() {
         return Err(Error::invalid_request(format!(
             "`{}` contains no image of `{repository}`",
@@ -123,6 +127,7 @@ pub fn read_docker_metadata(repository: &Repository) -> Result<DockerMetadata, E
     let text = std::env::var(DOCKER_METADATA_VARIABLE).map_err(|error| {
         Error::invalid_request(format!("cannot read {DOCKER_METADATA_VARIABLE}")).caused_by(error).hint(hint)
     })?;
+
     DockerMetadata::parse(text.as_bytes(), repository).map_err(|error| {
         Error::invalid_request(format!("{DOCKER_METADATA_VARIABLE} cannot be used"))
             .caused_by(error)
@@ -150,6 +155,7 @@ fn list_sorted_entries(folder: &Path) -> Result<Vec<DirEntry>, Error> {
         .map_err(|error| {
             Error::invalid_request(format!("cannot read the folder `{shown}`")).caused_by(error)
         })?;
+
     if entries.is_empty() {
         return Err(Error::invalid_request(format!("the folder `{shown}` is empty")).hint(
             "check that the build jobs pushed their images (`push: true`) and stored their files there",
@@ -159,6 +165,7 @@ fn list_sorted_entries(folder: &Path) -> Result<Vec<DirEntry>, Error> {
         return Err(Error::invalid_request(format!("the folder `{shown}` has more than {MAX_FILES} files"))
             .hint("give a folder that contains only the files of one release"));
     }
+
     entries.sort_by_key(DirEntry::file_name);
     Ok(entries)
 }

@@ -61,6 +61,7 @@ impl Journal {
         let failed = |error: std::io::Error| {
             Error::invalid_request(format!("cannot use the journal `{shown_path}`")).caused_by(error)
         };
+
         let file = OpenOptions::new().read(true).append(true).create(true).open(path).map_err(failed)?;
         file.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
@@ -70,9 +71,11 @@ impl Journal {
             TryLockError::Error(error) => failed(error),
         })?;
         let file = LockedFile(file);
+
         let mut bytes = Vec::new();
         (&file.0).take(MAX_JOURNAL_BYTES + 1).read_to_end(&mut bytes).map_err(failed)?;
         let complete_length = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+
         let refused = |reason: Reason, why: String| {
             Error::invalid_request(format!("the journal `{shown_path}` is refused ({reason}): {why}"))
                 .hint("use another file: a journal belongs to one release and one policy")
@@ -84,9 +87,11 @@ impl Journal {
         if complete_length == 0 && !bytes.is_empty() {
             return Err(refused(Reason::JournalMalformed, "it has no complete line".to_owned()));
         }
+
         let earlier = parse_unfinished_writes(bytes.get(..complete_length).unwrap_or_default(), subject)
             .map_err(|(reason, why)| refused(reason, why))?;
         file.0.set_len(complete_length as u64).map_err(failed)?;
+
         let mut journal = Self(Some((path.to_owned(), file)));
         let JournalSubject { repository, digest, policy } = subject;
         journal.append_step(
@@ -106,10 +111,12 @@ impl Journal {
     /// When it cannot be written.
     pub fn append_step(&mut self, step: &str, fields: Value) -> Result<(), Error> {
         let Some((path, LockedFile(file))) = &mut self.0 else { return Ok(()) };
+
         let mut line = json!({ "step": step, "time": clock::now().to_string() });
         if let (Value::Object(line), Value::Object(fields)) = (&mut line, fields) {
             line.extend(fields);
         }
+
         file.write_all(format!("{line}\n").as_bytes()).and_then(|()| file.sync_data()).map_err(|error| {
             Error::undecided(format!("cannot write the journal `{}`", path.display())).caused_by(error)
         })
@@ -141,6 +148,7 @@ fn parse_unfinished_writes(
             || (Reason::JournalMalformed, format!("line {} is not a line of a journal", number + 1));
         let line: Value = serde_json::from_slice(line).map_err(|_| malformed())?;
         let text = |pointer: &str| line.pointer(pointer).and_then(Value::as_str);
+
         match text("/step").ok_or_else(malformed)? {
             "begin" => {
                 if text("/mediaType") != Some(JOURNAL_MEDIA_TYPE) {
@@ -164,13 +172,7 @@ fn parse_unfinished_writes(
             }
             "writing" => {
                 for entry in line.pointer("/tags").and_then(Value::as_array).ok_or_else(malformed)? {
-                    let tag = entry.get("tag").and_then(Value::as_str).and_then(|tag| tag.parse().ok());
-                    let before = match entry.get("before") {
-                        Some(Value::Null) => Some(None),
-                        Some(Value::String(digest)) => digest.parse().ok().map(Some),
-                        _ => None,
-                    };
-                    let (tag, before) = tag.zip(before).ok_or_else(malformed)?;
+                    let (tag, before) = parse_tag_before_write(entry).ok_or_else(malformed)?;
                     earlier.insert(tag, before);
                 }
             }
@@ -179,11 +181,23 @@ fn parse_unfinished_writes(
             "end" if matches!(text("/outcome"), Some("moved" | "unchanged")) => earlier.clear(),
             _ => {}
         }
+
         if number == 0 && text("/step") != Some("begin") {
             return Err(malformed());
         }
     }
+
     Ok(earlier)
+}
+
+fn parse_tag_before_write(entry: &Value) -> Option<(Tag, Option<Digest>)> {
+    let tag = entry.get("tag")?.as_str()?.parse().ok()?;
+    let before = match entry.get("before")? {
+        Value::Null => None,
+        Value::String(digest) => Some(digest.parse().ok()?),
+        _ => return None,
+    };
+    Some((tag, before))
 }
 
 #[cfg(test)]

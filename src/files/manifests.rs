@@ -43,6 +43,7 @@ pub fn read_kubernetes_manifests(paths: &[PathBuf]) -> Result<Vec<KubernetesMani
             files.push((path.clone(), true));
         }
     }
+
     let mut bytes_left = MAX_TOTAL_BYTES;
     let mut manifests = Vec::with_capacity(files.len());
     for (path, named) in files {
@@ -67,24 +68,15 @@ fn read_file_or_stdin(path: &Path, max_bytes: u64) -> std::io::Result<Vec<u8>> {
 
 /// The manifests in a folder and in the folders below it, sorted.
 fn find_manifest_files(root: &Path) -> Result<Vec<PathBuf>, Error> {
-    let (mut files, mut folders) = (Vec::new(), vec![root.to_owned()]);
+    let mut files = Vec::new();
+    let mut folders = vec![root.to_owned()];
     while let Some(folder) = folders.pop() {
         let entries = std::fs::read_dir(&folder).map_err(|error| unreadable_error(&folder, error))?;
         for entry in entries {
             let path = entry.map_err(|error| unreadable_error(&folder, error))?.path();
             let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-            let generator = match name.as_str() {
-                "kustomization.yaml" | "kustomization.yml" | "Kustomization" => Some("kustomize build"),
-                "Chart.yaml" => Some("helm template"),
-                _ => None,
-            };
-            if let Some(generator) = generator {
-                let shown = folder.display();
-                return Err(Error::invalid_request(format!(
-                    "`{shown}` has a `{name}`: `{generator}` creates the objects that reach the cluster"
-                ))
-                .hint(format!("{generator} {shown} | quorate audit -")));
-            }
+
+            refuse_generator_file(&folder, &name)?;
             if path.is_dir() {
                 // `kubectl` does not follow links to folders either.
                 if !path.is_symlink() {
@@ -94,14 +86,31 @@ fn find_manifest_files(root: &Path) -> Result<Vec<PathBuf>, Error> {
                 files.push(path);
             }
         }
+
         if files.len() > MAX_FILES {
             let shown = root.display();
             return Err(Error::invalid_request(format!("`{shown}` has more than {MAX_FILES} manifests"))
                 .hint("name only the folders that are applied"));
         }
     }
+
     files.sort();
     Ok(files)
+}
+
+/// Fails if the file `name` makes `folder` a kustomization or a Helm chart.
+fn refuse_generator_file(folder: &Path, name: &str) -> Result<(), Error> {
+    let generator = match name {
+        "kustomization.yaml" | "kustomization.yml" | "Kustomization" => "kustomize build",
+        "Chart.yaml" => "helm template",
+        _ => return Ok(()),
+    };
+
+    let shown = folder.display();
+    Err(Error::invalid_request(format!(
+        "`{shown}` has a `{name}`: `{generator}` creates the objects that reach the cluster"
+    ))
+    .hint(format!("{generator} {shown} | quorate audit -")))
 }
 
 fn unreadable_error(path: &Path, error: std::io::Error) -> Error {

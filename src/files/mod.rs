@@ -110,6 +110,7 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
     let text = String::from_utf8(bytes).map_err(|error| {
         Error::invalid_request(format!("the policy `{shown_path}` is not UTF-8")).caused_by(error)
     })?;
+
     let own_lines = text.lines().count();
     let text = text + appendix;
     let folder = path.parent().unwrap_or(Path::new(""));
@@ -118,6 +119,7 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
         on_file(name, &bytes);
         Ok(bytes)
     };
+
     Policy::parse(&text, read_named_file).map_err(|mut error| {
         // The added lines are not in the user's file.
         if let PolicyError::Rule { line, .. } = &mut error {
@@ -160,6 +162,7 @@ fn read_cluster_file_with<T>(
     let text = String::from_utf8(bytes).map_err(|error| {
         Error::invalid_request(format!("the cluster's file `{shown_path}` is not UTF-8")).caused_by(error)
     })?;
+
     parse(&text).map_err(|error| {
         Error::invalid_request(format!("the cluster's file `{shown_path}` is refused"))
             .caused_by(error)
@@ -188,6 +191,7 @@ pub fn read_bundle_files(paths: &[PathBuf]) -> Result<BundleFiles, Error> {
         Error::invalid_request(format!("`--bundle` names more than {what}"))
             .hint("name only the bundles of this image")
     };
+
     let mut files = Vec::new();
     for path in paths {
         if path.is_dir() {
@@ -199,7 +203,9 @@ pub fn read_bundle_files(paths: &[PathBuf]) -> Result<BundleFiles, Error> {
             return Err(too_many(&format!("{MAX_VOTE_FILES} bundles")));
         }
     }
-    let (mut found, mut bytes_read) = (BundleFiles::default(), 0);
+
+    let mut found = BundleFiles::default();
+    let mut bytes_read = 0;
     for file in files {
         let bytes = read_file(&file).map_err(|error| unreadable_error(&file, error))?;
         if bytes.len() > bundle::MAX_BYTES {
@@ -207,12 +213,14 @@ pub fn read_bundle_files(paths: &[PathBuf]) -> Result<BundleFiles, Error> {
             found.skipped.push(BundleRejection::from_unreadable_bytes(&bytes, (Reason::BundleTooLarge, why)));
             continue;
         }
+
         bytes_read += bytes.len();
         if bytes_read > MAX_VOTE_FILES_BYTES {
             return Err(too_many(&format!("{} MiB of bundles", MAX_VOTE_FILES_BYTES >> 20)));
         }
         found.bundles.push(bytes.into());
     }
+
     Ok(found)
 }
 
@@ -228,10 +236,12 @@ fn list_bundle_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
             break;
         }
     }
+
     if files.is_empty() {
         return Err(Error::invalid_request(format!("`{}` has no bundle", path.display()))
             .hint("bundles are files whose names end in `.json`"));
     }
+
     files.sort();
     Ok(files)
 }
@@ -249,6 +259,7 @@ pub fn read_pack(path: &Path) -> Result<ImageParts, Error> {
     let bytes = read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the proof pack `{shown_path}`")).caused_by(error)
     })?;
+
     ImageParts::from_offline_bundle(bytes).map_err(|error| {
         let reason = error.reason();
         Error::invalid_request(format!("`{shown_path}` is not a valid proof pack ({reason})"))
@@ -271,6 +282,7 @@ pub fn write_new_file(path: &Path, bytes: &[u8], is_secret: bool) -> std::io::Re
     }
     #[cfg(not(unix))]
     let _ = is_secret;
+
     let mut file = options.open(path)?;
     file.write_all(bytes)?;
     file.sync_all()
@@ -298,6 +310,7 @@ fn find_replaceable_path(path: &Path) -> Option<PathBuf> {
     if path.starts_with("/dev") || path.starts_with("/proc") {
         return None;
     }
+
     match std::fs::canonicalize(path) {
         Ok(file) => file.is_file().then_some(file),
         // A link to a file that does not exist yet.
@@ -318,6 +331,7 @@ pub(super) fn replace_atomically(
         std::os::unix::fs::fchown(temporary.as_file(), Some(existing.uid()), Some(existing.gid()))?;
         temporary.as_file().set_permissions(existing.permissions())?;
     }
+
     write_content(temporary.as_file_mut())?;
     temporary.as_file().sync_all()?;
     temporary.persist(path)?;

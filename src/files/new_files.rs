@@ -31,6 +31,7 @@ pub fn check_can_create(checkout_root: &Path, path: &Path) -> Result<(), Error> 
             }
         }
     }
+
     Err(Error::invalid_request(format!("`{}` exists already", current.display()))
         .hint("nothing was written; `--dry-run` shows the new content, to compare"))
 }
@@ -43,6 +44,7 @@ pub fn create_all_or_none(checkout_root: &Path, new_files: &[GeneratedFile]) -> 
     for file in new_files {
         check_can_create(checkout_root, Path::new(file.path))?;
     }
+
     for (written_count, file) in new_files.iter().enumerate() {
         let destination = checkout_root.join(file.path);
         let folder_created = destination
@@ -61,6 +63,7 @@ pub fn create_all_or_none(checkout_root: &Path, new_files: &[GeneratedFile]) -> 
             return Err(unwritable_error(&destination, error));
         }
     }
+
     Ok(())
 }
 
