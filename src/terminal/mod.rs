@@ -51,6 +51,7 @@ impl Printer {
                 terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
             }
         };
+
         Self {
             quiet,
             color_stdout: uses_color(std::io::stdout().is_terminal()),
@@ -67,6 +68,7 @@ impl Printer {
             .without_time()
             .with_level(false)
             .with_target(false);
+
         let own_events = Targets::new().with_target(env!("CARGO_CRATE_NAME"), LevelFilter::DEBUG);
         let _ = tracing_subscriber::registry().with(lines).with(own_events).try_init();
     }
@@ -88,6 +90,7 @@ impl Printer {
         if !text.ends_with('\n') {
             text.push('\n');
         }
+
         self.print_bytes(text.as_bytes())
     }
 
@@ -131,6 +134,7 @@ impl Printer {
     pub fn prompt(&self, question: &str) -> std::io::Result<Option<String>> {
         // Stderr is not locked while waiting, so that an interrupt can be reported.
         write!(std::io::stderr(), "{} ", strip_hidden_chars(question))?;
+
         let mut answer = String::new();
         let read = std::io::stdin().read_line(&mut answer)?;
         Ok((read > 0).then(|| answer.trim().to_owned()))
@@ -139,7 +143,7 @@ impl Printer {
     /// The width to which messages are wrapped. `None` if stderr is not a terminal.
     pub(crate) fn message_columns(self) -> Option<usize> {
         // A CI runner would execute a command at the start of a new line.
-        width::terminal_columns(std::io::stderr()).filter(|_| !self.ci)
+        if self.ci { None } else { width::terminal_columns(std::io::stderr()) }
     }
 
     /// Prints an error, its causes and the hint.
@@ -151,6 +155,7 @@ impl Printer {
             let message = strip_hidden_chars(message);
             columns.map(|columns| width::wrap_first_line(&message, label.len(), columns)).unwrap_or(message)
         };
+
         let mut text = format!("{label} {}", wrap_after("error: ", &error.to_string()));
         for cause in error.causes() {
             let _ = write!(text, "\n  caused by: {}", wrap_after("  caused by: ", &cause));
@@ -158,6 +163,7 @@ impl Printer {
         if let Some(hint) = error.hint_text() {
             let _ = write!(text, "\n\nhint: {}", wrap_after("hint: ", hint));
         }
+
         write_stderr(&self.neutralize_in_ci(&text));
         if self.ci {
             write_stderr(&ci::format_error_annotation(error));

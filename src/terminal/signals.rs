@@ -32,6 +32,7 @@ impl Interrupt {
             let _inside = runtime.enter();
             TerminationSignals::new()?
         };
+
         let interrupt = Arc::clone(self);
         let handle = move || runtime.block_on(interrupt.exit_at_signal_or_timeout(signals, printer, limit));
         thread::Builder::new().name("signals".to_owned()).spawn(handle)?;
@@ -53,6 +54,7 @@ impl Interrupt {
             }
         };
         tokio::pin!(late);
+
         let (error, code) = loop {
             let (error, code) = tokio::select! {
                 () = signals.next() => (self.record_signal(), EXIT_CODE_INTERRUPTED),
@@ -62,6 +64,7 @@ impl Interrupt {
                 break (error, code);
             }
         };
+
         let print_error_late = async {
             tokio::time::sleep(EXIT_AFTER).await;
             // Stderr may block, so the exit does not wait for this.

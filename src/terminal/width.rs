@@ -28,8 +28,12 @@ pub(super) fn wrap_first_line(message: &str, mut used: usize, columns: usize) ->
     for (number, word) in split_words(first).enumerate() {
         // A reference that is wider than the terminal breaks before its digest.
         let is_too_wide = word.chars().count() + 2 > columns;
-        let at = word.find("@sha256:").filter(|_| is_too_wide).map_or(word.len(), |at| at + 1);
+        let at = match word.find("@sha256:") {
+            Some(at) if is_too_wide => at + 1,
+            _ => word.len(),
+        };
         let (name, digest) = word.split_at(at);
+
         for (space, part) in [(if number == 0 { "" } else { " " }, name), ("", digest)] {
             let width = part.chars().count();
             if !text.is_empty() && width > 0 && used + space.len() + width > columns {
@@ -43,6 +47,7 @@ pub(super) fn wrap_first_line(message: &str, mut used: usize, columns: usize) ->
             used += width;
         }
     }
+
     text + rest
 }
 
