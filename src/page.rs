@@ -44,6 +44,7 @@ fn judge_page_data(data: &[u8], now: Timestamp) -> Result<ReleasePageView, Error
     crate::init()?;
     let data: PageData = serde_json::from_slice(data).map_err(unusable_part_error("data"))?;
     let checked = data.judge(now)?;
+
     let VerifiedImage { verdict, holds, .. } = &checked.verified;
     Ok(ReleasePageView {
         title: page::format_release_name(verdict),

@@ -75,6 +75,7 @@ impl PageData {
         let repository: Repository = self.repository.parse().map_err(unusable_part_error("repository"))?;
         let parts = ImageParts::from_offline_bundle(self.bundle.0.clone())
             .map_err(unusable_part_error("offline bundle"))?;
+
         // Only files that the policy reads are offered for download.
         let mut files = BTreeMap::new();
         let read_policy_file = |path: &str| {
@@ -83,7 +84,9 @@ impl PageData {
             Ok(file.0.clone())
         };
         let policy = Policy::parse(&self.policy, read_policy_file).map_err(unusable_part_error("policy"))?;
-        let (mut trusts, mut roots) = (Vec::new(), BTreeSet::new());
+
+        let mut trusts = Vec::new();
+        let mut roots = BTreeSet::new();
         for (name, rule) in policy.trusts() {
             let root = match &rule.source {
                 TrustedRootSource::Json(root) => Some(root),
@@ -91,6 +94,7 @@ impl PageData {
             };
             let root =
                 root.ok_or("the page does not contain it").map_err(unusable_part_error("trusted root"))?;
+
             let trust = SigstoreTrust::with_operators(root, rule.transparency.clone(), &rule.operators);
             let trust = trust.map_err(unusable_part_error("trusted root"))?;
             trusts.push((name.clone(), if rule.only_v2 { trust.require_rekor_v2() } else { trust }));
@@ -99,8 +103,10 @@ impl PageData {
                 files.insert(TRUSTED_ROOT_FILE_NAME.to_owned(), Base64Bytes(root.clone()));
             }
         }
+
         files.insert(BUNDLE_FILE_NAME.to_owned(), self.bundle.clone());
         files.insert(POLICY_FILE_NAME.to_owned(), Base64Bytes(self.policy.clone().into_bytes()));
+
         let trusts = trusts.into_iter().collect();
         let (gathered, logs) = offline::judge_offline(offline::OfflineRequest {
             repository: &repository,
@@ -111,6 +117,7 @@ impl PageData {
             expected: &ReleaseExpectations::default(),
             now,
         })?;
+
         let verified = VerifiedImage::new(&gathered.candidate, logs, vec![VerdictNoteCode::PackAlone]);
         Ok(JudgedPageData {
             verified,
