@@ -58,11 +58,12 @@ impl<'a> AgreedBlock<'a> {
     /// # Errors
     /// When the block is too old.
     pub fn check_age(&self) -> Result<(), Error> {
-        let (age, max_age) =
-            (clock::now().as_second().saturating_sub_unsigned(self.block.time), self.contract.max_age);
+        let age = clock::now().as_second().saturating_sub_unsigned(self.block.time);
+        let max_age = self.contract.max_age;
         if age <= max_age.as_secs() {
             return Ok(());
         }
+
         Err(Error::undecided(format!(
             "the last block that enough endpoints know is {age} s old, and the policy allows {max_age:#}"
         ))
@@ -84,6 +85,7 @@ impl<'a> AgreedBlock<'a> {
         let address = to_prefixed_hex(&self.contract.address);
         let slots: Vec<String> = roots.iter().map(|root| release_storage_slot(root).to_string()).collect();
         let parameters = json!([address, slots, format!("{:#x}", self.block.number)]);
+
         let mut failures = Vec::new();
         for endpoint in &self.endpoints {
             let answer = call_json_rpc(self.service, endpoint, "eth_getProof", &parameters).await;
@@ -96,6 +98,7 @@ impl<'a> AgreedBlock<'a> {
                 Err(error) => failures.push(error),
             }
         }
+
         Err(combine_failures(format!("no endpoint proves the state of the contract {address}"), &failures)
             .hint(
                 "endpoints must support `eth_getProof` for `safe` blocks, which reth does only with \
@@ -126,6 +129,7 @@ pub async fn fetch_key_operators(
                 Error::undecided(format!("`{}` finds no such contract at {address}", endpoint_host(url)))
             })
         });
+
         match join_all(requests).await.into_iter().collect::<Result<Vec<_>, Error>>() {
             Ok(known) => {
                 return Ok(known
@@ -136,6 +140,7 @@ pub async fn fetch_key_operators(
             Err(error) => failures.push(error.to_string()),
         }
     }
+
     Err(Error::undecided(format!("no endpoint returns the operators of the contract {address}"))
         .caused_by(failures.join("; "))
         .hint("`quorate anchor contract` prints how to deploy the contract, and its address"))
@@ -148,33 +153,29 @@ async fn fetch_agreed_block<'a>(
     stop_at_quorum: bool,
 ) -> Result<(EthereumBlock, Vec<&'a Url>), Error> {
     let heads = contract.rpc.iter().map(async |url| {
-        let chain = call_json_rpc(service, url, "eth_chainId", &json!([])).await?;
-        let chain = chain.as_str().and_then(|text| u64::from_str_radix(text.strip_prefix("0x")?, 16).ok());
-        if chain != Some(contract.chain) {
-            return Err(Error::undecided(format!(
-                "`{}` is not on the chain {}",
-                endpoint_host(url),
-                contract.chain
-            )));
-        }
+        check_chain_id(service, url, contract).await?;
         fetch_block(service, url, SAFE_BLOCK_TAG).await.map(|block| (url, block))
     });
     let needed_answers = if stop_at_quorum { contract.agree } else { contract.rpc.len() };
     let (mut latest_blocks, mut failures) = collect_answers_in_time(service, heads, needed_answers).await;
+
     let too_few = |count: usize, causes: &[Error]| {
-        let (agree, all) = (contract.agree, contract.rpc.len());
+        let agree = contract.agree;
+        let all = contract.rpc.len();
         let error = combine_failures(
             format!("{count} of {all} endpoints agree on the chain, and {agree} must"),
             causes,
         );
         error.hint("run the same command again, or name other endpoints in the policy (`rpc`)")
     };
+
     latest_blocks.sort_by_key(|(_, block)| std::cmp::Reverse(block.number));
     // An endpoint that lags behind does not delay the others.
     let Some((_, last)) = latest_blocks.get(contract.agree - 1) else {
         return Err(too_few(latest_blocks.len(), &failures));
     };
     let block_number = last.number;
+
     let agreeing = latest_blocks.iter().map(async |(url, head)| {
         let block = if head.number == block_number {
             head.clone()
@@ -186,6 +187,7 @@ async fn fetch_agreed_block<'a>(
     let (mut agreeing, block_failures) =
         collect_answers_in_time(service, agreeing, latest_blocks.len()).await;
     failures.extend(block_failures);
+
     let count = |of: &EthereumBlock| agreeing.iter().filter(|(_, block)| block == of).count();
     let majority = agreeing.iter().map(|(_, block)| (count(block), block)).max_by_key(|(count, _)| *count);
     match majority.map(|(count, block)| (count, block.clone())) {
@@ -201,6 +203,20 @@ async fn fetch_agreed_block<'a>(
             Err(too_few(count, &failures))
         }
     }
+}
+
+async fn check_chain_id(service: &ServiceClient, url: &Url, contract: &ContractRule) -> Result<(), Error> {
+    let chain = call_json_rpc(service, url, "eth_chainId", &json!([])).await?;
+    let chain = chain.as_str().and_then(|text| u64::from_str_radix(text.strip_prefix("0x")?, 16).ok());
+
+    if chain != Some(contract.chain) {
+        return Err(Error::undecided(format!(
+            "`{}` is not on the chain {}",
+            endpoint_host(url),
+            contract.chain
+        )));
+    }
+    Ok(())
 }
 
 /// An error with the failures of the endpoints as its cause. It is an outage only if each of these failures is.
@@ -219,7 +235,9 @@ async fn collect_answers_in_time<T>(
     enough: usize,
 ) -> (Vec<T>, Vec<Error>) {
     let mut pending: FuturesUnordered<_> = requests.collect();
-    let (mut answers, mut failures) = (Vec::new(), Vec::new());
+    let mut answers = Vec::new();
+    let mut failures = Vec::new();
+
     let mut deadline = Instant::now() + request_timeout(service);
     while let Ok(Some(answer)) = timeout_at(deadline, pending.next()).await {
         match answer {
@@ -230,6 +248,7 @@ async fn collect_answers_in_time<T>(
             deadline = deadline.min(Instant::now() + WAIT_FOR_SLOW_ENDPOINTS);
         }
     }
+
     if !pending.is_empty() {
         failures.push(Error::outage(format!("{} did not answer in time", pending.len())));
     }
@@ -264,10 +283,12 @@ async fn call_json_rpc(
         accept: "application/json",
         bytes: body.to_string().into(),
     };
+
     let timeout_error =
         || ServiceFailureKind::Timeout.to_error(format!("no answer from `{}` in time", endpoint_host(url)));
     let answer = tokio::time::timeout(request_timeout(service), service.post_to_secret_url(url, &body));
     let answer = answer.await.map_err(|_| timeout_error())??;
+
     let mut document: Value = serde_json::from_slice(&answer.bytes).unwrap_or_default();
     let result = document.get_mut("result").map(Value::take).filter(|result| !result.is_null());
     result.ok_or_else(|| {

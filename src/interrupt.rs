@@ -99,6 +99,7 @@ impl Interrupt {
                 let _ = states.changed().await;
             }
         };
+
         tokio::select! {
             biased;
             error = ended => Err(error),
@@ -144,6 +145,7 @@ impl Interrupt {
             self.wait().await;
             tokio::time::sleep(grace).await;
         };
+
         tokio::select! {
             biased;
             done = work => Some(done),

@@ -136,6 +136,7 @@ pub use quorate_core::{
 pub fn init() -> Result<(), error::Error> {
     use std::sync::OnceLock;
     static INSTALLED: OnceLock<bool> = OnceLock::new();
+
     let installed = INSTALLED.get_or_init(|| {
         #[cfg(feature = "cli")]
         let tls = rustls::crypto::ring::default_provider().install_default().is_ok();
@@ -144,6 +145,7 @@ pub fn init() -> Result<(), error::Error> {
         let hashes = sigstore_crypto::install_default_provider(&attestation::provider::RING).is_ok();
         tls && hashes
     });
+
     if *installed {
         Ok(())
     } else {

@@ -17,6 +17,7 @@ fn main() -> ExitCode {
         print_panic(bug);
         exit_after_panic();
     }));
+
     quorate::cli::run_with_version(std::env::args_os(), quorate_version::version_with_commit!())
 }
 

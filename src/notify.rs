@@ -25,6 +25,7 @@ pub async fn post_notification(service: &ServiceClient, url: &Url, document: &Va
     if (200..300).contains(&response.status) {
         return Ok(());
     }
+
     // The path is not shown: it may contain the secret of a webhook URL.
     let mut redacted_url = url.clone();
     redacted_url.set_path("");
@@ -37,7 +38,9 @@ pub async fn post_notification(service: &ServiceClient, url: &Url, document: &Va
 /// When the program cannot be run, fails, or takes more than a minute.
 pub async fn run_notification_program(program: &Path, document: &Value) -> Result<(), Error> {
     let failed = |why: String| Error::undecided(format!("`{}` {why}", program.display()));
-    let (mut command, input) = (new_command(program), document.to_string());
+
+    let mut command = new_command(program);
+    let input = document.to_string();
     let run = ProgramRun::new(command.stdout(Stdio::null()), PROGRAM_TIMEOUT).with_input(input.as_bytes());
     let status = run.wait_for_exit().await.map_err(|error| failed(error.to_string()))?;
     if status.success() { Ok(()) } else { Err(failed(format!("failed: {status}"))) }

@@ -113,6 +113,7 @@ impl<'a> ProgramRun<'a> {
     ) -> Result<Output, ProgramError> {
         let mut child = start_program(self.command).map_err(ProgramError::NotStarted)?;
         let _group = self.has_own_group.then(|| ProcessGroup::led_by(&child));
+
         let work = serve_pipes_until_exit(&mut child, self.input, consume);
         match self.time_limit {
             Some(limit) => {
@@ -168,7 +169,10 @@ async fn serve_pipes_until_exit(
     input: &[u8],
     consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
 ) -> Result<Output, ProgramError> {
-    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
+    let stderr = child.stderr.take();
+
     let write_input = async {
         if let Some(mut stdin) = stdin {
             let _ = stdin.write_all(input).await;
@@ -179,6 +183,7 @@ async fn serve_pipes_until_exit(
     let read_messages =
         read_chunks(stderr, |chunk| append_up_to(MAX_STDERR_BYTES, &mut messages, chunk).or(Ok(())));
     let exit = async { child.wait().await.map_err(ProgramError::Broken) };
+
     let ((), (), (), status) =
         tokio::try_join!(write_input, read_chunks(stdout, consume), read_messages, exit)?;
     Ok(Output { status, stdout: Vec::new(), stderr: messages })
@@ -189,6 +194,7 @@ async fn read_chunks(
     mut consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
 ) -> Result<(), ProgramError> {
     let Some(mut pipe) = pipe else { return Ok(()) };
+
     let mut chunk = Vec::with_capacity(CHUNK_BYTES);
     while pipe.read_buf(&mut chunk).await.map_err(ProgramError::Broken)? > 0 {
         consume(&chunk)?;

@@ -91,6 +91,7 @@ impl WorkStep {
                 bytes_at_start: self.bytes.map_or(0, ByteCounter::total),
             };
         }
+
         counts.total = counts.total.saturating_add(amount);
         PendingWork { step: self, amount }
     }
