@@ -235,7 +235,8 @@ impl Approval {
     #[doc(hidden)]
     pub fn possibly_newer_tags(&self, tag: &Tag, listed: &BTreeSet<Tag>, scope: TagSearchScope) -> Vec<Tag> {
         let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
-        let own_version = self.version_for(tag).filter(|_| rule.kind == TagKind::Newest);
+        let own_version = if rule.kind == TagKind::Newest { self.version_for(tag) } else { None };
+
         let mut candidates: Vec<(Option<ReleaseVersion>, &Tag)> = Vec::new();
         for other in listed.iter().filter(|other| *other != tag) {
             let Some(other_rule) = self.rule_for_tag(other) else { continue };
@@ -262,6 +263,7 @@ impl Approval {
                 candidates.push((version, other));
             }
         }
+
         // Few tags have no version in their names. They come first.
         candidates.sort_by_key(|(version, tag)| (version.is_some(), Reverse(version.clone()), Reverse(*tag)));
         candidates.into_iter().map(|(_, tag)| tag.clone()).collect()
@@ -301,8 +303,10 @@ impl Approval {
     /// The `git_tags` line that the policy needs, if the quorum states a git tag that no version is read
     /// from.
     pub fn suggest_git_tags_setting(&self) -> Option<String> {
-        let git_tag = self.unparsed_git_tag.as_deref();
-        git_tag.filter(|_| self.version().is_none()).and_then(GitTagTemplate::suggest_setting)
+        if self.version().is_some() {
+            return None;
+        }
+        GitTagTemplate::suggest_setting(self.unparsed_git_tag.as_deref()?)
     }
 }
 

@@ -80,29 +80,34 @@ fn refuse_with<T>(reason: Reason, detail: impl Into<String>) -> Result<T, Refusa
     Err(Refusal { reason, detail: detail.into() })
 }
 
+/// Parses an index, which must have the media type that the registry states.
+fn parse_index(stated_type: &str, bytes: &[u8]) -> Result<ImageIndex, Refusal> {
+    let index = ImageIndex::parse(bytes.to_vec())
+        .map_err(|error| Refusal { reason: Reason::IndexMalformed, detail: error.to_string() })?;
+
+    let index_type = &index.media_type;
+    if index_type != stated_type {
+        let detail = format!(
+            "the registry states the media type `{stated_type}`, and the index states `{index_type}`"
+        );
+        return refuse_with(Reason::IndexMalformed, detail);
+    }
+    Ok(index)
+}
+
 impl Candidate {
     /// Reads the manifest or index that the registry returned with the media type `stated_type`.
     pub fn from_manifest_bytes(repository: Repository, stated_type: &str, bytes: Vec<u8>) -> Self {
         let digest = Digest::of(&bytes);
         let root = if media_type::is_index(stated_type) {
-            ImageIndex::parse(bytes.clone())
-                .map_err(|error| error.to_string())
-                .and_then(|index| {
-                    let index_type = &index.media_type;
-                    if index_type == stated_type {
-                        return Ok(CandidateRoot::Index(index));
-                    }
-                    Err(format!(
-                        "the registry states the media type `{stated_type}`, and the index states `{index_type}`"
-                    ))
-                })
-                .map_err(|detail| Refusal { reason: Reason::IndexMalformed, detail })
+            parse_index(stated_type, &bytes).map(CandidateRoot::Index)
         } else if media_type::is_manifest(stated_type) {
             Ok(CandidateRoot::Single(Descriptor::from_content(stated_type, &bytes)))
         } else {
             let printable_type: String = stated_type.chars().filter(|c| !c.is_control()).take(100).collect();
             refuse_with(Reason::NotAnIndex, format!("the image is of type `{printable_type}`"))
         };
+
         let media_type = stated_type.to_owned();
         Self {
             repository,
@@ -205,6 +210,7 @@ impl Candidate {
                 detail: format!("the manifest {}: {error}", child.digest),
             }),
         };
+
         let config = manifest.as_ref().ok().map(|manifest| manifest.config.clone());
         self.children.entry(child.digest).or_default().manifest = Some(manifest);
         config
@@ -214,6 +220,7 @@ impl Candidate {
     pub fn add_config(&mut self, descriptor: &Descriptor, bytes: Option<&[u8]>) {
         let child = self.children.entry(descriptor.digest).or_default();
         let Some(Ok(manifest)) = &child.manifest else { return };
+
         let config = match bytes {
             None => refuse_with(
                 Reason::ChildAbsent,
@@ -228,6 +235,7 @@ impl Candidate {
                 detail: format!("the configuration of {}: {error}", descriptor.digest),
             }),
         };
+
         child.config = Some(config);
     }
 
@@ -239,6 +247,7 @@ impl Candidate {
         let mut images = BTreeMap::new();
         let mut refusals = Vec::new();
         let single_rule = rule.filter(|rule| rule.single && self.is_single());
+
         match &self.root {
             Err(refusal) => refusals.push(refusal.clone()),
             Ok(CandidateRoot::Single(_)) if single_rule.is_none() => refusals.push(Refusal {
@@ -255,8 +264,8 @@ impl Candidate {
                         Err(refusal) => refusals.push(refusal),
                         Ok(image) => {
                             if let Some(other) = images.insert(image.platform.clone(), image) {
-                                let (platform, note) =
-                                    (&other.platform, buildkit_attestation_note(&other.platform));
+                                let platform = &other.platform;
+                                let note = buildkit_attestation_note(platform);
                                 let why = format!("{platform} is in the index twice{note}");
                                 refusals.push(Refusal { reason: Reason::PlatformTwice, detail: why });
                             }
@@ -265,6 +274,7 @@ impl Candidate {
                 }
             }
         }
+
         (images, refusals)
     }
 
@@ -287,6 +297,7 @@ impl Candidate {
                 format!("{digest} has `urls`, so its content may come from another server"),
             );
         }
+
         let child = self.children.get(&digest);
         let is_artifact = |manifest: &Manifest| {
             manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type)
@@ -296,6 +307,7 @@ impl Candidate {
         {
             return refuse_with(Reason::ChildPlatform, format!("{digest} has no platform in the index"));
         }
+
         let absent = || Refusal { reason: Reason::ChildAbsent, detail: format!("{digest} was not found") };
         let manifest =
             child.and_then(|c| c.manifest.as_ref()).ok_or_else(absent)?.as_ref().map_err(Clone::clone)?;
@@ -320,6 +332,7 @@ impl Candidate {
                 format!("the configuration of {digest} has {size} bytes"),
             );
         }
+
         let config =
             child.and_then(|c| c.config.as_ref()).ok_or_else(absent)?.as_ref().map_err(Clone::clone)?;
         let platform = match (&descriptor.platform, single_rule) {
@@ -339,6 +352,7 @@ impl Candidate {
                 format!("the configuration of {digest} states {stated}, the index {platform}"),
             );
         }
+
         if config.diff_ids.len() != manifest.layers.len() {
             return refuse_with(
                 Reason::ChildMalformed,
@@ -349,6 +363,7 @@ impl Candidate {
                 ),
             );
         }
+
         Ok(PlatformImage { platform, digest, config_digest: config.digest })
     }
 }

@@ -58,18 +58,17 @@ impl<'a> CollectedVotes<'a> {
         images: &'a BTreeMap<Platform, PlatformImage>,
         required_version: Option<&'a ReleaseVersion>,
     ) -> Self {
-        let (votes, provenances, rejected, waived, ignored) = Default::default();
         Self {
             policy,
             rule,
             candidate,
             images,
             required_version,
-            votes,
-            provenances,
-            rejection_reasons: rejected,
-            waived,
-            ignored,
+            votes: Vec::new(),
+            provenances: Vec::new(),
+            rejection_reasons: BTreeMap::new(),
+            waived: Vec::new(),
+            ignored: Vec::new(),
         }
     }
 
@@ -77,9 +76,12 @@ impl<'a> CollectedVotes<'a> {
     fn find_version_mismatch(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
         let version = self.required_version?;
         let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version_name(git_ref));
-        let detail = || format!("it names {}, but the release is {version}", git_ref.unwrap_or("no git ref"));
-        (stated_version.as_ref() != Some(version))
-            .then(|| (Reason::VersionMissing, truncate_explanation(detail())))
+        if stated_version.as_ref() == Some(version) {
+            return None;
+        }
+
+        let detail = format!("it names {}, but the release is {version}", git_ref.unwrap_or("no git ref"));
+        Some((Reason::VersionMissing, truncate_explanation(detail)))
     }
 
     fn is_in_index(&self, manifest: Digest) -> bool {
@@ -122,6 +124,7 @@ impl<'a> CollectedVotes<'a> {
                     );
                     vote.rejection.get_or_insert((reason, detail));
                 }
+
                 vote.rejection = vote
                     .rejection
                     .or_else(|| self.find_version_mismatch(vote.statement.build.git_ref.as_deref()));
@@ -162,6 +165,7 @@ impl<'a> CollectedVotes<'a> {
                     );
                     provenance.rejection.get_or_insert((reason, detail));
                 }
+
                 provenance.rejection = provenance
                     .rejection
                     .or_else(|| self.find_version_mismatch(provenance.statement.git_ref.as_deref()));
@@ -182,12 +186,14 @@ impl<'a> CollectedVotes<'a> {
         for group in &groups {
             builds.entry((&group.name, &group.commit)).or_default().insert(group);
         }
+
         for provenance in &mut self.provenances {
             let Provenance { name, commit, manifest, system, .. } = provenance.statement;
             let builds = builds.get(&(name, commit));
             let first_and_last =
                 builds.filter(|all| all.len() > 1).and_then(|all| all.first().zip(all.last()));
             let platform_count = self.images.values().filter(|image| image.digest == *manifest).count();
+
             let detail = match first_and_last {
                 Some((one, other)) => format!("it could belong to {one}, or to {other}"),
                 None if system.is_none() && platform_count > 1 => {
@@ -218,6 +224,7 @@ impl<'a> CollectedVotes<'a> {
             };
             self.waived.push((group_and_system, waived));
         }
+
         self.record_rejection(
             not_a_vote.builder,
             attestation.bundle_digest(),
@@ -263,6 +270,7 @@ impl<'a> CollectedVotes<'a> {
                     && waived.builder == builder.name
             })
         };
+
         self.rule.hear_all
             && builder.has_uncompromised_credential()
             && builder.can_vote_for(system)
@@ -280,9 +288,12 @@ impl<'a> CollectedVotes<'a> {
             .filter(|image| image.digest == manifest)
             .map(|image| &image.platform)
             .collect();
+
         let first = platforms.first()?;
-        let is_matching = platforms.iter().any(|platform| **platform == system.platform());
-        (!is_matching).then(|| format!("the statement is for {system}, the manifest for {first}"))
+        if platforms.iter().any(|platform| **platform == system.platform()) {
+            return None;
+        }
+        Some(format!("the statement is for {system}, the manifest for {first}"))
     }
 
     /// Adds votes for images that the index does not have to the ignored statements, except for those of the
@@ -299,6 +310,7 @@ impl<'a> CollectedVotes<'a> {
             })
             .collect();
         self.ignored.extend(ignored);
+
         let other_provenances =
             self.provenances.iter().filter(|provenance| !self.is_in_index(provenance.statement.manifest));
         let ignored: Vec<_> = other_provenances
@@ -325,6 +337,7 @@ impl<'a> CollectedVotes<'a> {
         let mut waived: Vec<WaivedStatement> = self.waived.into_iter().map(|(_, waived)| waived).collect();
         waived.sort();
         waived.dedup();
+
         let mut ignored = self.ignored;
         ignored.sort();
         ignored.dedup();
@@ -382,6 +395,7 @@ impl<'a> CollectedVotes<'a> {
             able: builder.has_uncompromised_credential()
                 && system.is_none_or(|system| builder.can_vote_for(system)),
         };
+
         let result = tally.and_then(|tally| tally.results.get(builder.name.as_str()));
         // For a platform that the index does not have, only a dissent or conflicting votes are shown.
         if let Some(result) = result.filter(|result| image.is_some() || result.is_dissent_or_conflict()) {
@@ -393,9 +407,11 @@ impl<'a> CollectedVotes<'a> {
                 ..new_cell(result.status, result.reason, detail)
             };
         }
+
         let Some(image) = image else {
             return new_cell(VoteStatus::Missing, None, None);
         };
+
         let other_group_votes = self.votes.iter().filter(|vote| {
             vote.builder.name == builder.name
                 && vote.statement.manifest_digest() == image.digest
@@ -413,16 +429,18 @@ impl<'a> CollectedVotes<'a> {
             } else {
                 ""
             };
-            let other = reported_group
-                .filter(|_| reason == Reason::OtherGroup)
-                .map(|reported| group.describe_differences(reported));
-            let other = other.unwrap_or_default();
+            let other = match reported_group {
+                Some(reported) if reason == Reason::OtherGroup => group.describe_differences(reported),
+                _ => String::new(),
+            };
+
             return new_cell(
                 VoteStatus::Rejected,
                 Some(reason),
                 Some(format!("{other}{claim}{group}{must_vote}")),
             );
         }
+
         // A provenance without a judged tally lacks full votes to support.
         let uncounted_provenances = self.provenances.iter().filter(|provenance| {
             provenance.builder.name == builder.name
@@ -439,6 +457,7 @@ impl<'a> CollectedVotes<'a> {
             };
             return new_cell(VoteStatus::Rejected, Some(reason), Some(description));
         }
+
         match self.rejection_reasons.get(&(builder.name.as_str(), image.digest)) {
             Some((Reason::Waived, detail)) => {
                 new_cell(VoteStatus::Waived, Some(Reason::Waived), Some(detail.clone()))

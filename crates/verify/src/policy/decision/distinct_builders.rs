@@ -42,6 +42,7 @@ fn search_distinct_rows<'a>(
     if chosen.len() + rows.len() <= best {
         return best;
     }
+
     let shares_value = |other: &&Vec<&str>| row.iter().zip(other.iter()).any(|(one, other)| one == other);
     let best_with_row = if chosen.iter().any(shares_value) {
         best
@@ -51,6 +52,7 @@ fn search_distinct_rows<'a>(
         chosen.pop();
         best_with_row
     };
+
     search_distinct_rows(rest, chosen, best_with_row)
 }
 
@@ -60,6 +62,7 @@ fn max_matching_size<'a>(rows: impl Iterator<Item = (&'a str, &'a str)>) -> usiz
     for (operator, domain) in rows {
         domains.entry(operator).or_default().push(domain);
     }
+
     let mut assigned: BTreeMap<&str, &str> = BTreeMap::new();
     domains
         .keys()
@@ -78,6 +81,7 @@ fn assign_domain<'a>(
         if !visited.insert(domain) {
             continue;
         }
+
         let is_free = match assigned.get(domain).copied() {
             None => true,
             Some(holder) => assign_domain(holder, domains, assigned, visited),

@@ -148,6 +148,7 @@ impl DecisionInput<'_> {
                     refs.retain(|(version, _)| {
                         version.iter().all(|version| release.confirmed.versions.contains(version))
                     });
+
                     let approval = Approval {
                         repository: candidate.repository().clone(),
                         digest: candidate.digest(),
@@ -180,6 +181,7 @@ impl DecisionInput<'_> {
         verdict.other_dissents = list_other_dissents(&commits, &releases, verdict.group.as_ref());
         verdict.platforms =
             build_platform_rows(policy, &collected, finder.release_quorum, &platforms, judged, &selector);
+
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
         verdict.repairs =
@@ -196,6 +198,7 @@ impl DecisionInput<'_> {
     ) -> CollectedVotes<'a> {
         let Self { policy, candidate, evidence, now, expected } = *self;
         let mut collected = CollectedVotes::new(policy, rule, candidate, images, version);
+
         for attestation in &evidence.attestations {
             collected.add_attestation(attestation, now, &expected.purpose);
         }
@@ -205,6 +208,7 @@ impl DecisionInput<'_> {
         for rejection in &evidence.rejections {
             collected.add_rejection(rejection);
         }
+
         collected.reject_ambiguous_provenances();
         collected
     }
@@ -219,10 +223,10 @@ fn highest_required_quorum(
     let rule_quorum = rule.required_quorum(&expected.purpose);
     let required = stricter.filter(|required| required.quorum > rule_quorum.quorum).unwrap_or(rule_quorum);
     let quorum = expected.quorum.map_or(required.quorum, |raised| raised.max(required.quorum));
+
     // The environment of the caller is only reported if it determines the quorum.
-    let caller_environment = expected.environment.as_ref();
-    let caller_environment =
-        caller_environment.filter(|_| quorum > required.quorum || expected.purpose.is_check());
+    let is_set_by_caller = quorum > required.quorum || expected.purpose.is_check();
+    let caller_environment = if is_set_by_caller { expected.environment.as_ref() } else { None };
     RequiredQuorum { quorum, environment: caller_environment.or(required.environment.as_ref()).cloned() }
 }
 
@@ -239,23 +243,22 @@ fn build_platform_rows(
     let no_tallies = BTreeMap::new();
     let tallies = judged.map_or(&no_tallies, |(_, judged)| &judged.tallies);
     let sequence = judged.map(|(group, _)| group.sequence);
+
     let mut rows = Vec::new();
     for (platform, system) in platforms.platforms_to_report(images, tallies, sequence) {
         let image = images.get(&platform);
         let tally = tallies.get(&platform);
         let row = RowInput { image, system, reported_group: judged.map(|(group, _)| group), tally };
-        let cells = policy
-            .builders()
-            .iter()
-            .map(|builder| {
-                let must_still_vote = judged.zip(system).is_some_and(|((group, judged), system)| {
-                    collected.must_still_vote(builder, system, group, judged)
-                });
-                collected.build_verdict_cell(builder, row, must_still_vote, &|commit| {
-                    selector.expects_commit(commit)
-                })
-            })
-            .collect();
+
+        let mut cells = Vec::new();
+        for builder in policy.builders() {
+            let must_still_vote = judged.zip(system).is_some_and(|((group, judged), system)| {
+                collected.must_still_vote(builder, system, group, judged)
+            });
+            let is_expected = |commit: &CommitHash| selector.expects_commit(commit);
+            cells.push(collected.build_verdict_cell(builder, row, must_still_vote, &is_expected));
+        }
+
         rows.push(PlatformRow {
             platform,
             system,
@@ -280,18 +283,22 @@ fn judge_commits<'a>(
     for vote in &collected.votes {
         groups.entry(vote.group()).or_default().push(vote);
     }
+
     let mut provenances: BTreeMap<&CommitHash, Vec<&ProvenanceVote<'_>>> = BTreeMap::new();
     for provenance in &collected.provenances {
         provenances.entry(&provenance.statement.commit).or_default().push(provenance);
     }
+
     let mut commits = JudgedCommits::new();
     for (group, votes) in groups {
         let provenances = provenances.get(&group.commit).into_iter().flatten().copied();
         let provenances: Vec<&ProvenanceVote<'_>> =
             provenances.filter(|provenance| provenance.statement.matches_group(&group)).collect();
+
         let is_requested = |platform: &Platform| expected.includes_platform(platform);
         let mut votes =
             judge_group(&votes, &provenances, images, required_operators, collected.rule, &is_requested);
+
         let has_all_builders = collected.have_all_builders_voted(&group, &votes, expected);
         let has_all_platforms = platforms.missing_for_sequence(group.sequence).next().is_none();
         votes.outcome = match votes.outcome {

@@ -39,6 +39,7 @@ impl<'a> PlatformRules<'a> {
     ) -> Self {
         let stated = candidate.manifest_descriptors().iter().filter_map(|child| child.platform.as_ref());
         let present = stated.chain(images.keys()).cloned().collect();
+
         let scope = match (candidate.is_index(), images.is_empty(), &expected.purpose) {
             (true, ..) | (false, false, VerdictPurpose::Promote(_) | VerdictPurpose::Leave(_)) => {
                 VerdictScope::Release
@@ -48,6 +49,7 @@ impl<'a> PlatformRules<'a> {
             }
             (false, true, _) => VerdictScope::Unreadable,
         };
+
         Self { rule, expected, present_platforms: present, scope }
     }
 
@@ -60,36 +62,31 @@ impl<'a> PlatformRules<'a> {
     /// missing platforms that the caller requested.
     pub(super) fn find_refusals(&self, images: &BTreeMap<Platform, PlatformImage>) -> Vec<Refusal> {
         let rule = self.rule;
-        let is_in_policy = |platform: &&Platform| {
-            rule.required.contains_key(*platform) || rule.optional.contains_key(*platform)
-        };
-        let is_release = self.scope == VerdictScope::Release;
-        let missing =
-            rule.required.keys().filter(|platform| is_release && !self.present_platforms.contains(*platform));
-        let missing = missing.map(|platform| {
-            new_refusal(
-                Reason::PlatformMissing,
-                format!("the policy requires {platform}, but the image does not have it"),
-            )
-        });
-        let extra = images.keys().filter(|platform| !is_in_policy(platform));
-        let extra = extra.map(|platform| {
-            new_refusal(
-                Reason::PlatformExtra,
-                format!(
-                    "the image has {platform}, but the policy does not name it{}",
-                    buildkit_attestation_note(platform)
-                ),
-            )
-        });
-        let requested = self.expected.platforms.difference(&self.present_platforms);
-        let requested = requested.map(|platform| {
-            new_refusal(
-                Reason::PlatformMissing,
-                format!("the image does not have the requested platform {platform}"),
-            )
-        });
-        missing.chain(extra).chain(requested).collect()
+        let mut refusals = Vec::new();
+
+        if self.scope == VerdictScope::Release {
+            for platform in rule.required.keys() {
+                if !self.present_platforms.contains(platform) {
+                    let detail = format!("the policy requires {platform}, but the image does not have it");
+                    refusals.push(new_refusal(Reason::PlatformMissing, detail));
+                }
+            }
+        }
+
+        for platform in images.keys() {
+            if !rule.required.contains_key(platform) && !rule.optional.contains_key(platform) {
+                let note = buildkit_attestation_note(platform);
+                let detail = format!("the image has {platform}, but the policy does not name it{note}");
+                refusals.push(new_refusal(Reason::PlatformExtra, detail));
+            }
+        }
+
+        for platform in self.expected.platforms.difference(&self.present_platforms) {
+            let detail = format!("the image does not have the requested platform {platform}");
+            refusals.push(new_refusal(Reason::PlatformMissing, detail));
+        }
+
+        refusals
     }
 
     /// Platforms that a release of this sequence must have, but the image does not, each with the first
@@ -121,23 +118,23 @@ impl<'a> PlatformRules<'a> {
         tallies: &BTreeMap<Platform, PlatformTally<'_>>,
         sequence: Option<u64>,
     ) -> BTreeMap<Platform, Option<NixSystem>> {
-        let disputed = tallies
-            .iter()
-            .filter(|(_, tally)| tally.results.values().any(BuilderVoteResult::is_dissent_or_conflict))
-            .map(|(platform, _)| platform);
-        let missing_since = sequence
-            .into_iter()
-            .flat_map(|sequence| self.missing_for_sequence(sequence))
-            .map(|(platform, _)| platform);
-        let is_single = self.scope == VerdictScope::SingleImage;
-        let required = self.rule.required.keys().filter(|_| !is_single);
-        required
-            .chain(missing_since)
-            .chain(images.keys())
-            .filter(|platform| self.expected.includes_platform(platform))
-            .chain(disputed)
-            .map(|platform| (platform.clone(), NixSystem::for_platform(platform)))
-            .collect()
+        let mut platforms: Vec<&Platform> = Vec::new();
+        if self.scope != VerdictScope::SingleImage {
+            platforms.extend(self.rule.required.keys());
+        }
+        if let Some(sequence) = sequence {
+            platforms.extend(self.missing_for_sequence(sequence).map(|(platform, _)| platform));
+        }
+        platforms.extend(images.keys());
+        platforms.retain(|platform| self.expected.includes_platform(platform));
+
+        for (platform, tally) in tallies {
+            if tally.results.values().any(BuilderVoteResult::is_dissent_or_conflict) {
+                platforms.push(platform);
+            }
+        }
+
+        platforms.into_iter().map(|platform| (platform.clone(), NixSystem::for_platform(platform))).collect()
     }
 }
 

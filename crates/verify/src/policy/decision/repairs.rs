@@ -83,6 +83,7 @@ impl RepairFinder<'_> {
         if stated.is_subset(&self.rule.sources) {
             return None;
         }
+
         Some(PolicyRepair {
             advice: "If the git repository was renamed, set this line in `[[image]]`".to_owned(),
             lines: vec![format_list("sources", self.rule.sources.union(&stated))],
@@ -100,6 +101,7 @@ impl RepairFinder<'_> {
         if self.rule.accepts_statement_name(repository, repository) {
             names.insert(repository.clone());
         }
+
         Some(PolicyRepair {
             advice: "If the image was copied or moved, set this line in `[[image]]`".to_owned(),
             lines: vec![format_list("names", names)],
@@ -179,6 +181,7 @@ impl RepairFinder<'_> {
                 operators.entry(value).or_default().insert(&builder.operator);
             }
         }
+
         operators.retain(|_, operators| self.verdict.platforms.iter().all(|row| operators.len() >= row.need));
         operators.into_keys().collect()
     }

@@ -199,7 +199,11 @@ impl<'a> ReleaseSelector<'a> {
             can_own_index: self.can_own_index(release),
             readiness: self.find_readiness(release),
             progress: (release.outcome, release.agreeing_operators),
-            among_approved: release.is_approved().then(|| self.rank_approved_release(release)),
+            among_approved: if release.is_approved() {
+                Some(self.rank_approved_release(release))
+            } else {
+                None
+            },
             group: &release.group,
         }
     }

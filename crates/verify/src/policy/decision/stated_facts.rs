@@ -67,6 +67,7 @@ impl<'a> ReleaseFinder<'a> {
         // `--environment` may name the environment that the policy requires anyway.
         let raised_quorum =
             expected.quorum.filter(|raised| !expected.purpose.is_check() || *raised > rule.run.quorum);
+
         Self {
             rule,
             images,
@@ -164,6 +165,11 @@ impl<'a> ReleaseFinder<'a> {
     fn stated_facts(&self, rule: &Arc<TagRule>, group: &VoteGroup, refs: &BTreeSet<&str>) -> TagRuleFacts {
         let has_accepted_ref =
             rule.feed.accepts_any_ref() || refs.iter().any(|git_ref| rule.feed.accepts_ref(Some(git_ref)));
+        let nameable_versions = if rule.tags == TagPattern::Version {
+            Some(parse_versions(self.rule, refs, GitTagTemplate::parse_version_name))
+        } else {
+            None
+        };
 
         TagRuleFacts {
             rule: rule.clone(),
@@ -172,8 +178,7 @@ impl<'a> ReleaseFinder<'a> {
             is_sequence_confirmed: true,
             versions: parse_versions(self.rule, refs, GitTagTemplate::parse_version),
             maturity: Maturity::Regular,
-            nameable_versions: (rule.tags == TagPattern::Version)
-                .then(|| parse_versions(self.rule, refs, GitTagTemplate::parse_version_name)),
+            nameable_versions,
         }
     }
 

@@ -59,14 +59,16 @@ pub(super) struct PlatformTally<'a> {
 
 impl<'a> CountedVote<'a> {
     fn from_vote(vote: &Vote<'a>) -> Self {
-        let (manifest, git_ref) = (vote.statement.manifest_digest(), vote.statement.build.git_ref.as_deref());
+        let manifest = vote.statement.manifest_digest();
+        let git_ref = vote.statement.build.git_ref.as_deref();
         let input =
             InputAttestation { manifest, builder: vote.builder.name.clone(), statement: vote.payload_digest };
         Self { builder: vote.builder, states_sequence: true, git_ref, summary_input: input }
     }
 
     fn from_provenance(provenance: &ProvenanceVote<'a>) -> Self {
-        let (manifest, git_ref) = (provenance.statement.manifest, provenance.statement.git_ref.as_deref());
+        let manifest = provenance.statement.manifest;
+        let git_ref = provenance.statement.git_ref.as_deref();
         let input = InputAttestation {
             manifest,
             builder: provenance.builder.name.clone(),
@@ -162,6 +164,7 @@ pub(super) fn judge_group<'a>(
     let voted = votes.iter().map(|vote| vote.statement.build.system.platform());
     let named = provenances.iter().filter_map(|provenance| Some(provenance.statement.system?.platform()));
     let platforms: BTreeSet<Platform> = images.keys().cloned().chain(voted).chain(named).collect();
+
     let mut tallies = BTreeMap::new();
     let mut outcome = if images.is_empty() { GroupOutcome::Short } else { GroupOutcome::Met };
     for platform in platforms {
@@ -173,6 +176,7 @@ pub(super) fn judge_group<'a>(
         if let Some(image) = image {
             tally.record_statements(votes, provenances, image);
         }
+
         let has_status = |status| tally.results.values().any(|result| result.status == status);
         let platform_outcome = if has_status(VoteStatus::Equivocation) {
             GroupOutcome::Equivocation
@@ -184,6 +188,7 @@ pub(super) fn judge_group<'a>(
         } else {
             GroupOutcome::Met
         };
+
         // Any other rank takes precedence over `Met`, and the most severe one over the rest.
         outcome = match (outcome, platform_outcome) {
             (GroupOutcome::Met, other) | (other, GroupOutcome::Met) => other,
@@ -191,6 +196,7 @@ pub(super) fn judge_group<'a>(
         };
         tallies.insert(platform, tally);
     }
+
     JudgedGroup { outcome, tallies }
 }
 
@@ -214,34 +220,26 @@ fn tally_platform<'a>(
         StatementClaim::Build => false,
     };
     let is_for_system = |vote: &Vote<'_>| vote.statement.build.system == system;
+
     // A dissent about this manifest counts here, even if its builder states another system.
     let is_foreign_dissent = |vote: &&Vote<'_>| image.is_some() && !is_for_system(vote) && is_disputing(vote);
     let foreign_dissents: Vec<&Vote<'a>> = votes.iter().copied().filter(is_foreign_dissent).collect();
     let system_votes: Vec<&Vote<'a>> = votes.iter().copied().filter(|vote| is_for_system(vote)).collect();
+
     let manifest = image.map(|image| image.digest);
     let provenances: Vec<&ProvenanceVote<'a>> = provenances
         .iter()
         .copied()
         .filter(|provenance| provenance.is_about_system(system, manifest))
         .collect();
-    let mut contents: BTreeMap<&str, BuilderContents> = BTreeMap::new();
-    for vote in &system_votes {
-        let part = compared_content(vote);
-        let contents = contents.entry(&vote.builder.name).or_default();
-        contents.contents.insert(part);
-        let about = manifest.unwrap_or_else(|| vote.statement.manifest_digest());
-        contents.nar_hashes.entry(about).or_default().extend(part.1);
-    }
-    for provenance in &provenances {
-        let contents = contents.entry(&provenance.builder.name).or_default();
-        let nar_hash = provenance.statement.nar_hash.filter(|_| rule.agree == AgreementLevel::Build);
-        contents.nar_hashes.entry(provenance.statement.manifest).or_default().extend(nar_hash);
-    }
+
+    let contents = collect_builder_contents(&system_votes, &provenances, manifest, rule.agree);
     let has_conflict =
         |builder: &Builder| contents.get(builder.name.as_str()).is_some_and(BuilderContents::has_conflict);
     let nar_hash_conflict = |builder: &Builder| {
         contents.get(builder.name.as_str()).and_then(BuilderContents::describe_nar_hash_conflict)
     };
+
     let agreed = find_agreed_content(&system_votes, image, &has_conflict, &compared_content);
     let consistent = system_votes.iter().filter(|vote| !has_conflict(vote.builder));
     let consistent: BTreeSet<ComparedContent> = consistent.map(|vote| compared_content(vote)).collect();
@@ -264,6 +262,7 @@ fn tally_platform<'a>(
                     || (approves_other_content && !has_config_digest(image, compared_content(vote)))
             }
         };
+
         let (status, reason, detail) = if has_conflict(vote.builder) {
             (VoteStatus::Equivocation, Some(Reason::Equivocation), nar_hash_conflict(vote.builder))
         } else if is_disputing(vote) {
@@ -279,12 +278,15 @@ fn tally_platform<'a>(
         } else {
             (VoteStatus::Rejected, Some(Reason::OtherManifest), None)
         };
+
         let result = BuilderVoteResult { status, reason, detail, content: Some(content), is_full_vote: true };
         tally.add_result(vote.builder, vote.payload_digest, result);
     }
+
     for provenance in &provenances {
         let result = if has_conflict(provenance.builder) {
-            let (status, reason) = (VoteStatus::Equivocation, Some(Reason::Equivocation));
+            let status = VoteStatus::Equivocation;
+            let reason = Some(Reason::Equivocation);
             let detail = nar_hash_conflict(provenance.builder);
             BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
         } else {
@@ -292,6 +294,7 @@ fn tally_platform<'a>(
         };
         tally.add_result(provenance.builder, provenance.payload_digest, result);
     }
+
     let is_counted = |builder: &Builder| {
         tally.results.get(builder.name.as_str()).is_some_and(|found| found.status == VoteStatus::Counted)
     };
@@ -301,6 +304,7 @@ fn tally_platform<'a>(
     let supporting_provenances = provenances.iter().filter(|provenance| {
         agreed.is_some() && provenance.approves_manifest(system, manifest) && is_counted(provenance.builder)
     });
+
     tally.counted_votes = full_votes
         .map(|vote| CountedVote::from_vote(vote))
         .chain(supporting_provenances.map(|one| CountedVote::from_provenance(one)))
@@ -331,10 +335,40 @@ impl BuilderContents {
 
     /// The conflicting narHashes, if the full votes of the builder do not already differ.
     fn describe_nar_hash_conflict(&self) -> Option<String> {
+        if self.contents.len() > 1 {
+            return None;
+        }
+
         let several = self.nar_hashes.values().find(|several| several.len() > 1)?;
-        let (one, other) = several.first().zip(several.last()).filter(|_| self.contents.len() < 2)?;
+        let (one, other) = several.first().zip(several.last())?;
         Some(format!("it signed the narHashes {one} and {other}"))
     }
+}
+
+/// Collects the contents that each builder signed for one platform, by builder name.
+fn collect_builder_contents<'a>(
+    votes: &[&Vote<'a>],
+    provenances: &[&ProvenanceVote<'a>],
+    manifest: Option<Digest>,
+    agree: AgreementLevel,
+) -> BTreeMap<&'a str, BuilderContents> {
+    let mut by_builder: BTreeMap<&str, BuilderContents> = BTreeMap::new();
+
+    for vote in votes {
+        let part = agree.compared_part(vote.statement.build.content);
+        let contents = by_builder.entry(&vote.builder.name).or_default();
+        contents.contents.insert(part);
+        let about = manifest.unwrap_or_else(|| vote.statement.manifest_digest());
+        contents.nar_hashes.entry(about).or_default().extend(part.1);
+    }
+
+    for provenance in provenances {
+        let contents = by_builder.entry(&provenance.builder.name).or_default();
+        let nar_hash = if agree == AgreementLevel::Build { provenance.statement.nar_hash } else { None };
+        contents.nar_hashes.entry(provenance.statement.manifest).or_default().extend(nar_hash);
+    }
+
+    by_builder
 }
 
 /// How a provenance counts for one system, given the content that full votes agree on.
@@ -347,10 +381,12 @@ fn judge_provenance(
 ) -> BuilderVoteResult {
     // A provenance for another manifest may be about another image of the commit, with another content.
     let is_same_manifest = manifest == Some(provenance.statement.manifest);
-    let differing_nar_hash = provenance.statement.nar_hash.filter(|_| is_same_manifest).filter(|own| {
+    let nar_hash = if is_same_manifest { provenance.statement.nar_hash } else { None };
+    let differing_nar_hash = nar_hash.filter(|own| {
         let differs = |part: &ComparedContent| part.1.is_some_and(|nar_hash| nar_hash != *own);
         agreed.as_ref().map_or_else(|| consistent.iter().any(differs), differs)
     });
+
     let (status, reason, detail) = if let Some(own) = differing_nar_hash {
         (VoteStatus::Dissent, Some(Reason::ContentDiffers), Some(format!("it signed the narHash {own}")))
     } else if let Some((reason, detail)) = provenance.rejection_for_system(system) {
@@ -363,6 +399,7 @@ fn judge_provenance(
         let also = provenance.note.map(|note| format!("{PROVENANCE_NOTE}; {note}"));
         (VoteStatus::Counted, None, Some(also.unwrap_or_else(|| PROVENANCE_NOTE.to_owned())))
     };
+
     BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
 }
 
@@ -384,6 +421,7 @@ fn find_agreed_content(
     compared_content: &dyn Fn(&Vote<'_>) -> ComparedContent,
 ) -> Option<ComparedContent> {
     let image = image?;
+
     let mut supporters: BTreeMap<ComparedContent, BTreeSet<&str>> = BTreeMap::new();
     for vote in system_votes {
         let content = compared_content(vote);
@@ -395,6 +433,7 @@ fn find_agreed_content(
             supporters.entry(content).or_default().insert(&vote.builder.name);
         }
     }
+
     let largest = supporters.values().map(BTreeSet::len).max()?;
     let mut leading = supporters.iter().filter(|(_, builders)| builders.len() == largest);
     match (leading.next(), leading.next()) {
@@ -422,6 +461,7 @@ fn result_severity(result: &BuilderVoteResult) -> ResultSeverity<'_> {
         VoteStatus::Dissent => 2,
         VoteStatus::Equivocation => 3,
     };
+
     ResultSeverity {
         status,
         is_full_vote: result.is_full_vote,

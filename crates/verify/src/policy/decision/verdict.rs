@@ -219,6 +219,7 @@ impl Verdict {
                 row.cells.iter().filter(|cell| cell.status == VoteStatus::Counted || cell.can_still_count());
             possible_votes.map(|cell| &cell.operator).collect::<BTreeSet<_>>().len() >= row.need
         };
+
         let mut present = self.platforms.iter().filter(|row| row.digest.is_some());
         matches!(self.outcome, VerdictOutcome::Short) && present.all(may_reach_quorum)
     }

@@ -56,6 +56,7 @@ impl VoteGroup {
     pub(super) fn describe_differences(&self, judged: &Self) -> String {
         let format_value =
             |text: &Option<String>| text.as_ref().map_or("none".to_owned(), |text| format!("`{text}`"));
+
         let mut differences = Vec::new();
         if self.commit != judged.commit {
             differences.push("commit".to_owned());
@@ -73,6 +74,7 @@ impl VoteGroup {
                 differences.push(format!("{what} ({}, not {})", format_value(own), format_value(theirs)));
             }
         }
+
         if differences.is_empty() { String::new() } else { format!("another {}: ", differences.join(", ")) }
     }
 
@@ -142,9 +144,10 @@ impl ProvenanceVote<'_> {
 
     /// Why the provenance does not count for a system, if it does not.
     pub(super) fn rejection_for_system(&self, system: NixSystem) -> Option<(Reason, String)> {
-        let is_eligible = self.builder.can_vote_for(system);
-        let not_allowed = || (Reason::SystemNotAllowed, format!("the manifest is for {system}"));
-        self.rejection.clone().or_else(|| (!is_eligible).then(not_allowed))
+        if self.rejection.is_none() && !self.builder.can_vote_for(system) {
+            return Some((Reason::SystemNotAllowed, format!("the manifest is for {system}")));
+        }
+        self.rejection.clone()
     }
 
     /// Whether the provenance counts for the manifest that the index has for a system.
@@ -156,7 +159,10 @@ impl ProvenanceVote<'_> {
 impl fmt::Display for ProvenanceVote<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "commit {}", self.statement.commit)?;
-        self.statement.source_uri.as_ref().map_or(Ok(()), |source| write!(f, ", {source}"))
+        if let Some(source) = &self.statement.source_uri {
+            write!(f, ", {source}")?;
+        }
+        Ok(())
     }
 }
 
@@ -253,6 +259,7 @@ where
             let detail = format!("the rule does not accept `{other}`");
             return Err(NotAVote { builder: None, reason: Reason::PredicateType, detail });
         }
+
         let signer = attestation.signer();
         let found =
             policy.find_builder(signer).and_then(|builder| Some((builder, builder.find_credential(signer)?)));
@@ -260,6 +267,7 @@ where
             let detail = format!("signed with {signer}");
             return Err(NotAVote { builder: None, reason: Reason::SignerUnknown, detail });
         };
+
         check_subject(fields, rule, repository)
             .and_then(|()| check_revocation(attestation.earliest_time(), credential))
             .and_then(|()| check_certificate(fields, signer, credential.claims))
@@ -268,18 +276,21 @@ where
                 None => Ok(()),
             })
             .map_err(|(reason, detail)| NotAVote { builder: Some(builder), reason, detail })?;
+
         let times = attestation.earliest_time().zip(attestation.latest_time());
         let rejection = check_builder_and_time(times, fields, builder, credential, now)
             .and_then(|()| check_ref_and_required_fields(fields, rule))
             .and_then(|()| check_age_and_sequence(attestation.earliest_time(), fields, rule, now, purpose))
             .err()
             .map(|(reason, detail)| (reason, truncate_explanation(detail)));
+
         let note = match (signer, credential.claims) {
             (Signer::Certificate(_), CommitClaimSource::Workflow) => Some(COMMIT_NOT_IN_CERTIFICATE),
             _ => None,
         };
-        let (bundle, payload) = (attestation.bundle_digest(), attestation.payload_digest());
-        Ok(Self { builder, statement, bundle_digest: bundle, payload_digest: payload, rejection, note })
+        let bundle_digest = attestation.bundle_digest();
+        let payload_digest = attestation.payload_digest();
+        Ok(Self { builder, statement, bundle_digest, payload_digest, rejection, note })
     }
 }
 
@@ -325,6 +336,7 @@ pub fn predict_vote_rejection(
     let statement =
         Statement { name: repository.clone(), subject, claim: StatementClaim::Build, build: build.clone() };
     let fields = &StatedFields::from(&statement);
+
     let named_builder = policy.builders().iter().find(|builder| builder.has_name_or_id(&build.builder));
     let signer = key.map(|key| Signer::from(key.clone()));
     let builder = match signer.as_ref().map(|signer| policy.find_builder(signer)) {
@@ -335,6 +347,7 @@ pub fn predict_vote_rejection(
         Some(Some(builder)) => Some(builder),
         None => named_builder,
     };
+
     let Some(builder) = builder.filter(|builder| builder.has_name_or_id(&build.builder)) else {
         let detail = match builder {
             Some(builder) => format!("the key belongs to {:?}, not to {:?}", builder.name, build.builder),
@@ -348,19 +361,18 @@ pub fn predict_vote_rejection(
             format!("{:?} may not vote for {}", builder.name, build.system),
         ));
     }
-    let rules = policy.rules_for_repository(repository);
-    let checked = rules.iter().map(|rule| {
-        check_subject(fields, rule, repository).and_then(|()| check_ref_and_required_fields(fields, rule))
-    });
+
     // If several rules cover the repository, one that accepts the statement is enough.
-    let (mut first_rejection, mut is_accepted) = (None, rules.is_empty());
-    for why in checked {
-        match why {
-            Ok(()) => is_accepted = true,
+    let mut first_rejection = None;
+    for rule in policy.rules_for_repository(repository) {
+        let checked = check_subject(fields, rule, repository)
+            .and_then(|()| check_ref_and_required_fields(fields, rule));
+        match checked {
+            Ok(()) => return None,
             Err(why) => first_rejection = first_rejection.or(Some(why)),
         }
     }
-    first_rejection.filter(|_| !is_accepted)
+    first_rejection
 }
 
 /// Checks that a statement is about this image, with a source and target that the rule allows. Otherwise it
@@ -369,6 +381,7 @@ fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repos
     if !rule.accepts_statement_name(fields.repository, repository) {
         return Err((Reason::NameMismatch, format!("the statement is about `{}`", fields.repository)));
     }
+
     match fields.source {
         _ if rule.sources.is_empty() => {}
         // Statements of this type only support full votes, and these name an allowed source.
@@ -381,6 +394,7 @@ fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repos
         }
         Some(_) => {}
     }
+
     match fields.target {
         target if rule.allows_target(target) => Ok(()),
         None => Err((Reason::TargetMissing, "the statement has no `target`".to_owned())),
@@ -417,6 +431,7 @@ fn check_builder_and_time(
     if let Some(system) = fields.system.filter(|system| !builder.can_vote_for(*system)) {
         return Err((Reason::SystemNotAllowed, format!("the statement is for {system}")));
     }
+
     if let Some((earliest, latest)) = times {
         // Either this clock or the verified time is wrong, and there is no way to tell which.
         if latest.duration_since(now) > MAX_CLOCK_SKEW {
@@ -435,6 +450,7 @@ fn check_builder_and_time(
     } else if credential.needs_verified_time() {
         return Err(no_verified_time_reason());
     }
+
     // A sequence can also be a plain counter, which is far below any Unix time. Without a verified time, the
     // clock is the limit.
     let time = times.map_or(now, |(earliest, _)| earliest).as_second();
@@ -460,6 +476,7 @@ fn check_certificate(
     claims: CommitClaimSource,
 ) -> VoteCheckResult {
     let (Signer::Certificate(identity), CommitClaimSource::Source) = (signer, claims) else { return Ok(()) };
+
     for (what, stated, claim) in [
         ("sourceUri", fields.source, CertificateClaim::SourceRepositoryUri),
         ("commit", Some(fields.commit.as_str()), CertificateClaim::SourceRepositoryDigest),
@@ -473,13 +490,14 @@ fn check_certificate(
             }
             _ => stated == claimed,
         };
+
         if stated.is_none() || !is_same {
             let describe = |document: &str, name: &str, text: Option<&str>| match text {
                 Some(text) => format!("the {document}'s `{name}` is {text:?}"),
                 None => format!("the {document} has no `{name}`"),
             };
-            let (stated, claimed) =
-                (describe("statement", what, stated), describe("certificate", claim.as_str(), claimed));
+            let stated = describe("statement", what, stated);
+            let claimed = describe("certificate", claim.as_str(), claimed);
             return Err((Reason::CertificateSource, format!("{stated}, {claimed}")));
         }
     }
@@ -505,6 +523,7 @@ fn check_ref_and_required_fields(fields: &StatedFields<'_>, rule: &ImageRule) ->
         let detail = format!("`ref` is {stated_ref}, and the policy allows {}{advice}", allowed.join(", "));
         return Err((Reason::RefNotAllowed, detail));
     }
+
     // Statements of other types have none of these fields.
     let has_remark = |of: fn(&BuildRemarks) -> bool| fields.remarks.is_some_and(of);
     for field in &rule.required_fields {
@@ -539,19 +558,26 @@ fn check_age_and_sequence(
         Some(VerdictPurpose::Promote(_)) => rule.max_age,
         Some(VerdictPurpose::Leave(_)) | None => return Ok(()),
     };
+
     if (rule.epoch.is_some() || max_age.is_some()) && time.is_none() {
         return Err(no_verified_time_reason());
     }
-    if let Some((time, epoch)) = time.zip(rule.epoch).filter(|(time, epoch)| time < epoch) {
+    if let Some(time) = time
+        && let Some(epoch) = rule.epoch
+        && time < epoch
+    {
         return Err((Reason::BeforeEpoch, format!("the verified time {time} is before the epoch {epoch}")));
     }
-    if let Some((time, _)) = time.zip(max_age).filter(|(time, max_age)| now.duration_since(*time) > *max_age)
+    if let Some(time) = time
+        && let Some(max_age) = max_age
+        && now.duration_since(time) > max_age
     {
         return Err((
             Reason::TooOld,
             format!("the verified time is {time}, and this machine's clock is at {now}"),
         ));
     }
+
     // A statement without a sequence never meets `min_sequence`.
     let sequence = fields.sequence.unwrap_or_default();
     if !rule.allows_sequence(sequence) {
