@@ -177,7 +177,9 @@ impl TryFrom<RawDomains> for IndependenceDomains {
     fn try_from(raw: RawDomains) -> Result<Self, Self::Error> {
         let mut domains = Self::default();
         match raw {
-            RawDomains::One(domain) => domains.0.extend([domain]),
+            RawDomains::One(domain) => {
+                domains.0.insert(domain);
+            }
             RawDomains::More(list) => {
                 if list.is_empty() || list.iter().collect::<BTreeSet<_>>().len() < list.len() {
                     return Err("distinct_by: the list is empty, or has a value twice");

@@ -31,6 +31,7 @@ pub fn expand_short_ref(name: &str, git_tags: &GitTagTemplate) -> Result<String,
     } else {
         "refs/heads/"
     };
+
     Ok(format!("{prefix}{name}"))
 }
 

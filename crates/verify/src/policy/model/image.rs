@@ -38,7 +38,10 @@ impl AgreementLevel {
 
     /// The part of a content that must be equal in all votes.
     pub fn compared_part(self, content: BuildContent) -> (Digest, Option<NarHash>) {
-        (content.config_digest, Some(content.nar_hash).filter(|_| self == Self::Build))
+        match self {
+            Self::Build => (content.config_digest, Some(content.nar_hash)),
+            Self::Image => (content.config_digest, None),
+        }
     }
 }
 
@@ -214,10 +217,13 @@ impl ImageRule {
         if !is_allowed || quorum < rule.bar.quorum.get() {
             return None;
         }
+
         let passes_build_filter = rule.feed.accepts_target(target) && rule.feed.accepts_ref(git_ref);
         let stated = git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref));
         let version = rule.accepted_version(tag, passes_build_filter, stated.as_slice()).ok()?;
-        Some((version.filter(|_| rule.kind == TagKind::Newest).cloned(), sequence))
+
+        let ordering_version = if rule.kind == TagKind::Newest { version.cloned() } else { None };
+        Some((ordering_version, sequence))
     }
 
     /// Whether a vote may name this flake attribute.

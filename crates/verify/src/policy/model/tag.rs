@@ -106,6 +106,7 @@ impl TagRule {
         if !passes_build_filter {
             return Err(TagMismatch::BuildFilter);
         }
+
         let mut versions: Vec<&ReleaseVersion> = versions.iter().collect();
         if let TagPattern::Named(template) = &self.tags {
             versions.retain(|version| template.format_tag(version).as_deref() == Some(tag.as_str()));
@@ -113,10 +114,12 @@ impl TagRule {
                 return Err(TagMismatch::Version);
             }
         }
+
         let is_prerelease = !versions.is_empty() && versions.iter().all(|version| version.is_prerelease());
         if is_prerelease && !self.accepts_prereleases() {
             return Err(TagMismatch::Prerelease);
         }
+
         Ok(self.highest_version(versions))
     }
 
@@ -216,6 +219,7 @@ impl fmt::Display for BuildFilter {
             }
             f.write_str(" and ")?;
         }
+
         match (&refs[..], &self.versions) {
             ([], None) => f.write_str("any ref"),
             ([], Some(range)) => write!(f, "git tags of the versions {range}"),
@@ -308,6 +312,7 @@ pub(crate) fn default_tag_rules(quorum: &RequiredQuorum, git_tags: &GitTagTempla
         feed: build_filter(),
         overriding_patterns: Vec::new(),
     };
+
     vec![
         rule(TagPattern::Glob(Glob::new("latest")), TagKind::Newest),
         rule(TagPattern::Version, TagKind::Immutable),

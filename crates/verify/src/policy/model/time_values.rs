@@ -37,10 +37,12 @@ impl TryFrom<String> for PolicyDuration {
             Some(b'w') => 604_800,
             _ => 0,
         };
+
         let number = text.get(..text.len().saturating_sub(1)).unwrap_or_default();
         let has_only_digits = !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit());
-        let seconds =
-            number.parse::<i64>().ok().filter(|_| has_only_digits).and_then(|n| n.checked_mul(unit_seconds));
+        let count = if has_only_digits { number.parse::<i64>().ok() } else { None };
+        let seconds = count.and_then(|count| count.checked_mul(unit_seconds));
+
         match seconds {
             Some(seconds @ 1..) => Ok(Self(SignedDuration::from_secs(seconds))),
             _ => Err(format!("`{text}` is not a duration above 0, such as 12h, 7d or 4w")),

@@ -26,15 +26,23 @@ impl ReleaseVersion {
         if build.is_some_and(|build| semver::BuildMetadata::new(build).map_or(true, |b| b.is_empty())) {
             return None;
         }
+
         let (numbers, pre) = text.split_once('-').map_or((text, None), |(text, pre)| (text, Some(pre)));
-        let pre =
-            pre.map_or(Some(Prerelease::EMPTY), |pre| Prerelease::new(pre).ok().filter(|p| !p.is_empty()))?;
-        let number = |text: &str| {
-            let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-            text.parse().ok().filter(|_| digits).map(|number| (number, text.to_owned()))
+        let prerelease = match pre {
+            Some(pre) => Prerelease::new(pre).ok().filter(|pre| !pre.is_empty())?,
+            None => Prerelease::EMPTY,
         };
-        let numbers: Vec<_> = numbers.split('.').map(number).collect::<Option<_>>()?;
-        (numbers.len() <= Self::MAX_NUMBERS).then_some(Self { numbers, prerelease: pre })
+
+        let numbers: Vec<_> = numbers.split('.').map(Self::parse_number).collect::<Option<_>>()?;
+        (numbers.len() <= Self::MAX_NUMBERS).then_some(Self { numbers, prerelease })
+    }
+
+    /// Parses one number of a version, and keeps its spelling.
+    fn parse_number(text: &str) -> Option<(u64, String)> {
+        if text.is_empty() || !text.bytes().all(|b| b.is_ascii_digit()) {
+            return None;
+        }
+        Some((text.parse().ok()?, text.to_owned()))
     }
 
     /// The version in a tag such as `v1.4.2` or `1.4`.
@@ -202,7 +210,10 @@ impl GitTagTemplate {
         let (before, after) = text.split_once(Self::VERSION_PLACEHOLDER)?;
         let is_literal =
             |text: &str| !text.contains(['{', '}', '*']) && !text.chars().any(char::is_whitespace);
-        (is_literal(before) && is_literal(after)).then(|| Self(Some((before.to_owned(), after.to_owned()))))
+        if !is_literal(before) || !is_literal(after) {
+            return None;
+        }
+        Some(Self(Some((before.to_owned(), after.to_owned()))))
     }
 
     /// The version in a git ref. By default only `v1.4.2` and `1.4.2` have one, so that the git tag of one
@@ -277,7 +288,8 @@ impl TagTemplate {
 
     /// Reads a template. `None` if it has no placeholder, or cannot be a tag.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (mut parts, mut rest) = (Vec::new(), text);
+        let mut parts = Vec::new();
+        let mut rest = text;
         while let Some(at) = rest.find('{') {
             if at > 0 {
                 parts.push(TagTemplatePart::Text(rest[..at].to_owned()));
@@ -290,6 +302,7 @@ impl TagTemplate {
         if !rest.is_empty() {
             parts.push(TagTemplatePart::Text(rest.to_owned()));
         }
+
         let numbers: Vec<&TagTemplatePart> =
             parts.iter().filter(|part| !matches!(part, TagTemplatePart::Text(_))).collect();
         let has_valid_placeholders = matches!(
@@ -306,6 +319,7 @@ impl TagTemplate {
         let is_valid_text = text
             .flat_map(|text| text.bytes())
             .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
+
         (has_valid_placeholders && are_separated && is_valid_text && !has_invalid_start(&parts))
             .then_some(Self(parts))
     }
@@ -345,6 +359,7 @@ impl TagTemplate {
         fn literal_text(part: Option<&TagTemplatePart>) -> &str {
             if let Some(TagTemplatePart::Text(text)) = part { text } else { "" }
         }
+
         let at = self.0.iter().position(|part| *part == TagTemplatePart::Version)?;
         let before = at.checked_sub(1).and_then(|at| self.0.get(at));
         ReleaseVersion::parse(
@@ -355,7 +370,8 @@ impl TagTemplate {
     /// The numbers in the name of a tag without a whole version: 1.4 in `v1.4-slim`, for
     /// `v{major}.{minor}-slim`.
     pub(super) fn parse_release_line(&self, tag: &str) -> Option<ReleaseVersion> {
-        let (mut rest, mut numbers) = (tag, Vec::new());
+        let mut rest = tag;
+        let mut numbers = Vec::new();
         for part in &self.0 {
             match part {
                 TagTemplatePart::Text(text) => rest = rest.strip_prefix(text.as_str())?,
@@ -368,6 +384,7 @@ impl TagTemplate {
                 TagTemplatePart::Version => return None,
             }
         }
+
         ReleaseVersion::parse(&numbers.join("."))
     }
 
@@ -399,6 +416,7 @@ impl TagTemplate {
                 }
             }
         }
+
         rest.is_empty()
     }
 }

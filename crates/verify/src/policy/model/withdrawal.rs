@@ -32,29 +32,35 @@ impl Policy {
         rules: &[&ImageRule],
         release: &ReleaseIdentity<'_>,
     ) -> Vec<String> {
-        let by_digest = |digest: &Digest| Some(&self.find_withdrawal(digest)?.reason);
-        let by_image = |ImageDigests { platform, manifest, config }: &ImageDigests| {
-            let parts = [("configuration", config), ("manifest", manifest)];
-            parts.into_iter().find_map(|(part, digest)| {
-                Some(format!("{platform}, {part} {digest}: {}", by_digest(digest)?))
-            })
-        };
-        let by_index = |index: &Digest| {
-            Some(format!(
-                "index {index} (another index of the same images is not withdrawn): {}",
-                by_digest(index)?
-            ))
-        };
-        let by_commit = |commit: &&CommitHash| {
-            let mut withdrawals = rules.iter().flat_map(|rule| &rule.withdrawn);
-            let withdrawal = withdrawals.find(|withdrawal| withdrawal.commit.as_ref() == Some(*commit))?;
-            Some(format!("commit {commit}: {}", withdrawal.reason))
-        };
-        let images: Vec<String> = release.images.iter().filter_map(by_image).collect();
+        let images: Vec<String> =
+            release.images.iter().filter_map(|image| self.explain_image_withdrawal(image)).collect();
         if !images.is_empty() {
             return images;
         }
-        Vec::from_iter(by_index(&release.index).or_else(|| release.commits.iter().find_map(by_commit)))
+
+        let index = &release.index;
+        if let Some(Withdrawal { reason, .. }) = self.find_withdrawal(index) {
+            return vec![format!(
+                "index {index} (another index of the same images is not withdrawn): {reason}"
+            )];
+        }
+
+        for &commit in &release.commits {
+            let mut withdrawals = rules.iter().flat_map(|rule| &rule.withdrawn);
+            if let Some(withdrawal) = withdrawals.find(|one| one.commit.as_ref() == Some(commit)) {
+                return vec![format!("commit {commit}: {}", withdrawal.reason)];
+            }
+        }
+
+        Vec::new()
+    }
+
+    fn explain_image_withdrawal(&self, image: &ImageDigests) -> Option<String> {
+        let ImageDigests { platform, manifest, config } = image;
+        let parts = [("configuration", config), ("manifest", manifest)];
+        parts.into_iter().find_map(|(part, digest)| {
+            Some(format!("{platform}, {part} {digest}: {}", self.find_withdrawal(digest)?.reason))
+        })
     }
 
     /// The `[[image.withdrawn]]` entry with this digest, in any image rule.
