@@ -67,12 +67,15 @@ impl RawAnchor {
     ) -> Result<ParsedAnchor, PolicyError> {
         let Self { kind, log, max_age, unreachable, images, address, chain, quorum, rpc, agree } = self;
         let fields = RawContractFields { address, chain, quorum, rpc, agree };
+
         let images = images.unwrap_or_default().into_iter().map(|text| {
             RepositoryPattern::parse(&text)
                 .map_err(|why| table_error(table, format!("images: {text:?}: {why}")))
         });
         let images = RepositoryScope(images.collect::<Result<_, _>>()?);
-        let (max_age, passes_if_unreachable) = (max_age.0, unreachable == UnreachableAction::Pass);
+        let max_age = max_age.0;
+        let passes_if_unreachable = unreachable == UnreachableAction::Pass;
+
         match (kind, log, fields.first_set_field()) {
             (RawAnchorKind::Contract, None, _) => {
                 fields.parse(table, max_age, passes_if_unreachable, images).map(ParsedAnchor::Contract)
@@ -113,6 +116,7 @@ fn read_log_policy(
     let bytes = read_file(file).map_err(to_error)?;
     let text = String::from_utf8(bytes).map_err(|_| to_error(format!("`{file}` is not text")))?;
     let log: LogPolicy = text.parse().map_err(|error| to_error(format!("`{file}`: {error}")))?;
+
     let [key] = log.logs() else {
         return Err(to_error(format!("`{file}` has several logs, but each `[[anchor]]` is for one log")));
     };
@@ -121,6 +125,7 @@ fn read_log_policy(
             "`quorum none` is not allowed: without witnesses, the log can show each client another history";
         return Err(to_error(format!("`{file}`: {why}")));
     }
+
     let name = key.name();
     let repository: Repository =
         name.split(NAME_SEPARATOR).next().unwrap_or_default().parse().map_err(|error| {
@@ -128,10 +133,12 @@ fn read_log_policy(
                 "the name of a log must begin with its repository, but `{name}` does not: {error}"
             ))
         })?;
+
     let storage_reference = |suffix| {
         let tag = format!("sha256-{}.q-{suffix}", Digest::of(name.as_bytes()).to_hex());
         Ok::<_, PolicyError>(repository.at_tag(tag.parse().map_err(|error| to_error(format!("{error}")))?))
     };
-    let (key, references) = (key.clone(), [storage_reference("log")?, storage_reference("next")?]);
+    let references = [storage_reference("log")?, storage_reference("next")?];
+    let key = key.clone();
     Ok((log, key, references))
 }

@@ -77,15 +77,18 @@ pub(super) fn check_builders_are_distinct(builders: &[Builder]) -> Result<(), Po
     let mut ids: BTreeMap<&str, &str> = BTreeMap::new();
     let mut credentials: Vec<(&AcceptedSigner, &str)> = Vec::new();
     let mut slots: BTreeMap<&Slot, &str> = BTreeMap::new();
+
     for builder in builders {
         let table = format!("[[builder]] {:?}", builder.name);
         let duplicate_error =
             |what: String, other: &str| table_error(&table, format!("{what} also belongs to {other:?}"));
+
         for id in std::iter::once(&builder.name).chain(&builder.ids) {
             if let Some(other) = ids.insert(id, &builder.name) {
                 return Err(duplicate_error(format!("the name or id {id:?}"), other));
             }
         }
+
         for BuilderCredential { may_sign, .. } in &builder.credentials {
             if let Some((_, other)) = credentials.iter().find(|(other, _)| other.overlaps(may_sign)) {
                 let what = match may_sign {
@@ -96,12 +99,14 @@ pub(super) fn check_builders_are_distinct(builders: &[Builder]) -> Result<(), Po
             }
             credentials.push((may_sign, &builder.name));
         }
+
         for slot in &builder.slots {
             if let Some(other) = slots.insert(slot, &builder.name) {
                 return Err(duplicate_error(format!("the slot {:?}", slot.as_str()), other));
             }
         }
     }
+
     Ok(())
 }
 
@@ -109,6 +114,7 @@ fn parse_builder_systems(table: &str, names: &[String]) -> Result<BTreeSet<NixSy
     if names.is_empty() {
         return Err(table_error(table, "systems: the list is empty, so the builder could never vote"));
     }
+
     let parse =
         |name| NixSystem::from_any_name(name).map_err(|why| table_error(table, format!("systems: {why}")));
     names.iter().map(String::as_str).map(parse).collect()
@@ -126,6 +132,7 @@ impl RawBuilder {
         for id in &self.ids {
             check_name(table, "ids", id)?;
         }
+
         let keys = match (self.key, self.keys) {
             (Some(key), keys) if keys.is_empty() => {
                 vec![RawBuilderKey { key, from: None, until: None, revoked: None }]
@@ -133,14 +140,14 @@ impl RawBuilder {
             (None, keys) => keys,
             _ => return Err(table_error(table, "there must be either `key`, or `keys`")),
         };
+
         let identities = match (self.issuer, self.san, self.identities) {
             (Some(issuer), Some(san), identities) if identities.is_empty() => {
-                let (claims, require) = (self.claims.unwrap_or_default(), self.require.unwrap_or_default());
                 vec![RawBuilderIdentity {
                     issuer,
                     san,
-                    claims,
-                    require,
+                    claims: self.claims.unwrap_or_default(),
+                    require: self.require.unwrap_or_default(),
                     from: None,
                     until: None,
                     revoked: None,
@@ -154,10 +161,12 @@ impl RawBuilder {
                 ));
             }
         };
+
         let builder_revocation = Revocation::from(self.revoked);
         let mut credentials = Vec::new();
         for key in keys {
-            let (may_sign, label) = (key.load_key(table, &mut read_key_file)?, format!("key `{}`", key.key));
+            let may_sign = key.load_key(table, &mut read_key_file)?;
+            let label = format!("key `{}`", key.key);
             let window = parse_validity_period(table, &label, key.from, key.until)?;
             let revoked = builder_revocation.min(key.revoked.into());
             credentials.push(BuilderCredential {
@@ -168,7 +177,8 @@ impl RawBuilder {
             });
         }
         for identity in identities {
-            let (matcher, label) = (identity.to_matcher(table)?, format!("san `{}`", identity.san));
+            let matcher = identity.to_matcher(table)?;
+            let label = format!("san `{}`", identity.san);
             let window = parse_validity_period(table, &label, identity.from, identity.until)?;
             let revoked = builder_revocation.min(identity.revoked.into());
             let may_sign = AcceptedSigner::Certificate(matcher);
@@ -180,7 +190,9 @@ impl RawBuilder {
                 "there must be `key`, `keys`, `issuer` and `san`, or `identities`",
             ));
         }
+
         let systems = self.systems.map(|names| parse_builder_systems(table, &names)).transpose()?;
+
         let domains = [
             (IndependenceDomain::Organisation, self.organisation),
             (IndependenceDomain::Jurisdiction, self.jurisdiction),
@@ -191,13 +203,10 @@ impl RawBuilder {
         for (domain, text) in &domains {
             check_name(table, domain.as_str(), text)?;
         }
-        let issuers: BTreeSet<&str> = credentials.iter().filter_map(BuilderCredential::issuer).collect();
-        let issuer = match issuers.first() {
-            // A builder without certificates is its own issuer.
-            None => Some(self.name.clone()),
-            Some(one) => (issuers.len() == 1).then(|| (*one).to_owned()),
-        };
-        domains.extend(issuer.map(|issuer| (IndependenceDomain::Issuer, issuer)));
+        if let Some(issuer) = find_only_issuer(&self.name, &credentials) {
+            domains.insert(IndependenceDomain::Issuer, issuer);
+        }
+
         let slots = parse_slots(table, &self.name, &self.slots)?;
         Ok(Builder {
             name: self.name,
@@ -212,6 +221,17 @@ impl RawBuilder {
     }
 }
 
+/// The issuer of a builder's certificates, or `None` if there are several issuers.
+fn find_only_issuer(builder_name: &str, credentials: &[BuilderCredential]) -> Option<String> {
+    let issuers: BTreeSet<&str> = credentials.iter().filter_map(BuilderCredential::issuer).collect();
+    match issuers.first() {
+        // A builder without certificates is its own issuer.
+        None => Some(builder_name.to_owned()),
+        Some(&issuer) if issuers.len() == 1 => Some(issuer.to_owned()),
+        Some(_) => None,
+    }
+}
+
 /// The slots of a builder. By default, it has one slot that is named after it.
 fn parse_slots(table: &str, builder_name: &str, slots: &[String]) -> Result<Vec<Slot>, PolicyError> {
     if slots.is_empty() {
@@ -219,6 +239,7 @@ fn parse_slots(table: &str, builder_name: &str, slots: &[String]) -> Result<Vec<
                    add a line such as `slots = [\"home\"]`";
         return Ok(vec![Slot::from_builder_name(builder_name).map_err(|_| table_error(table, why))?]);
     }
+
     slots
         .iter()
         .map(|slot| slot.parse().map_err(|error| table_error(table, format!("slots: {error}"))))
@@ -248,6 +269,7 @@ impl RawBuilderKey {
             file = read_key_file(&self.key).map_err(|why| table_error(table, why))?;
             &file
         };
+
         let public =
             PublicKey::from_text(pem).map_err(|error| table_error(table, format!("key: {error}")))?;
         Ok(AcceptedSigner::Key(public))
@@ -270,6 +292,7 @@ impl RawBuilderIdentity {
         if self.issuer.contains('*') {
             return Err(table_error(table, "issuer: only `san` may contain patterns"));
         }
+
         let san = SanPattern::new(&self.san).ok_or_else(|| {
             table_error(table, "san: it must be a URI or an email address whose host has no `*`")
         })?;
@@ -280,6 +303,7 @@ impl RawBuilderIdentity {
                 "san: an email address does not name a source: it needs `claims = \"workflow\"`",
             ));
         }
+
         Ok(CertificateMatcher { issuer: self.issuer.clone(), san, claims: self.require.clone() })
     }
 }

@@ -47,21 +47,11 @@ impl RawContractFields {
                 "this build of quorate does not support contracts; build it with `--features anchor-evm`";
             return Err(table_error(table, why));
         }
+
         let missing_field_error = |name: &str| table_error(table, format!("a contract needs `{name}`"));
         let rpc = self.rpc.filter(|rpc| !rpc.is_empty()).ok_or_else(|| missing_field_error("rpc"))?;
-        let rpc = rpc.iter().map(|text| {
-            let url = Url::parse(text.trim()).ok().filter(|url| matches!(url.scheme(), "https" | "http"));
-            // The URL may contain an API key, so the message does not show it.
-            url.ok_or_else(|| table_error(table, "rpc: each address must begin with `https://`"))
-        });
-        let rpc: Vec<Url> = rpc.collect::<Result<_, _>>()?;
-        let distinct: BTreeSet<&str> = rpc.iter().map(|url| url.as_str().trim_end_matches('/')).collect();
-        if distinct.len() < rpc.len() || rpc.len() > MAX_RPC_ADDRESSES {
-            return Err(table_error(
-                table,
-                format!("rpc: list at most {MAX_RPC_ADDRESSES} addresses, each once"),
-            ));
-        }
+        let rpc = parse_rpc_addresses(table, &rpc)?;
+
         let agree = self.agree.unwrap_or(rpc.len() / 2 + 1);
         if agree == 0 || agree > rpc.len() {
             return Err(table_error(
@@ -72,13 +62,15 @@ impl RawContractFields {
                 ),
             ));
         }
+
         let quorum = self.quorum.filter(|quorum| *quorum > 0).ok_or_else(|| missing_field_error("quorum"))?;
+        let address = self.address.ok_or_else(|| missing_field_error("address"))?;
+        let address = parse_contract_address(table, &address)?;
+        let chain = self.chain.ok_or_else(|| missing_field_error("chain"))?;
+
         Ok(ContractRule {
-            address: parse_contract_address(
-                table,
-                &self.address.ok_or_else(|| missing_field_error("address"))?,
-            )?,
-            chain: self.chain.ok_or_else(|| missing_field_error("chain"))?,
+            address,
+            chain,
             quorum,
             rpc,
             agree,
@@ -87,6 +79,25 @@ impl RawContractFields {
             images,
         })
     }
+}
+
+fn parse_rpc_addresses(table: &str, addresses: &[String]) -> Result<Vec<Url>, PolicyError> {
+    let mut rpc = Vec::new();
+    for text in addresses {
+        let url = Url::parse(text.trim()).ok().filter(|url| matches!(url.scheme(), "https" | "http"));
+        // The URL may contain an API key, so the message does not show it.
+        rpc.push(url.ok_or_else(|| table_error(table, "rpc: each address must begin with `https://`"))?);
+    }
+
+    let distinct: BTreeSet<&str> = rpc.iter().map(|url| url.as_str().trim_end_matches('/')).collect();
+    if distinct.len() < rpc.len() || rpc.len() > MAX_RPC_ADDRESSES {
+        return Err(table_error(
+            table,
+            format!("rpc: list at most {MAX_RPC_ADDRESSES} addresses, each once"),
+        ));
+    }
+
+    Ok(rpc)
 }
 
 fn parse_contract_address(table: &str, text: &str) -> Result<[u8; 20], PolicyError> {

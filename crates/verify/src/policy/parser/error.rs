@@ -64,6 +64,7 @@ impl PolicyError {
     pub(super) fn point_at_field(self, policy_text: &str) -> Self {
         let Self::Rule { line: Some(table_line), why, .. } = &self else { return self };
         let field = why.trim_start_matches('`').split([':', '`', ' ']).next().unwrap_or_default();
+
         let lines = (1..).zip(policy_text.lines().map(str::trim_start)).skip(*table_line);
         let mut lines = lines.take_while(|(_, line)| !line.starts_with('['));
         let found = lines.find(|(_, line)| line.split_once('=').is_some_and(|(key, _)| key.trim() == field));

@@ -77,9 +77,11 @@ fn count_possible_votes(
             .iter()
             .filter(|builder| builder.has_uncompromised_credential() && builder.can_vote_for(system))
     };
+
     for (builder, domain) in eligible().flat_map(|one| distinct_by.iter().map(move |domain| (one, domain))) {
         if builder.domain_value(domain).is_none() {
-            let (by, name) = (domain.as_str(), &builder.name);
+            let by = domain.as_str();
+            let name = &builder.name;
             let problem = match domain {
                 IndependenceDomain::Issuer => "has several issuers".to_owned(),
                 _ => format!("names no {by}"),
@@ -87,6 +89,7 @@ fn count_possible_votes(
             return Err(table_error(table, format!("distinct_by: {by}, but [[builder]] {name:?} {problem}")));
         }
     }
+
     if distinct_by.iter().count() > 2 && eligible().count() > MAX_BUILDERS_COMPARED {
         return Err(table_error(
             table,
@@ -95,6 +98,7 @@ fn count_possible_votes(
             ),
         ));
     }
+
     let possible = count_distinct_builders(eligible(), distinct_by);
     if possible < quorum.get() as usize {
         let s = if possible == 1 { "" } else { "s" };
@@ -106,6 +110,7 @@ fn count_possible_votes(
             format!("quorum = {quorum}, but {platform} has builders of {possible} operator{s}{distinctness}"),
         ));
     }
+
     Ok(possible)
 }
 
@@ -123,6 +128,7 @@ fn parse_platforms(
             Platform::from_any_name(text).map_err(|error| table_error(table, format!("{field}: {error}")))?;
         let system = NixSystem::for_platform(&platform)
             .ok_or_else(|| table_error(table, format!("{field}: no Nix system builds for {platform}")))?;
+
         // Two names of a platform in one list are one entry. A repeated name is a copy that was not edited.
         let is_other_name = spellings.insert(text) && map.contains_key(&platform);
         if !seen.insert(platform.clone()) && !is_other_name {
@@ -131,6 +137,26 @@ fn parse_platforms(
         map.insert(platform, system);
     }
     Ok(map)
+}
+
+/// Parses `quorum` or `environments` into the strictest quorum and the quorum of each environment.
+fn parse_quorums(
+    table: &str,
+    quorum: Option<NonZeroU32>,
+    environments: Option<BTreeMap<String, NonZeroU32>>,
+) -> Result<(RequiredQuorum, BTreeMap<String, NonZeroU32>), PolicyError> {
+    match (quorum, environments) {
+        (Some(quorum), None) => Ok((RequiredQuorum { quorum, environment: None }, BTreeMap::new())),
+        (None, Some(environments)) if !environments.is_empty() => {
+            environments.keys().try_for_each(|text| check_name(table, "environments", text))?;
+
+            let strictest = environments.iter().max_by_key(|(_, quorum)| **quorum);
+            let (name, &quorum) =
+                strictest.ok_or_else(|| table_error(table, "environments: there is none"))?;
+            Ok((RequiredQuorum { quorum, environment: Some(name.clone()) }, environments))
+        }
+        _ => Err(table_error(table, "there must be either `quorum`, or `environments` with at least one")),
+    }
 }
 
 #[derive(Deserialize)]
@@ -154,6 +180,7 @@ impl RawImageRule {
         let types = self.parse_predicate_types(table)?;
         let pattern = RepositoryPattern::parse(&self.repository).map_err(|why| table_error(table, why))?;
         let accepted_names = self.parse_accepted_names(table, &pattern)?;
+
         let mut seen = BTreeSet::new();
         let required = parse_platforms(table, "platforms", &self.platforms, &mut seen)?;
         let mut optional = parse_platforms(table, "optional", &self.optional, &mut seen)?;
@@ -166,22 +193,8 @@ impl RawImageRule {
         if required.is_empty() {
             return Err(table_error(table, "platforms: at least one platform must be required"));
         }
-        let (strictest, environments) = match (self.quorum, self.environments) {
-            (Some(quorum), None) => (RequiredQuorum { quorum, environment: None }, BTreeMap::new()),
-            (None, Some(environments)) if !environments.is_empty() => {
-                environments.keys().try_for_each(|text| check_name(table, "environments", text))?;
-                let strictest = environments.iter().max_by_key(|(_, quorum)| **quorum);
-                let (name, &quorum) =
-                    strictest.ok_or_else(|| table_error(table, "environments: there is none"))?;
-                (RequiredQuorum { quorum, environment: Some(name.clone()) }, environments)
-            }
-            _ => {
-                return Err(table_error(
-                    table,
-                    "there must be either `quorum`, or `environments` with at least one",
-                ));
-            }
-        };
+
+        let (strictest, environments) = parse_quorums(table, self.quorum, self.environments)?;
         let quorum_for = |field: &str, environment: Option<String>| match environment {
             None => Ok(strictest.clone()),
             Some(name) => environments
@@ -192,6 +205,7 @@ impl RawImageRule {
                 }),
         };
         let verify_quorum = quorum_for("verify", self.verify)?;
+
         let mut fewest_possible_votes = usize::MAX;
         for (platform, system) in required.iter().chain(&optional) {
             let possible = count_possible_votes(
@@ -206,12 +220,14 @@ impl RawImageRule {
                 fewest_possible_votes = fewest_possible_votes.min(possible);
             }
         }
+
         for (what, list) in [("sources", &self.sources), ("targets", &self.targets), ("refs", &self.refs)] {
             check_vote_values(table, what, list)?;
         }
         let git_tags = tag::parse_git_tag_template(table, self.git_tags.as_deref())?;
         let refs = add_full_ref_names(&self.refs, &git_tags);
         let withdrawn = self.withdrawn.into_iter().map(|one| one.parse(table)).collect::<Result<_, _>>()?;
+
         let tags = match self.tag {
             None if earlier_rules.iter().any(|other| other.pattern == pattern) => Vec::new(),
             None => default_tag_rules(&strictest, &git_tags),
@@ -224,6 +240,7 @@ impl RawImageRule {
                 &refs,
             )?,
         };
+
         Ok(ImageRule {
             pattern,
             accepted_names,
@@ -261,6 +278,7 @@ impl RawImageRule {
             name.parse::<Repository>().map_err(|why| table_error(table, format!("names: {why}")))
         };
         let names = self.names.iter().map(parse).collect::<Result<_, _>>()?;
+
         if matches!(pattern, RepositoryPattern::Below(_)) && !self.names.is_empty() {
             return Err(table_error(
                 table,
@@ -283,6 +301,7 @@ impl RawImageRule {
             })
         };
         let types = self.types.iter().map(find_supported).collect::<Result<BTreeSet<_>, _>>()?;
+
         let all_have_source = types.iter().all(|kind| Provenance::type_has_source(kind));
         let needs_full_votes = self.hear_all || self.min_sequence > 0 || !self.since.is_empty();
         let why = match (types.is_empty(), self.unbound) {

@@ -77,6 +77,7 @@ impl Policy {
                 format!("{} is not supported; write `version = 1`", file.version),
             ));
         }
+
         let line_at = |at| line_at_offset(text, at);
         let mut digest_input = text.as_bytes().to_vec();
         let mut read_and_pin = |path: &str| {
@@ -85,64 +86,14 @@ impl Policy {
             digest_input.extend_from_slice(&bytes);
             Ok(bytes)
         };
-        let mut builders = Vec::new();
-        for builder in file.builder {
-            let line = line_at(builder.span().start);
-            let builder = builder.into_inner();
-            let table = format!("[[builder]] {:?}", builder.name);
-            let builder = builder
-                .parse(&table, |path| {
-                    pem::decode_key_file(read_and_pin(path)?).ok_or_else(|| format!("`{path}` is not PEM"))
-                })
-                .and_then(|builder| {
-                    builders.push(builder);
-                    builder::check_builders_are_distinct(&builders)
-                });
-            builder.map_err(|error| error.with_line(line))?;
-        }
-        let mut trusts = BTreeMap::new();
-        for (name, trust) in file.trust {
-            let line = line_at(trust.span().start);
-            let table = format!("[trust.{name}]");
-            let trust =
-                trust.into_inner().parse(&table, &mut read_and_pin).map_err(|error| error.with_line(line))?;
-            trusts.insert(name, trust);
-        }
+
+        let builders = parse_builder_tables(file.builder, line_at, &mut read_and_pin)?;
+        let trusts = parse_trust_tables(file.trust, line_at, &mut read_and_pin)?;
         let trusts = keep_used_trusts(trusts, &builders)?;
-        let mut images: Vec<ImageRule> = Vec::new();
-        for image in file.image {
-            let line = line_at(image.span().start);
-            let image = image.into_inner();
-            let table = format!("[[image]] {:?}", image.repository);
-            let image = image.parse(&table, &builders, &images).map_err(|error| error.with_line(line))?;
-            shared_repository::check_no_overlap(&table, &images, &image)
-                .map_err(|error| error.with_line(line))?;
-            if image.needs_verified_time()
-                && let Some(untimed_builder) =
-                    builders.iter().find(|builder| has_no_verified_time(&trusts, builder))
-            {
-                let why = format!(
-                    "the rule needs a verified time, but the trust of [[builder]] {:?} has \
-                     `transparency = \"none\"`, where no time is verified",
-                    untimed_builder.name
-                );
-                return Err(table_error(&table, why).with_line(line));
-            }
-            images.push(image);
-        }
-        shared_repository::assign_tags_to_rules(&mut images);
-        let mut waivers: Vec<Waiver> = Vec::new();
-        for waiver in file.waive {
-            let line = line_at(waiver.span().start);
-            let RawWaiver { statement, reason, until } = waiver.into_inner();
-            let table = format!("[[waive]] {statement}");
-            check_name(&table, "reason", &reason).map_err(|error| error.with_line(line))?;
-            if waivers.iter().any(|other| other.statement == statement) {
-                return Err(table_error(&table, "the statement is waived twice").with_line(line));
-            }
-            waivers.push(Waiver { statement, reason, until: until.0 });
-        }
+        let images = parse_image_tables(file.image, &builders, &trusts, line_at)?;
+        let waivers = parse_waiver_tables(file.waive, line_at)?;
         let (anchors, contracts) = parse_anchor_tables(file.anchor, &images, line_at, read_and_pin)?;
+
         Ok(Self {
             digest: Digest::of(&digest_input),
             image_rules: images,
@@ -155,6 +106,96 @@ impl Policy {
     }
 }
 
+fn parse_builder_tables(
+    tables: Vec<Spanned<RawBuilder>>,
+    line_at: impl Fn(usize) -> Option<usize>,
+    mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
+) -> Result<Vec<Builder>, PolicyError> {
+    let mut builders = Vec::new();
+    for builder in tables {
+        let line = line_at(builder.span().start);
+        let builder = builder.into_inner();
+        let table = format!("[[builder]] {:?}", builder.name);
+
+        let read_key_file = |path: &str| -> Result<String, String> {
+            pem::decode_key_file(read_file(path)?).ok_or_else(|| format!("`{path}` is not PEM"))
+        };
+        builders.push(builder.parse(&table, read_key_file).map_err(|error| error.with_line(line))?);
+        builder::check_builders_are_distinct(&builders).map_err(|error| error.with_line(line))?;
+    }
+    Ok(builders)
+}
+
+fn parse_trust_tables(
+    tables: BTreeMap<String, Spanned<RawTrust>>,
+    line_at: impl Fn(usize) -> Option<usize>,
+    mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
+) -> Result<BTreeMap<String, TrustRule>, PolicyError> {
+    let mut trusts = BTreeMap::new();
+    for (name, trust) in tables {
+        let line = line_at(trust.span().start);
+        let table = format!("[trust.{name}]");
+        let trust =
+            trust.into_inner().parse(&table, &mut read_file).map_err(|error| error.with_line(line))?;
+        trusts.insert(name, trust);
+    }
+    Ok(trusts)
+}
+
+fn parse_image_tables(
+    tables: Vec<Spanned<RawImageRule>>,
+    builders: &[Builder],
+    trusts: &BTreeMap<String, TrustRule>,
+    line_at: impl Fn(usize) -> Option<usize>,
+) -> Result<Vec<ImageRule>, PolicyError> {
+    let mut images: Vec<ImageRule> = Vec::new();
+    for image in tables {
+        let line = line_at(image.span().start);
+        let image = image.into_inner();
+        let table = format!("[[image]] {:?}", image.repository);
+        let image = image.parse(&table, builders, &images).map_err(|error| error.with_line(line))?;
+
+        shared_repository::check_no_overlap(&table, &images, &image)
+            .map_err(|error| error.with_line(line))?;
+        if image.needs_verified_time()
+            && let Some(untimed_builder) =
+                builders.iter().find(|builder| has_no_verified_time(trusts, builder))
+        {
+            let why = format!(
+                "the rule needs a verified time, but the trust of [[builder]] {:?} has \
+                 `transparency = \"none\"`, where no time is verified",
+                untimed_builder.name
+            );
+            return Err(table_error(&table, why).with_line(line));
+        }
+
+        images.push(image);
+    }
+
+    shared_repository::assign_tags_to_rules(&mut images);
+    Ok(images)
+}
+
+fn parse_waiver_tables(
+    tables: Vec<Spanned<RawWaiver>>,
+    line_at: impl Fn(usize) -> Option<usize>,
+) -> Result<Vec<Waiver>, PolicyError> {
+    let mut waivers: Vec<Waiver> = Vec::new();
+    for waiver in tables {
+        let line = line_at(waiver.span().start);
+        let RawWaiver { statement, reason, until } = waiver.into_inner();
+        let table = format!("[[waive]] {statement}");
+
+        check_name(&table, "reason", &reason).map_err(|error| error.with_line(line))?;
+        if waivers.iter().any(|other| other.statement == statement) {
+            return Err(table_error(&table, "the statement is waived twice").with_line(line));
+        }
+
+        waivers.push(Waiver { statement, reason, until: until.0 });
+    }
+    Ok(waivers)
+}
+
 /// Reads the `[[anchor]]` tables: release logs and contracts.
 fn parse_anchor_tables(
     tables: Vec<Spanned<RawAnchor>>,
@@ -162,12 +203,14 @@ fn parse_anchor_tables(
     line_at: impl Fn(usize) -> Option<usize>,
     mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
 ) -> Result<(Vec<ReleaseLogRule>, Vec<ContractRule>), PolicyError> {
-    let (mut anchors, mut contracts): (Vec<ReleaseLogRule>, Vec<ContractRule>) = Default::default();
+    let mut anchors: Vec<ReleaseLogRule> = Vec::new();
+    let mut contracts = Vec::new();
     for anchor in tables {
         let line = line_at(anchor.span().start);
         let anchor = anchor.into_inner();
         let table = format!("[[anchor]] {:?}", anchor.name());
         let anchor = anchor.parse(&table, &mut read_file).map_err(|error| error.with_line(line))?;
+
         let scope = match &anchor {
             anchor::ParsedAnchor::Log(anchor) => &anchor.images,
             anchor::ParsedAnchor::Contract(contract) => &contract.images,
@@ -176,6 +219,7 @@ fn parse_anchor_tables(
         if let Some(unused) = scope.find_unused_pattern(images) {
             return refuse(format!("images: the policy has no `[[image]]` for `{unused}`"));
         }
+
         match anchor {
             anchor::ParsedAnchor::Log(anchor) => {
                 if anchors.iter().any(|other| other.reference() == anchor.reference()) {
@@ -197,6 +241,7 @@ fn parse_anchor_tables(
             }
         }
     }
+
     Ok((anchors, contracts))
 }
 
@@ -206,6 +251,7 @@ fn keep_used_trusts(
     builders: &[Builder],
 ) -> Result<BTreeMap<String, TrustRule>, PolicyError> {
     trusts.entry(NamedTrusts::DEFAULT.to_owned()).or_default();
+
     for builder in builders {
         let table = format!("[[builder]] {:?}", builder.name);
         let Some(trust) = trusts.get(&builder.trust) else {
@@ -214,6 +260,7 @@ fn keep_used_trusts(
         if trust.transparency != TransparencyRequirement::None {
             continue;
         }
+
         let no_time_reason = "its trust has `transparency = \"none\"`, where no time is verified";
         if builder.credentials.iter().any(BuilderCredential::needs_verified_time) {
             return Err(table_error(
@@ -228,6 +275,7 @@ fn keep_used_trusts(
             ));
         }
     }
+
     trusts.retain(|name, _| builders.iter().any(|builder| builder.trust == *name));
     Ok(trusts)
 }

@@ -21,6 +21,7 @@ pub(super) fn check_no_overlap(
                 format!("{}, and both list the target {target:?}", message_start()),
             ));
         }
+
         let find_conflict =
             |tags: &TagPattern| other.tag_rules.iter().find(|theirs| tags.conflicts_with(&theirs.tags));
         if let Some((ours, theirs)) =
@@ -41,6 +42,7 @@ pub(super) fn assign_tags_to_rules(images: &mut [ImageRule]) {
             (image.pattern.clone(), image.tag_rules.iter().map(|tag| tag.tags.clone()).collect::<Vec<_>>())
         })
         .collect();
+
     for (index, image) in images.iter_mut().enumerate() {
         let others = all_patterns
             .iter()
@@ -48,6 +50,7 @@ pub(super) fn assign_tags_to_rules(images: &mut [ImageRule]) {
             .filter(|(other, (pattern, _))| *other != index && *pattern == image.pattern);
         let others: Vec<(usize, &TagPattern)> =
             others.flat_map(|(other, (_, tags))| tags.iter().map(move |tag| (other, tag))).collect();
+
         for tag in &mut image.tag_rules {
             let specificity = tag.tags.specificity();
             let takes_precedence = |(other_index, tags): &&(usize, &TagPattern)| {

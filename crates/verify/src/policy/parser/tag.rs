@@ -68,6 +68,7 @@ pub(super) fn parse_tag_rules(
     if let Some(why) = describe_unreachable_rule(&rules, targets, refs) {
         return Err(table_error(table, format!("tag: {why}")));
     }
+
     let templates: Vec<TagPattern> = rules
         .iter()
         .map(|rule| &rule.tags)
@@ -79,23 +80,28 @@ pub(super) fn parse_tag_rules(
         rule.overriding_patterns
             .extend(templates.iter().filter(|other| other.specificity() > specificity).cloned());
     }
+
     Ok(rules)
 }
 
 /// Why one of the tag rules can never apply, if there is one.
 fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[String]) -> Option<String> {
-    rules.iter().enumerate().find_map(|(at, TagRule { tags: pattern, feed, .. })| {
+    for (at, TagRule { tags: pattern, feed, .. }) in rules.iter().enumerate() {
         if let Some(before) = rules.iter().take(at).find(|before| before.tags.is_superset_of(pattern)) {
             let wide = &before.tags;
             return Some(format!(
                 "the rule for `{pattern}` never applies: the rule for `{wide}` comes first and matches all its tags"
             ));
         }
+
         if !targets.is_empty()
             && let Some(target) = feed.targets.iter().find(|target| !targets.contains(target))
         {
-            return Some(format!("`{pattern}` takes builds of {target:?}, but `targets` of the image does not list it"));
+            return Some(format!(
+                "`{pattern}` takes builds of {target:?}, but `targets` of the image does not list it"
+            ));
         }
+
         let can_match_ref = |git_ref: &String| {
             let known = Glob::new(git_ref);
             let has_overlap = feed.refs.is_empty() || feed.refs.iter().any(|own| own.overlaps(&known));
@@ -103,8 +109,18 @@ fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[Stri
             if known.is_exact() { feed.accepts_ref(Some(git_ref)) } else { has_overlap }
         };
         let is_reachable = refs.is_empty() || feed.accepts_any_ref() || refs.iter().any(can_match_ref);
-        (!is_reachable).then(|| format!("`{pattern}` takes releases of {feed}, but `refs` of the image allows none of them"))
-    })
+        if !is_reachable {
+            return Some(format!(
+                "`{pattern}` takes releases of {feed}, but `refs` of the image allows none of them"
+            ));
+        }
+    }
+    None
+}
+
+fn parse_version_range(table: &str, range: &str) -> Result<semver::VersionReq, PolicyError> {
+    semver::VersionReq::parse(range)
+        .map_err(|why| table_error(table, format!("tag: versions: {range:?} is not a version range: {why}")))
 }
 
 impl RawTagRule {
@@ -127,6 +143,7 @@ impl RawTagRule {
         } else {
             return Err(table_error(table, format!("tag: {:?} cannot match any tag", self.name)));
         };
+
         let kind = match self.rule {
             RawTagKind::Immutable => TagKind::Immutable,
             RawTagKind::Forward => TagKind::Forward,
@@ -135,18 +152,16 @@ impl RawTagRule {
         if self.prereleases && kind != TagKind::Newest {
             return Err(table_error(table, "tag: prereleases: only allowed with `rule = \"newest\"`"));
         }
+
         for (what, list) in [("tag: targets", &self.targets), ("tag: refs", &self.refs)] {
             check_vote_values(table, what, list)?;
         }
-        let versions = self.versions.map(|range| {
-            let bad =
-                |why| table_error(table, format!("tag: versions: {range:?} is not a version range: {why}"));
-            range.parse().map_err(|why: semver::Error| bad(why))
-        });
+        let versions = self.versions.map(|range| parse_version_range(table, &range)).transpose()?;
         let refs =
             add_full_ref_names(&self.refs, git_tags).iter().map(|git_ref| Glob::new(git_ref)).collect();
-        let (versions, git_tags) = (versions.transpose()?, git_tags.clone());
+        let git_tags = git_tags.clone();
         let targets = self.targets.into_iter().collect();
+
         let feed = BuildFilter { targets, refs, versions, git_tags, prereleases: self.prereleases };
         Ok(TagRule { tags, kind, bar: quorum, feed, overriding_patterns: Vec::new() })
     }

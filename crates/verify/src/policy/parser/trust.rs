@@ -53,14 +53,18 @@ impl RawTrust {
                 ));
             }
         };
+
         let keys = self.witness_keys.as_deref();
-        let has_witnesses = self.witnesses.is_some() || keys.is_some();
-        let has_operators = self.operators.is_some() || self.log_operators.is_some();
-        let rekor_field = self
-            .logs
-            .map(|_| "logs")
-            .or(has_operators.then_some("operators"))
-            .or(has_witnesses.then_some("witnesses"));
+        let rekor_field = if self.logs.is_some() {
+            Some("logs")
+        } else if self.operators.is_some() || self.log_operators.is_some() {
+            Some("operators")
+        } else if self.witnesses.is_some() || keys.is_some() {
+            Some("witnesses")
+        } else {
+            None
+        };
+
         let only_v2 = matches!(self.transparency, TransparencyLevel::RekorV2);
         let transparency = match (self.transparency, rekor_field) {
             (TransparencyLevel::Rekor | TransparencyLevel::RekorV2, _) => {
@@ -85,6 +89,7 @@ impl RawTrust {
             (TransparencyLevel::Timestamp, None) => TransparencyRequirement::Timestamp,
             (TransparencyLevel::None, None) => TransparencyRequirement::None,
         };
+
         let operators = parse_log_operators(table, self.operators, self.log_operators)?;
         Ok(TrustRule { source, transparency, operators, only_v2 })
     }
@@ -109,11 +114,13 @@ fn parse_log_operators(
     if required_count > MAX_LOGS {
         return Err(table_error(table, format!("operators: a bundle has at most {MAX_LOGS} log entries")));
     }
+
     let operator_by_log = operator_by_log.unwrap_or_default();
     for (log, operator) in &operator_by_log {
         check_text(table, "log_operators", log, MAX_NAME_BYTES)?;
         check_text(table, "log_operators", operator, MAX_NAME_BYTES)?;
     }
+
     Ok(LogOperators::new(required_count, operator_by_log))
 }
 
