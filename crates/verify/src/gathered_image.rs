@@ -86,6 +86,7 @@ pub fn verify_image_parts(
     let root = &parts.root;
     let mut candidate =
         Candidate::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes.clone());
+
     let children = list_child_manifests(parts, policy, repository);
     for child in &children {
         let config = candidate.add_manifest(child, parts.child_bytes(child.digest).map(<[u8]>::to_vec));
@@ -93,6 +94,7 @@ pub fn verify_image_parts(
             candidate.add_config(child, parts.child_bytes(config.digest));
         }
     }
+
     let mut evidence = ImageEvidence { rejections: unreadable_bundles, ..ImageEvidence::default() };
     let mut verified_bundles = Vec::new();
     for bytes in parts.bundles.values() {
@@ -100,13 +102,13 @@ pub fn verify_image_parts(
             Ok(attestation) => {
                 let subject_digest = attestation.manifest_digest();
                 if let Some(child) = children.iter().find(|child| child.digest == subject_digest) {
-                    let (child, bundle) = (child.clone(), bytes.clone());
                     verified_bundles.push(VerifiedBundle {
-                        subject: child,
+                        subject: child.clone(),
                         attestation: attestation.clone(),
-                        bundle_bytes: bundle,
+                        bundle_bytes: bytes.clone(),
                     });
                 }
+
                 match attestation {
                     AnyAttestation::Statement(statement) => evidence.attestations.push(statement),
                     AnyAttestation::Provenance(provenance) => evidence.provenances.push(provenance),
@@ -115,6 +117,7 @@ pub fn verify_image_parts(
             Err(rejection) => evidence.rejections.push(*rejection),
         }
     }
+
     GatheredImage { candidate, evidence, verified_bundles }
 }
 
@@ -127,8 +130,12 @@ pub fn list_child_manifests(parts: &ImageParts, policy: &Policy, repository: &Re
     {
         return vec![Descriptor::from_content(media_type, bytes)];
     }
-    let index = media_type::is_index(media_type).then(|| ImageIndex::parse(bytes.clone()).ok()).flatten();
-    index.into_iter().flat_map(|index| index.manifests).take(MAX_INDEX_MANIFESTS).collect()
+
+    if !media_type::is_index(media_type) {
+        return Vec::new();
+    }
+    let Ok(index) = ImageIndex::parse(bytes.clone()) else { return Vec::new() };
+    index.manifests.into_iter().take(MAX_INDEX_MANIFESTS).collect()
 }
 
 /// Verifies one bundle.

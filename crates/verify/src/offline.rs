@@ -45,6 +45,7 @@ pub fn judge_offline(request: OfflineRequest<'_>) -> Result<(GatheredImage, Rele
     let OfflineRequest { repository, parts, skipped, policy, trusts, expected, now } = request;
     let gathered = verify_image_parts(repository, parts, skipped, policy, trusts);
     let verdict = decide(policy, &gathered.candidate, &gathered.evidence, now, expected);
+
     // A proof does not show which release a tag should name.
     let proofs = if expected.tag.is_none() { collect_log_proofs(parts) } else { Vec::new() };
     Ok((gathered, check_log_proofs(policy, &proofs, verdict)?))
@@ -55,10 +56,12 @@ fn check_log_proofs(
     proofs: &[InclusionProof],
     verdict: Verdict,
 ) -> Result<ReleaseLogCheck, Error> {
-    let (mut entries, mut unreachable_logs) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut unreachable_logs = Vec::new();
     if verdict.approval().is_none() {
         return Ok(ReleaseLogCheck { verdict, entries, unreachable_logs });
     }
+
     for log_rule in policy.release_logs_for(&verdict.repository) {
         match ReleaseLogQuery::new(policy, log_rule, &verdict).find_in_proofs(proofs) {
             Some(entry) => entries.push(entry),
@@ -70,6 +73,7 @@ fn check_log_proofs(
             }
         }
     }
+
     for contract in policy.contracts_for(&verdict.repository) {
         if !contract.may_be_missed {
             return Err(Error::undecided("a contract cannot be read without a network")
@@ -77,6 +81,7 @@ fn check_log_proofs(
         }
         unreachable_logs.push(format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address)));
     }
+
     Ok(ReleaseLogCheck { verdict, entries, unreachable_logs })
 }
 

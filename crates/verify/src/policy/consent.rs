@@ -31,6 +31,7 @@ pub fn is_confirmed_by_other_operator(
     let signing_builder = policy.builders().iter().find(|signing_builder| signing_builder.name == builder);
     let is_other_operator =
         |other: &Builder| signing_builder.is_none_or(|known| known.operator != other.operator);
+
     let mut rules = policy.rules_for_repository(repository).into_iter();
     let context = ConfirmationInput { policy, repository, evidence, now };
     rules.any(|rule| is_confirmed_under_rule(rule, context, statement, &is_other_operator))
@@ -56,6 +57,7 @@ fn is_confirmed_under_rule(
         attestations.filter_map(|one| Vote::new(one, policy, rule, repository, now, None).ok()).collect();
     let mut votes =
         all_votes.iter().filter(|vote| vote.rejection.is_none() && is_other_operator(vote.builder));
+
     let own = match statement {
         AnyStatement::Build(own) => own,
         // It only adds to votes that state a content.
@@ -67,7 +69,9 @@ fn is_confirmed_under_rule(
             });
         }
     };
-    let (group, content) = (VoteGroup::from_statement(own), rule.agree.compared_part(own.build.content));
+
+    let group = VoteGroup::from_statement(own);
+    let content = rule.agree.compared_part(own.build.content);
     let is_dissent = |statement: &Statement| statement.claim != StatementClaim::Build;
     let is_agreeing = |vote: &Vote<'_>| {
         let theirs = vote.statement;
@@ -78,11 +82,13 @@ fn is_confirmed_under_rule(
     if votes.any(is_agreeing) {
         return true;
     }
+
     // A provenance does not name its build, so it only confirms a build that is the only one of its commit.
     let is_only_build = all_votes
         .iter()
         .map(Vote::group)
         .all(|other| (&other.name, &other.commit) != (&group.name, &group.commit) || other == group);
+
     let others = evidence.provenances.iter();
     let mut others =
         others.filter_map(|one| ProvenanceVote::new(one, policy, rule, repository, now, None).ok());

@@ -89,22 +89,27 @@ pub fn plan_rebuild_actions(
         .iter()
         .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
     let Some(image) = image else { return Vec::new() };
+
     let search = RebuildPlanner { policy, rules: &rules, candidate, image, checkout, now };
     let (votes, mut actions) = search.collect_votes(evidence);
     let (own, others): (Vec<_>, Vec<_>) =
         votes.iter().partition(|(vote, _)| vote.builder.name == checkout.builder);
-    let mut results: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
     let others: Vec<_> =
         others.into_iter().filter(|(vote, _)| vote.statement.claim == StatementClaim::Build).collect();
+
+    let mut results: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
     for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejection.is_none()) {
         let build = &vote.statement.build;
         if build.git_ref.as_deref() == Some(checkout.git_ref) {
             match search.check_vote_against_git(vote, rule) {
-                Ok(()) => drop(results.entry(build.target.as_deref()).or_default().insert(build.content)),
+                Ok(()) => {
+                    results.entry(build.target.as_deref()).or_default().insert(build.content);
+                }
                 Err(problem) => actions.extend(problem),
             }
         }
     }
+
     let mut is_of_ref = true;
     if results.is_empty() {
         let refs = search.provenance_refs(evidence);
@@ -113,12 +118,12 @@ pub fn plan_rebuild_actions(
             results.insert(checkout.target, BTreeSet::new());
         }
     }
+
     let own: Vec<&Vote<'_>> = own.into_iter().map(|(vote, _)| vote).collect();
-    actions.extend(
-        results
-            .into_iter()
-            .map(|(target, results)| search.action_for_target(&own, target, results, is_of_ref)),
-    );
+    for (target, results) in results {
+        actions.push(search.action_for_target(&own, target, results, is_of_ref));
+    }
+
     if actions.is_empty() {
         let others: Vec<&Vote<'_>> = others.into_iter().map(|(vote, _)| vote).collect();
         actions.push(search.find_vote_for_unknown_tag(&others).unwrap_or(RebuildAction::Wait));
@@ -142,23 +147,30 @@ impl<'a> RebuildPlanner<'a> {
         &self,
         evidence: &'a ImageEvidence,
     ) -> (Vec<(Vote<'a>, &'a ImageRule)>, Vec<RebuildAction>) {
-        let (mut votes, mut contradictions) = (Vec::new(), Vec::new());
+        let mut votes = Vec::new();
+        let mut contradictions = Vec::new();
+
         // A registry can point the candidate's tag to any other release. That is no fault of a builder.
         let is_about_checkout = |attestation: &&Attestation| {
             let statement = attestation.statement();
             (statement.manifest_digest(), &statement.build.commit, statement.build.system)
                 == (self.image.digest, self.checkout.commit, self.checkout.system)
         };
+
         for attestation in evidence.attestations.iter().filter(is_about_checkout) {
-            let (earlier_count, mut refusal) = (votes.len(), None);
+            let earlier_count = votes.len();
+            let mut refusal = None;
             for rule in self.rules {
                 match Vote::new(attestation, self.policy, rule, self.candidate.repository(), self.now, None) {
                     Ok(vote) => votes.push((vote, *rule)),
                     Err(no_vote) => refusal = Some(no_vote),
                 }
             }
+
             let is_waived = self.policy.find_waiver(attestation.payload_digest(), self.now).is_some();
-            if let Some(refusal) = refusal.filter(|_| votes.len() == earlier_count && !is_waived)
+            if votes.len() == earlier_count
+                && !is_waived
+                && let Some(refusal) = refusal
                 && let Some(builder) = refusal.builder
                 && let Reason::SourceMissing
                 | Reason::SourceNotAllowed
@@ -171,6 +183,7 @@ impl<'a> RebuildPlanner<'a> {
                 ));
             }
         }
+
         (votes, contradictions)
     }
 
@@ -182,27 +195,34 @@ impl<'a> RebuildPlanner<'a> {
     fn check_vote_against_git(&self, vote: &Vote<'_>, rule: &ImageRule) -> Result<(), Option<RebuildAction>> {
         let build = &vote.statement.build;
         let report_difference = |field: &str, stated: Option<&str>, expected: Option<&str>| {
-            let [stated, expected] = [stated, expected].map(|value| value.unwrap_or("none"));
+            let stated = stated.unwrap_or("none");
+            let expected = expected.unwrap_or("none");
             Some(report_contradiction(
                 &vote.builder.name,
                 &format!("its {field} is {stated}, not {expected}"),
             ))
         };
+
         if !self.is_checkout_source(build.source_uri.as_deref()) {
-            let problem = report_difference("source", build.source_uri.as_deref(), self.checkout.source);
-            return Err(problem.filter(|_| rule.sources.is_empty()));
+            if !rule.sources.is_empty() {
+                return Err(None);
+            }
+            return Err(report_difference("source", build.source_uri.as_deref(), self.checkout.source));
         }
+
         if build.sequence != self.checkout.sequence {
             let expected = format!("the committer time {}", self.checkout.sequence);
             return Err(report_difference("sequence", Some(&build.sequence.to_string()), Some(&expected)));
         }
+
         match (build.target.as_deref(), self.checkout.target) {
             (stated, expected) if stated == expected => Ok(()),
             (Some(stated), None) if rule.targets.contains(stated) => Ok(()),
             (Some(stated), None) => Err(Some(RebuildAction::UnlistedTarget(stated.to_owned()))),
-            (stated, expected) => {
-                Err(report_difference("target", stated, expected).filter(|_| rule.targets.is_empty()))
+            (stated, expected) if rule.targets.is_empty() => {
+                Err(report_difference("target", stated, expected))
             }
+            _ => Err(None),
         }
     }
 
@@ -216,6 +236,7 @@ impl<'a> RebuildPlanner<'a> {
         let votes = pairs.filter_map(|(one, rule)| {
             ProvenanceVote::new(one, self.policy, rule, repository, self.now, None).ok()
         });
+
         let confirming = votes.filter(|vote| {
             vote.builder.name != builder
                 && vote.approves_manifest(system, Some(self.image.digest))
@@ -234,6 +255,7 @@ impl<'a> RebuildPlanner<'a> {
         is_of_ref: bool,
     ) -> RebuildAction {
         let agree = self.policy.agreement(self.candidate.repository());
+
         let mut has_voted = false;
         for vote in own_votes {
             let build = &vote.statement.build;
@@ -241,6 +263,7 @@ impl<'a> RebuildPlanner<'a> {
                 && (build.sequence, build.target.as_deref()) == (self.checkout.sequence, target);
             let agrees = results.is_empty()
                 || results.iter().any(|one| agree.compared_part(*one) == agree.compared_part(build.content));
+
             if is_same_build && (vote.statement.claim != StatementClaim::Build || !agrees) {
                 return RebuildAction::Dissented;
             }
@@ -251,6 +274,7 @@ impl<'a> RebuildPlanner<'a> {
         if has_voted {
             return RebuildAction::Voted;
         }
+
         let PlatformImage { digest: manifest, config_digest, .. } = self.image;
         let target = target.map(str::to_owned);
         RebuildAction::Build(Box::new(RebuildOrder {

@@ -5,7 +5,7 @@ use quorate_types::reason::Reason;
 
 use super::decision::candidate::Candidate;
 use super::decision::vote::Vote;
-use super::model::Policy;
+use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
 use super::rebuild::RefToRebuild;
 use crate::attestation::{Attestation, BundleRejection};
@@ -42,6 +42,7 @@ pub fn find_rejected_votes(
         .iter()
         .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
     let Some(image) = image else { return Vec::new() };
+
     let is_vote_on_image = |rejection: &&BundleRejection| {
         rejection.manifest == Some(image.digest)
             && !matches!(
@@ -57,27 +58,44 @@ pub fn find_rejected_votes(
         detail: rejection.detail.clone(),
         builder: rejection.signer.as_ref().and_then(|signer| Some(policy.find_builder(signer)?.name.clone())),
     });
+
     let is_about_checkout = |attestation: &&Attestation| {
-        let (statement, build) = (attestation.statement(), &attestation.statement().build);
+        let statement = attestation.statement();
+        let build = &statement.build;
         (statement.manifest_digest(), &build.commit) == (image.digest, checkout.commit)
             && build.git_ref.as_deref().is_none_or(|git_ref| git_ref == checkout.git_ref)
     };
-    let uncounted = evidence.attestations.iter().filter(is_about_checkout).filter_map(|attestation| {
-        let faults = rules.iter().map(|rule| {
-            match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
-                Ok(vote) => vote.rejection,
-                Err(no_vote) => Some((no_vote.reason, no_vote.detail)),
-            }
-        });
-        // One rule that counts the vote is enough.
-        let (reason, detail) = faults.collect::<Option<Vec<_>>>()?.into_iter().next()?;
-        let builder = policy.find_builder(attestation.signer()).map(|builder| builder.name.clone());
-        Some(RejectedVote { reason, detail, builder })
-    });
+    let uncounted = evidence
+        .attestations
+        .iter()
+        .filter(is_about_checkout)
+        .filter_map(|attestation| find_rejection(attestation, policy, &rules, candidate, now));
+
     let mut votes: Vec<RejectedVote> = unverified
         .chain(uncounted)
         .filter(|vote| vote.builder.as_deref() != Some(checkout.builder))
         .collect();
     votes.sort_by_key(|vote| (!vote.needs_fix(), vote.builder.is_none()));
     votes
+}
+
+/// The rejection of a vote by the first rule, if all rules reject the vote.
+fn find_rejection(
+    attestation: &Attestation,
+    policy: &Policy,
+    rules: &[&ImageRule],
+    candidate: &Candidate,
+    now: Timestamp,
+) -> Option<RejectedVote> {
+    let faults = rules.iter().map(|rule| {
+        match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
+            Ok(vote) => vote.rejection,
+            Err(no_vote) => Some((no_vote.reason, no_vote.detail)),
+        }
+    });
+    // One rule that counts the vote is enough.
+    let (reason, detail) = faults.collect::<Option<Vec<_>>>()?.into_iter().next()?;
+
+    let builder = policy.find_builder(attestation.signer()).map(|builder| builder.name.clone());
+    Some(RejectedVote { reason, detail, builder })
 }

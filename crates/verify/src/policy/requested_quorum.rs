@@ -28,23 +28,25 @@ impl RequestedQuorum<'_> {
         purpose: &VerdictPurpose,
     ) -> Result<Option<RequiredQuorum>, Error> {
         let rules = policy.rules_for_repository(repository);
-        let Some(name) = self.environment.filter(|_| !rules.is_empty()) else {
-            return Ok(self.operators.map(|quorum| RequiredQuorum { quorum, environment: None }));
+        let name = match self.environment {
+            Some(name) if !rules.is_empty() => name,
+            _ => return Ok(self.operators.map(|quorum| RequiredQuorum { quorum, environment: None })),
         };
+
         // The rule of the release is not known yet, so the strictest rule counts.
         let strictest = rules.iter().filter_map(|rule| Some((rule.environments.get(name)?, rule)));
         let Some((quorum, rule)) = strictest.max_by_key(|(quorum, _)| **quorum) else {
             let known = rules.iter().flat_map(|rule| rule.environments.keys().map(String::as_str));
             let known: Vec<&str> = known.collect();
-            return Err(Error::invalid_request(format!(
-                "the policy has no environment `{name}` for `{repository}`"
-            ))
-            .hint(if known.is_empty() {
+            let hint = if known.is_empty() {
                 "the policy has no environments for this image".to_owned()
             } else {
                 format!("use one of: {}", known.join(", "))
-            }));
+            };
+            let why = format!("the policy has no environment `{name}` for `{repository}`");
+            return Err(Error::invalid_request(why).hint(hint));
         };
+
         let policy_quorum = rule.required_quorum(purpose).quorum;
         if *quorum < policy_quorum {
             return Err(Error::invalid_request(format!(
@@ -52,6 +54,7 @@ impl RequestedQuorum<'_> {
             ))
             .hint("the option can raise the quorum, never lower it"));
         }
+
         let quorum = self.operators.map_or(*quorum, |raised| raised.max(*quorum));
         Ok(Some(RequiredQuorum { quorum, environment: Some(name.to_owned()) }))
     }

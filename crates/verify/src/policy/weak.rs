@@ -34,18 +34,41 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     let mut report = |code, detail: String| spots.push(WeakSpot::new(code, detail));
     let builders: Vec<&Builder> =
         policy.builders().iter().filter(|builder| builder.has_uncompromised_credential()).collect();
-    let has_certificate = |builder: &&Builder| builder.credentials.iter().any(|c| c.issuer().is_some());
-    if rule.run.quorum.get() < 2 {
-        let single = "a single builder can approve an image".to_owned();
-        let by_job = ": anyone who can start its job, for example by pushing a git tag, can release";
-        report(
-            WeakSpotCode::QuorumBelowTwo,
-            single + if builders.iter().any(has_certificate) { by_job } else { "" },
-        );
+
+    report_low_quorums(rule, &builders, &mut report);
+    report_unrestricted_votes(rule, &mut report);
+    report_dependent_builders(rule, &builders, &mut report);
+    for builder in builders {
+        report_loose_certificates(rule, builder, &mut report);
+        report_monitoring_gaps(policy, builder, &mut report);
     }
+
+    spots.extend(find_release_log_weak_spots(policy, rule));
+    spots.extend(find_unmatchable_values(rule));
+    spots
+}
+
+fn has_certificate(builder: &Builder) -> bool {
+    builder.credentials.iter().any(|credential| credential.issuer().is_some())
+}
+
+fn report_low_quorums(
+    rule: &ImageRule,
+    builders: &[&Builder],
+    report: &mut impl FnMut(WeakSpotCode, String),
+) {
+    if rule.run.quorum.get() < 2 {
+        let mut detail = "a single builder can approve an image".to_owned();
+        if builders.iter().copied().any(has_certificate) {
+            detail.push_str(": anyone who can start its job, for example by pushing a git tag, can release");
+        }
+        report(WeakSpotCode::QuorumBelowTwo, detail);
+    }
+
     if rule.voices < 2 {
         report(WeakSpotCode::OneVoice, "only one operator can ever agree on some platform".to_owned());
     }
+
     if let Some(strictest) = rule.environments.values().max().filter(|most| **most > rule.run.quorum) {
         let run = rule.run.quorum;
         report(
@@ -53,30 +76,42 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
             format!("images run with a quorum of {run}, but an environment requires {strictest}"),
         );
     }
+}
+
+fn report_unrestricted_votes(rule: &ImageRule, report: &mut impl FnMut(WeakSpotCode, String)) {
     if rule.sources.is_empty() {
         report(WeakSpotCode::NoSources, "builders may agree on a build of any repository".to_owned());
     }
+
     if rule.refs.is_empty() && rule.tag_rules().iter().any(|tag| !tag.feed.refs.is_empty()) {
         report(
             WeakSpotCode::AnyBranch,
             "only tag rules have `refs`, so the image of any branch can run by its digest".to_owned(),
         );
     }
+
     if !rule.types.is_empty() {
         report(
             WeakSpotCode::Unbound,
             "statements count that name a manifest and a commit, but no content".to_owned(),
         );
     }
-    let issuer = builders.iter().all(has_certificate).then_some(IndependenceDomain::Issuer);
-    for domain in [
+}
+
+fn report_dependent_builders(
+    rule: &ImageRule,
+    builders: &[&Builder],
+    report: &mut impl FnMut(WeakSpotCode, String),
+) {
+    let mut domains = vec![
         IndependenceDomain::Organisation,
         IndependenceDomain::Jurisdiction,
         IndependenceDomain::Infrastructure,
-    ]
-    .into_iter()
-    .chain(issuer)
-    {
+    ];
+    if builders.iter().copied().all(has_certificate) {
+        domains.push(IndependenceDomain::Issuer);
+    }
+    for domain in domains {
         let named: Option<BTreeSet<&str>> =
             builders.iter().map(|builder| builder.domain_value(domain)).collect();
         if let Some(one) = named.filter(|named| named.len() == 1).and_then(|named| named.first().copied()) {
@@ -86,8 +121,9 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
             );
         }
     }
+
     for domain in rule.distinct_by.iter() {
-        for (one, other) in find_similar_names(&builders, domain) {
+        for (one, other) in find_similar_names(builders, domain) {
             report(
                 WeakSpotCode::Alike,
                 format!(
@@ -97,7 +133,8 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
             );
         }
     }
-    for (one, other) in find_shared_workflow_repositories(&builders) {
+
+    for (one, other) in find_shared_workflow_repositories(builders) {
         report(
             WeakSpotCode::OneRepository,
             format!(
@@ -105,13 +142,6 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
             ),
         );
     }
-    for builder in builders {
-        report_loose_certificates(rule, builder, &mut report);
-        report_monitoring_gaps(policy, builder, &mut report);
-    }
-    spots.extend(find_release_log_weak_spots(policy, rule));
-    spots.extend(find_unmatchable_values(rule));
-    spots
 }
 
 /// Finds the identities of a builder that accept the certificates of other owners or refs.
@@ -121,10 +151,9 @@ fn report_loose_certificates(
     report: &mut impl FnMut(WeakSpotCode, String),
 ) {
     let name = &builder.name;
-    for (matcher, claims) in builder.credentials.iter().filter_map(|credential| match &credential.may_sign {
-        AcceptedSigner::Certificate(matcher) => Some((matcher, credential.claims)),
-        AcceptedSigner::Key(_) => None,
-    }) {
+    for credential in &builder.credentials {
+        let AcceptedSigner::Certificate(matcher) = &credential.may_sign else { continue };
+
         if matcher.san.is_uri() && !requires_stable_id(matcher) {
             report(
                 WeakSpotCode::NoOwnerId,
@@ -133,8 +162,9 @@ fn report_loose_certificates(
                 ),
             );
         }
+
         let is_foreign_workflow =
-            claims == CommitClaimSource::Source && !is_workflow_in_sources(matcher, &rule.sources);
+            credential.claims == CommitClaimSource::Source && !is_workflow_in_sources(matcher, &rule.sources);
         if rule.refs.is_empty() && (accepts_any_ref(matcher) || is_foreign_workflow && !requires_ref(matcher))
         {
             report(WeakSpotCode::AnyRef, format!("{name}: certificates for more than one ref are accepted"));
@@ -156,6 +186,7 @@ fn report_monitoring_gaps(policy: &Policy, builder: &Builder, report: &mut impl 
                 ),
             );
         }
+
         if witnesses.allows_split_view() {
             report(
                 WeakSpotCode::WitnessesApart,
@@ -177,47 +208,60 @@ fn report_monitoring_gaps(policy: &Policy, builder: &Builder, report: &mut impl 
 /// Finds the sources, targets and git refs that no vote of a CI job or of `rebuild` can have.
 fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
     let filters = || rule.tag_rules().iter().map(|tag| &tag.feed);
-    let sources = rule.sources.iter().map(|source| {
-        let why = if source.contains('*') {
-            Some("`*` is not a pattern here; list each repository")
-        } else if source.contains(['?', '#']) || source.contains("/-/") || source.contains("@refs/") {
-            Some("a source is the address of a repository, without a branch, page or query")
-        } else {
-            let is_address = source.contains(':') || source.starts_with('/');
-            (!is_address).then_some("write the whole address, such as `https://github.com/acme/app`")
-        };
-        ("sources", source.as_str(), why)
-    });
-    let targets = rule.targets.iter().chain(filters().flat_map(|feed| &feed.targets)).map(|target| {
-        (
-            "targets",
-            target.as_str(),
-            target.contains('*').then_some("`*` is not a pattern here; list each target"),
-        )
-    });
-    let refs =
-        rule.refs.iter().map(String::as_str).chain(filters().flat_map(|feed| &feed.refs).map(Glob::as_str));
-    // A clear short form is checked by its full name.
-    let is_unclear = |name: &str| expand_short_ref(name, &rule.git_tags).is_err();
-    let refs = refs
-        .filter(|name| name.starts_with("refs/") || name.starts_with("*/") || is_unclear(name))
-        .map(|name| {
-            let misspelled =
-                ["refs/head/", "refs/tag/", "refs/branches/", "refs/remotes/", "refs/heads/origin/"];
-            let why = if name.contains(['[', '?', '^', '~', ':', '\\', ' ']) || name.ends_with('/') {
-                Some("git does not allow this name, and only `*` is a pattern")
-            } else {
-                let is_misspelled = misspelled.iter().any(|start| name.starts_with(start));
-                (is_misspelled || is_unclear(name))
-                    .then_some("a branch is `refs/heads/NAME`, and a git tag is `refs/tags/NAME`")
-            };
-            ("refs", name, why)
-        });
-    let found = sources.chain(targets).chain(refs);
-    let details: BTreeSet<String> = found
-        .filter_map(|(field, value, why)| Some(format!("no vote matches {value:?} in `{field}`: {}", why?)))
-        .collect();
+    let mut details = BTreeSet::new();
+    let mut report = |field: &str, value: &str, why: &str| {
+        details.insert(format!("no vote matches {value:?} in `{field}`: {why}"));
+    };
+
+    for source in &rule.sources {
+        if let Some(why) = explain_unmatchable_source(source) {
+            report("sources", source, why);
+        }
+    }
+
+    for target in rule.targets.iter().chain(filters().flat_map(|feed| &feed.targets)) {
+        if target.contains('*') {
+            report("targets", target, "`*` is not a pattern here; list each target");
+        }
+    }
+
+    let tag_refs = filters().flat_map(|feed| &feed.refs).map(Glob::as_str);
+    for name in rule.refs.iter().map(String::as_str).chain(tag_refs) {
+        if let Some(why) = explain_unmatchable_ref(rule, name) {
+            report("refs", name, why);
+        }
+    }
+
     details.into_iter().map(|detail| WeakSpot::new(WeakSpotCode::NeverMatches, detail)).collect()
+}
+
+fn explain_unmatchable_source(source: &str) -> Option<&'static str> {
+    if source.contains('*') {
+        Some("`*` is not a pattern here; list each repository")
+    } else if source.contains(['?', '#']) || source.contains("/-/") || source.contains("@refs/") {
+        Some("a source is the address of a repository, without a branch, page or query")
+    } else if source.contains(':') || source.starts_with('/') {
+        None
+    } else {
+        Some("write the whole address, such as `https://github.com/acme/app`")
+    }
+}
+
+fn explain_unmatchable_ref(rule: &ImageRule, name: &str) -> Option<&'static str> {
+    // A clear short form is checked by its full name.
+    let is_unclear = expand_short_ref(name, &rule.git_tags).is_err();
+    if !name.starts_with("refs/") && !name.starts_with("*/") && !is_unclear {
+        return None;
+    }
+
+    let misspelled = ["refs/head/", "refs/tag/", "refs/branches/", "refs/remotes/", "refs/heads/origin/"];
+    if name.contains(['[', '?', '^', '~', ':', '\\', ' ']) || name.ends_with('/') {
+        Some("git does not allow this name, and only `*` is a pattern")
+    } else if is_unclear || misspelled.iter().any(|start| name.starts_with(start)) {
+        Some("a branch is `refs/heads/NAME`, and a git tag is `refs/tags/NAME`")
+    } else {
+        None
+    }
 }
 
 /// Finds the weak spots of the release logs that apply to `rule`.
@@ -231,6 +275,7 @@ fn find_release_log_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpo
             );
             spots.push(WeakSpot::new(WeakSpotCode::WitnessesApart, detail));
         }
+
         if log_rule.may_be_missed {
             let detail = format!("the log {log}: images run even if an attacker withholds it");
             spots.push(WeakSpot::new(WeakSpotCode::LogMissed, detail));
@@ -247,16 +292,20 @@ fn find_similar_names<'a>(builders: &[&'a Builder], domain: IndependenceDomain) 
         name.chars().filter(kept).flat_map(char::to_lowercase).collect()
     };
     let to_skeleton = |name: &str| -> String { skeleton(name).collect() };
+
     let mut seen: BTreeMap<String, &str> = BTreeMap::new();
     let names: BTreeSet<&str> = builders.iter().filter_map(|builder| builder.domain_value(domain)).collect();
-    let pairs = names.into_iter().filter_map(|name| {
+    let mut pairs = Vec::new();
+    for name in names {
         // Case changes how a name looks. Both orders are needed, so that `AI` matches `ai` and `Al`.
         let forms =
             BTreeSet::from([simplify(name), simplify(&to_skeleton(name)), to_skeleton(&simplify(name))]);
         let others: Vec<&str> = forms.into_iter().filter_map(|form| seen.insert(form, name)).collect();
-        others.first().map(|other| (*other, name))
-    });
-    pairs.collect()
+        if let Some(other) = others.first() {
+            pairs.push((*other, name));
+        }
+    }
+    pairs
 }
 
 /// Pairs of builders with different operators, but with workflows in the same repository.

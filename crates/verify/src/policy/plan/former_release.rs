@@ -77,5 +77,6 @@ pub fn suggest_repair(verdict: &Verdict) -> Option<&'static str> {
             rejected.chain(verdict.ignored.iter().map(|statement| statement.reason)).collect()
         }
     };
+
     REPAIRS.into_iter().find(|(reason, _)| reasons.contains(reason)).map(|(_, repair)| repair)
 }

@@ -81,6 +81,7 @@ pub fn list_needed_searches<'a>(
     if steps.iter().any(|step| matches!(step, TagStep::Refuse(_))) {
         return Vec::new();
     }
+
     let written = current.iter().zip(steps).filter(|(_, step)| matches!(step, TagStep::Write(_)));
     written.filter_map(|(tag, _)| Some((tag, needed_search_scope(approval, tag, options)?))).collect()
 }
@@ -121,6 +122,7 @@ pub fn plan_tags(
         }
     };
     let steps: Vec<TagStep> = current.iter().map(plan_tag).collect();
+
     let is_success = |(current, step): (&CurrentTag, &TagStep)| match step {
         TagStep::Keep | TagStep::Write(_) => true,
         TagStep::WriteNewer(..) => matches!(current.target, CurrentTagTarget::Withdrawn { .. }),

@@ -119,6 +119,7 @@ impl CurrentTagTarget {
     ) -> (Self, Verdict) {
         let expected = ReleaseExpectations::for_tagged_release(tag);
         let verdict = decide(policy, candidate, evidence, now, &expected);
+
         let deleted_count =
             verdict.refusals.iter().filter(|refusal| refusal.reason == Reason::ChildAbsent).count();
         let found = if deleted_count == 0 || deleted_count < verdict.refusals.len() {
@@ -213,12 +214,14 @@ pub fn plan_tag_move(
     {
         return Err((refusal.reason, refusal.detail));
     }
+
     if *current == CurrentTagTarget::Same {
         return Ok(TagMove::Keep);
     }
     if current.other_digest() != expected {
         let describe = |digest: Option<Digest>| digest.map_or("nothing".to_owned(), |d| d.to_string());
-        let (now, expected) = (describe(current.other_digest()), describe(expected));
+        let now = describe(current.other_digest());
+        let expected = describe(expected);
         return Err((
             Reason::TagUnexpected,
             format!("`{tag}` names {now}, but was expected to name {expected}"),
@@ -233,6 +236,7 @@ pub fn plan_tag_move(
             return Err((Reason::TagPrerelease, format!("this release is {version}")));
         }
     };
+
     let Some(digest) = current.other_digest() else { return Ok(TagMove::Create) };
     match current {
         _ if kind == TagKind::Immutable => Err((Reason::TagImmutable, format!("`{tag}` names {digest}"))),
@@ -295,11 +299,13 @@ fn check_is_newest(
         );
         return Err((Reason::TagUnordered, detail));
     }
-    let (ours, theirs) =
-        ((new_release.version, new_release.sequence), (tagged_release.version, tagged_release.sequence));
+
+    let ours = (new_release.version, new_release.sequence);
+    let theirs = (tagged_release.version, tagged_release.sequence);
     if ours >= theirs {
         return Ok(());
     }
+
     let describe = |(version, sequence): (Option<&ReleaseVersion>, u64)| match version {
         Some(version) => version.to_string(),
         None => format!("a release of sequence {sequence} without a version"),
@@ -317,6 +323,7 @@ fn check_moves_forward(
     if new_release.is_sequence_confirmed && new_release.sequence > sequence || is_same_commit {
         return Ok(());
     }
+
     let current = format!("`{tag}` names {digest} of sequence {sequence}");
     Err(if new_release.is_sequence_confirmed {
         (Reason::TagBackwards, format!("{current}; this release has {}", new_release.sequence))
