@@ -15,7 +15,7 @@ use crate::tlog::LogPolicy;
 const NAME_SEPARATOR: char = '#';
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an `[[anchor]]` table")]
 pub(super) struct RawAnchor {
     #[serde(default)]
     kind: RawAnchorKind,
@@ -25,9 +25,12 @@ pub(super) struct RawAnchor {
     unreachable: UnreachableAction,
     images: Option<Vec<String>>,
     address: Option<String>,
+    #[serde(default, deserialize_with = "super::numbers::unsigned")]
     chain: Option<u64>,
+    #[serde(default, deserialize_with = "super::numbers::positive")]
     quorum: Option<usize>,
     rpc: Option<Vec<String>>,
+    #[serde(default, deserialize_with = "super::numbers::positive")]
     agree: Option<usize>,
 }
 

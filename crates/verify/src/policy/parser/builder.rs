@@ -17,7 +17,7 @@ use crate::policy::model::time_values::PolicyTimestamp;
 const MAX_CLAIM_BYTES: usize = 1024;
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a `[[builder]]` table")]
 pub(super) struct RawBuilder {
     pub(super) name: String,
     operator: String,
@@ -43,7 +43,7 @@ pub(super) struct RawBuilder {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a table with `key`, as in `keys = [{ key = \"a.pub\" }]`")]
 struct RawBuilderKey {
     key: String,
     from: Option<PolicyTimestamp>,
@@ -52,7 +52,7 @@ struct RawBuilderKey {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a table with `issuer` and `san`")]
 struct RawBuilderIdentity {
     issuer: String,
     san: String,

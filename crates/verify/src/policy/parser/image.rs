@@ -19,7 +19,7 @@ use crate::policy::model::time_values::{PolicyDuration, PolicyTimestamp};
 use crate::policy::model::{AgreementLevel, ImageRule, OptionalVoteField};
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an `[[image]]` table")]
 pub(super) struct RawImageRule {
     pub(super) repository: String,
     platforms: Vec<String>,
@@ -29,7 +29,9 @@ pub(super) struct RawImageRule {
     since: BTreeMap<String, RawSequence>,
     #[serde(default)]
     single: bool,
+    #[serde(default, deserialize_with = "super::numbers::positive")]
     quorum: Option<NonZeroU32>,
+    #[serde(default, deserialize_with = "super::numbers::quorums")]
     environments: Option<BTreeMap<String, NonZeroU32>>,
     verify: Option<String>,
     #[serde(default)]
@@ -51,7 +53,7 @@ pub(super) struct RawImageRule {
     max_age: Option<PolicyDuration>,
     verify_max_age: Option<PolicyDuration>,
     epoch: Option<PolicyTimestamp>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "super::numbers::unsigned")]
     min_sequence: u64,
     #[serde(default)]
     types: Vec<String>,

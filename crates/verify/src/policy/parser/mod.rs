@@ -5,6 +5,7 @@ mod builder;
 mod contract;
 pub mod error;
 mod image;
+mod numbers;
 mod shared_repository;
 mod tag;
 mod trust;
@@ -26,8 +27,9 @@ use super::model::{AgreementLevel, ContractRule, ImageRule, Policy, ReleaseLogRu
 use crate::attestation::{NamedTrusts, TransparencyRequirement, pem};
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a policy")]
 struct RawPolicy {
+    #[serde(deserialize_with = "numbers::positive")]
     version: u32,
     #[serde(default)]
     image: Vec<Spanned<RawImageRule>>,
@@ -42,7 +44,7 @@ struct RawPolicy {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a `[[waive]]` table")]
 struct RawWaiver {
     statement: Digest,
     reason: String,

@@ -11,7 +11,7 @@ use crate::policy::model::tag::{BuildFilter, Glob, RequiredQuorum, TagKind, TagP
 use crate::policy::model::version::{GitTagTemplate, TagTemplate};
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an `[[image.tag]]` table")]
 pub(super) struct RawTagRule {
     name: String,
     rule: RawTagKind,
@@ -34,7 +34,7 @@ enum RawTagKind {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an `[[image.withdrawn]]` table")]
 pub(super) struct RawWithdrawal {
     configs: Vec<Digest>,
     commit: Option<CommitHash>,

@@ -15,16 +15,19 @@ const MAX_LOGS: usize = 8;
 const MAX_NAME_BYTES: usize = 200;
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a `[trust.NAME]` table")]
 pub(super) struct RawTrust {
     trusted_root: Option<String>,
     tuf: Option<String>,
     tuf_root: Option<String>,
     #[serde(default)]
     transparency: TransparencyLevel,
+    #[serde(default, deserialize_with = "super::numbers::positive")]
     logs: Option<NonZeroUsize>,
+    #[serde(default, deserialize_with = "super::numbers::positive")]
     operators: Option<NonZeroUsize>,
     log_operators: Option<BTreeMap<String, String>>,
+    #[serde(default, deserialize_with = "super::numbers::positive")]
     witnesses: Option<NonZeroUsize>,
     witness_keys: Option<Vec<String>>,
 }
