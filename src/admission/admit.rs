@@ -92,10 +92,15 @@ impl AdmissionGuard {
     /// Keeps the votes of another replica, and returns the number of images for which that worked.
     pub(crate) fn import_shared_votes(&self, images: impl Iterator<Item = SharedVotes>) -> usize {
         let rules = self.rules();
-        let results = images.map(|votes| import_replica_votes(&self.votes.folder, &rules, votes));
-        results
-            .filter_map(|result| result.map_err(|error| self.votes.report_storage_error(error)).ok())
-            .count()
+
+        let mut imported = 0;
+        for votes in images {
+            match import_replica_votes(&self.votes.folder, &rules, votes) {
+                Ok(()) => imported += 1,
+                Err(error) => self.votes.report_storage_error(error),
+            }
+        }
+        imported
     }
 
     /// Why votes could not be kept since the last call.
@@ -122,7 +127,8 @@ impl AdmissionGuard {
     ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
         let generation = self.generation();
         let deadline = tokio::time::Instant::now() + time_limit;
-        let one = async |one: &'a ImageUse| match &one.image {
+
+        let decide_use = async |one: &'a ImageUse| match &one.image {
             Ok(image) => {
                 let requested_name = &ImageName::new(image.clone(), &one.written);
                 let request = ImageAdmissionRequest { image, requested_name, namespace, deadline };
@@ -137,7 +143,8 @@ impl AdmissionGuard {
                 late: false,
             },
         };
-        let decisions = join_all(workload.uses.iter().map(one)).await;
+
+        let decisions = join_all(workload.uses.iter().map(decide_use)).await;
         (generation.rules.clone(), decisions)
     }
 
@@ -166,6 +173,7 @@ impl AdmissionGuard {
         request: ImageAdmissionRequest<'_>,
     ) -> ImageDecision {
         let ImageAdmissionRequest { image, requested_name, namespace, deadline } = request;
+
         let admission = RepositoryAdmission {
             policy: &generation.rules.policy,
             cluster: generation.rules.cluster.as_ref(),
@@ -187,6 +195,7 @@ impl AdmissionGuard {
             Ok(found) => found,
             Err(error) => return ImageDecision::from_error(&error),
         };
+
         let (decision, reason) = match self.judge_and_keep_tag(generation, request, &votes).await {
             Err(error) => answer_from_error(&error),
             Ok(verdict) => {
@@ -194,6 +203,7 @@ impl AdmissionGuard {
                 admission.decide_by_verdict(&verdict, describe_verdict(&verdict, is_origin_unread))
             }
         };
+
         if decision.is_allowed() {
             self.used_images.record_admission(requested_name);
         }
@@ -219,6 +229,7 @@ impl AdmissionGuard {
             self.judge_and_keep_tag(&generation, request, &ImageVotes { image, uses_kept_votes: false })
                 .await?;
         }
+
         Ok(())
     }
 
@@ -241,6 +252,7 @@ impl AdmissionGuard {
         {
             self.votes.keep_tag_digest(rules, tag, &votes.image).await;
         }
+
         Ok(verdict)
     }
 
@@ -254,14 +266,17 @@ impl AdmissionGuard {
         let ImageAdmissionRequest { requested_name, namespace, deadline, .. } = request;
         let ImageVotes { image, uses_kept_votes } = votes;
         let policy = &generation.rules.policy;
+
         let verdict = image.judge_as(&generation.rules, requested_name)?;
         if !policy.requires_log_or_contract(&requested_name.reference.repository) {
             return Ok(verdict);
         }
-        let tag = requested_name.resolved_tag();
+
         // While the registry is down, a tag keeps the digest that the logs allowed before.
         let was_tag_allowed = *uses_kept_votes
             && self.votes.find_kept_tag_digest(generation, &requested_name.reference) == Some(verdict.digest);
+        let tag = if was_tag_allowed { None } else { requested_name.resolved_tag() };
+
         let kept_proofs = uses_kept_votes.then_some(&image.proofs);
         let logs = ClusterLogSource {
             votes: &self.votes,
@@ -273,7 +288,8 @@ impl AdmissionGuard {
             deadline,
             kept_proofs,
         };
-        let check = check_release_logs(&logs, policy, tag.filter(|_| !was_tag_allowed), verdict);
+
+        let check = check_release_logs(&logs, policy, tag, verdict);
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
         let Ok(checked) = tokio::time::timeout_at(deadline, check).await else {
             return Err(Error::undecided(too_late));

@@ -61,26 +61,20 @@ impl CertificateFolder {
         std::fs::create_dir_all(&self.0).map_err(|error| file_error("make", &self.0, error))?;
         let now = clock::now();
         let expiry = now + CERTIFICATE_VALIDITY;
+
         let (authority_key, existing_authority) = self.load_or_create_authority()?;
         let authority_expiry = existing_authority.as_deref().and_then(certificate_expiry);
         let previous_authority_expiry = authority_expiry.filter(|end| *end < expiry);
         let new_authority = authority_expiry.is_none() || previous_authority_expiry.is_some();
+
         let params = authority_params(now)?;
-        let authority = match existing_authority.filter(|_| !new_authority) {
-            Some(known) => known,
-            None => params.self_signed(&authority_key).map_err(generation_error)?.pem().into_bytes(),
+        let authority = match existing_authority {
+            Some(known) if !new_authority => known,
+            _ => params.self_signed(&authority_key).map_err(generation_error)?.pem().into_bytes(),
         };
 
         let server_key = KeyPair::generate().map_err(generation_error)?;
-        let mut server_params = self::certificate_params("quorate webhook", now, expiry)?;
-        let dns = Ia5String::try_from(server_name).map_err(|error| {
-            Error::invalid_request(format!("`{server_name}` is not a valid server name")).caused_by(error)
-        })?;
-        server_params.subject_alt_names = vec![SanType::DnsName(dns)];
-        server_params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        server_params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        server_params.use_authority_key_identifier_extension = true;
-        let certificate = server_params
+        let certificate = server_params(server_name, now, expiry)?
             .signed_by(&server_key, &Issuer::new(params, &authority_key))
             .map_err(generation_error)?
             .pem();
@@ -89,31 +83,30 @@ impl CertificateFolder {
             return Err(Error::invalid_request(why)
                 .hint("use another folder: `quorate` creates a new authority there"));
         }
+
         if new_authority {
             self.write_file("ca.crt", &authority, false)?;
         }
         self.write_file("tls.key", server_key.serialize_pem().as_bytes(), true)?;
         // Replicas need the authority to recognise each other.
         self.write_file("tls.crt", &[certificate.as_bytes(), &authority].concat(), false)?;
+
         Ok(IssuedCertificate { new_authority, until: expiry, previous_authority_expiry })
     }
 
     /// The key of the authority and its certificate. A missing key is created if there is no certificate
     /// either.
     fn load_or_create_authority(&self) -> Result<(KeyPair, Option<Vec<u8>>), Error> {
-        let read = |name: &str| {
-            let path = self.file_path(name);
-            let bytes = path.exists().then(|| files::read_file(&path)).transpose();
-            bytes.map_err(|error| file_error("read", &path, error))
-        };
         let invalid = |name: &str, what| {
             Error::invalid_request(format!("`{}` is not {what}", self.file_path(name).display()))
         };
-        let certificate = read("ca.crt")?;
+
+        let certificate = self.read_file_if_present("ca.crt")?;
         if certificate.as_deref().is_some_and(|certificate| certificate_expiry(certificate).is_none()) {
             return Err(invalid("ca.crt", "a certificate"));
         }
-        let key = match read("ca.key")? {
+
+        let key = match self.read_file_if_present("ca.key")? {
             Some(key) => KeyPair::from_pem(&String::from_utf8_lossy(&key))
                 .map_err(|error| invalid("ca.key", "a key").caused_by(error))?,
             None if certificate.is_some() => {
@@ -128,7 +121,17 @@ impl CertificateFolder {
                 key
             }
         };
+
         Ok((key, certificate))
+    }
+
+    fn read_file_if_present(&self, name: &str) -> Result<Option<Vec<u8>>, Error> {
+        let path = self.file_path(name);
+        if !path.exists() {
+            return Ok(None);
+        }
+
+        files::read_file(&path).map(Some).map_err(|error| file_error("read", &path, error))
     }
 
     /// Writes a file, or replaces it.
@@ -158,6 +161,7 @@ pub(crate) fn is_issued_by(certificate: &[u8], authority: &[u8]) -> bool {
         let anchors = [anchor_from_trusted_cert(&authority).ok()?];
         let certificate = CertificateDer::from_pem_slice(certificate).ok()?;
         let certificate = EndEntityCert::try_from(&certificate).ok()?;
+
         let now = UnixTime::since_unix_epoch(Duration::from_secs(clock::now().as_second().unsigned_abs()));
         let usage = KeyUsage::server_auth();
         let found =
@@ -175,6 +179,19 @@ fn authority_params(now: Timestamp) -> Result<CertificateParams, Error> {
     Ok(params)
 }
 
+fn server_params(server_name: &str, now: Timestamp, expiry: Timestamp) -> Result<CertificateParams, Error> {
+    let mut params = certificate_params("quorate webhook", now, expiry)?;
+    let dns = Ia5String::try_from(server_name).map_err(|error| {
+        Error::invalid_request(format!("`{server_name}` is not a valid server name")).caused_by(error)
+    })?;
+
+    params.subject_alt_names = vec![SanType::DnsName(dns)];
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    params.use_authority_key_identifier_extension = true;
+    Ok(params)
+}
+
 fn certificate_params(
     common_name: &str,
     now: Timestamp,
@@ -183,6 +200,7 @@ fn certificate_params(
     let date = |at: Timestamp| {
         (std::time::UNIX_EPOCH + std::time::Duration::from_secs(at.as_second().unsigned_abs())).into()
     };
+
     let mut params = CertificateParams::new(Vec::new()).map_err(generation_error)?;
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);

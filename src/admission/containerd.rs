@@ -25,22 +25,26 @@ pub fn read_verifier_folder(folder: &Path) -> Result<Vec<ImageVerifierFile>, Err
         Err(error) if error.kind() == NotFound => return Ok(Vec::new()),
         entries => entries.map_err(read_error)?,
     };
+
     let own_program = std::env::current_exe().and_then(fs::canonicalize).ok();
-    let inspect_entry = |entry: std::io::Result<fs::DirEntry>| {
-        let entry = entry.map_err(read_error)?;
-        let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
-        // containerd follows links when it starts a program.
-        let is_program = fs::metadata(&path)
-            .is_ok_and(|metadata| metadata.is_file() && metadata.permissions().mode() & 0o111 != 0);
-        // A copy of this program, or a script that starts it, is recognised by its name.
-        let is_own_program = own_program.is_some() && fs::canonicalize(&path).ok() == own_program;
-        Ok(ImageVerifierFile {
-            is_ours: is_program && (is_own_program || name.contains("quorate")),
-            name,
-            is_program,
-        })
-    };
-    entries.map(inspect_entry).collect()
+    entries.map(|entry| Ok(inspect_verifier(&entry.map_err(read_error)?, own_program.as_deref()))).collect()
+}
+
+fn inspect_verifier(entry: &fs::DirEntry, own_program: Option<&Path>) -> ImageVerifierFile {
+    let name = entry.file_name().to_string_lossy().into_owned();
+    let path = entry.path();
+
+    // containerd follows links when it starts a program.
+    let is_program = fs::metadata(&path)
+        .is_ok_and(|metadata| metadata.is_file() && metadata.permissions().mode() & 0o111 != 0);
+    // A copy of this program, or a script that starts it, is recognised by its name.
+    let is_own_program = own_program.is_some() && fs::canonicalize(&path).ok().as_deref() == own_program;
+
+    ImageVerifierFile {
+        is_ours: is_program && (is_own_program || name.contains("quorate")),
+        name,
+        is_program,
+    }
 }
 
 /// A registry of the policy for which containerd has mirrors or certificates. `quorate` does not use them.
@@ -63,19 +67,28 @@ pub(crate) async fn probe_configured_hosts(
     let images = images.filter_map(|image| image.parse::<Reference>().ok());
     let by_host: BTreeMap<String, Reference> =
         images.map(|image| (image.repository.host().to_owned(), image)).collect();
-    let probe = async |(host, image): (String, Reference)| {
-        let folder =
-            containerd.host_config_folders(&host).into_iter().find(|folder| Path::new(folder).is_dir())?;
-        let connection_error = match registry.fetch_current_digest(&image).await {
-            Err(
-                error @ (registry::RegistryError::Unreachable { .. }
-                | registry::RegistryError::Timeout { .. }),
-            ) => Some(Error::from(error).to_string_with_causes()),
-            _ => None,
-        };
-        Some(ContainerdHostProbe { host, folder, connection_error })
+
+    let probes = by_host.into_iter().map(|(host, image)| probe_host(containerd, registry, host, image));
+    join_all(probes).await.into_iter().flatten().collect()
+}
+
+/// Tries to reach a registry. Returns `None` if containerd has no settings for it.
+async fn probe_host(
+    containerd: &ContainerdConfig,
+    registry: &Registry,
+    host: String,
+    image: Reference,
+) -> Option<ContainerdHostProbe> {
+    let folder =
+        containerd.host_config_folders(&host).into_iter().find(|folder| Path::new(folder).is_dir())?;
+
+    let connection_error = match registry.fetch_current_digest(&image).await {
+        Err(
+            error @ (registry::RegistryError::Unreachable { .. } | registry::RegistryError::Timeout { .. }),
+        ) => Some(Error::from(error).to_string_with_causes()),
+        _ => None,
     };
-    join_all(by_host.into_iter().map(probe)).await.into_iter().flatten().collect()
+    Some(ContainerdHostProbe { host, folder, connection_error })
 }
 
 impl ContainerdHostProbe {
@@ -87,8 +100,10 @@ impl ContainerdHostProbe {
     /// The note that `quorate` depends on a registry for which containerd may use a mirror.
     pub(crate) fn mirror_note(&self) -> Option<String> {
         let Self { host, folder, connection_error } = self;
-        (connection_error.is_none() && Path::new(folder).join("hosts.toml").exists()).then(|| {
-            format!("`quorate` reads votes from {host} itself, not from a mirror in `{folder}/hosts.toml`")
-        })
+        if connection_error.is_some() || !Path::new(folder).join("hosts.toml").exists() {
+            return None;
+        }
+
+        Some(format!("`quorate` reads votes from {host} itself, not from a mirror in `{folder}/hosts.toml`"))
     }
 }

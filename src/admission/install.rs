@@ -59,6 +59,7 @@ pub(crate) struct WebhookInstallPlan {
 /// Reads the files of a request, and returns the settings of the installation.
 pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<WebhookInstallPlan, Error> {
     request.check_names()?;
+
     let mut config_map = ConfigMapFiles::default();
     let policy = files::read_policy_and_files(request.policy, |path, bytes| {
         config_map.0.insert(path.to_owned(), bytes.to_vec());
@@ -75,6 +76,7 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         cluster_option.clone(),
         request.server_options()?,
     ];
+
     let state = format!("{}/state.json", WebhookInstallation::MONITOR_FOLDER);
     let repositories = request
         .monitored_repositories
@@ -86,6 +88,7 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         to_strings(["--state", &state]),
         repositories.collect(),
     ];
+
     let unchecked = list_unchecked_namespaces(request.namespace, &request.excluded_namespaces).join(",");
     let audit = [
         to_strings(["audit"]),
@@ -93,6 +96,7 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         cluster_option,
         to_strings(["--events", "--vote-store", request.namespace, "--leave-out", &unchecked]),
     ];
+
     let installation = WebhookInstallation {
         image: request.image.clone(),
         namespace: request.namespace.to_owned(),
@@ -106,14 +110,18 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         audit_arguments: request.has_audit.then(|| audit.concat()),
     };
 
-    let mut warnings = Vec::from_iter(
-        cluster.and_then(|cluster| describe_refusal_by_nodes(request.image, &policy, &cluster)),
-    );
+    let mut warnings = Vec::new();
+    if let Some(cluster) = &cluster
+        && let Some(warning) = describe_refusal_by_nodes(request.image, &policy, cluster)
+    {
+        warnings.push(warning);
+    }
     if request.has_monitor
         && let Err(error) = require_searchable_rules(&policy, request.monitored_repositories)
     {
         warnings.push(format!("{error}: {}", error.hint_text().unwrap_or_default()));
     }
+
     Ok(WebhookInstallPlan { installation, warnings })
 }
 
@@ -124,13 +132,15 @@ fn describe_refusal_by_nodes(
     cluster: &ClusterSettings,
 ) -> Option<String> {
     let Reference { repository, target: TagOrDigest::Digest(digest) } = image else { return None };
-    let standing = find_image_coverage(policy, Some(cluster), repository, Some(*digest), clock::now());
-    (cluster.mode_on_nodes() == EnforcementMode::Enforce && matches!(standing, ImageCoverage::Uncovered)).then(|| {
-        format!(
-            "nodes refuse the image of the webhook, because it has no rule and no exemption. A new node cannot run the \
-             webhook. Add `[[exempt]]` with `repository = \"{repository}\"` to the cluster file"
-        )
-    })
+    let coverage = find_image_coverage(policy, Some(cluster), repository, Some(*digest), clock::now());
+    if cluster.mode_on_nodes() != EnforcementMode::Enforce || !matches!(coverage, ImageCoverage::Uncovered) {
+        return None;
+    }
+
+    Some(format!(
+        "nodes refuse the image of the webhook, because it has no rule and no exemption. A new node cannot run the \
+         webhook. Add `[[exempt]]` with `repository = \"{repository}\"` to the cluster file"
+    ))
 }
 
 fn to_strings<const N: usize>(words: [&str; N]) -> Vec<String> {
@@ -143,6 +153,7 @@ impl WebhookInstallRequest<'_> {
         // An empty name comes from a variable that was not set.
         let excluded = self.excluded_namespaces.iter().map(String::as_str).filter(|name| !name.is_empty());
         excluded.chain([self.namespace]).try_for_each(check_namespace_name)?;
+
         if !matches!(self.image.target, TagOrDigest::Digest(_)) {
             return Err(Error::invalid_request(format!(
                 "`--image` needs a digest, because tags can move: `{}`",
@@ -161,10 +172,12 @@ impl WebhookInstallRequest<'_> {
             "trusted_root.json",
             self.trusted_root,
         )?);
+
         if let Some((url, root)) = self.tuf {
             options.extend(to_strings(["--tuf-url", url.as_str()]));
             options.extend(config_map.add_file_option("--tuf-root", "tuf_root.json", Some(root))?);
         }
+
         for repository in self.evidence_from {
             options.extend(to_strings(["--evidence-from", &repository.to_string()]));
         }
@@ -186,6 +199,7 @@ impl WebhookInstallRequest<'_> {
                 .caused_by(error)
             })?;
         }
+
         let mut options =
             config_map.add_file_option("--ca-file", WebhookInstallation::CA_FILE, self.ca_file)?;
         for (option, hosts) in [
@@ -207,6 +221,7 @@ impl WebhookInstallRequest<'_> {
             ))
             .hint("give `--port` another one, such as 10250"));
         }
+
         let mut options = vec![
             ("--certificate", format!("{}/tls.crt", WebhookInstallation::CERTIFICATE_FOLDER)),
             ("--certificate-key", format!("{}/tls.key", WebhookInstallation::CERTIFICATE_FOLDER)),
@@ -220,8 +235,13 @@ impl WebhookInstallRequest<'_> {
         if self.port != DEFAULT_WEBHOOK_PORT {
             options.push(("--listen", format!("[::]:{}", self.port)));
         }
-        let options = options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]);
-        Ok(options.chain(self.refuses_only_pods.then(|| "--refuse-only-pods".to_owned())).collect())
+
+        let mut arguments: Vec<String> =
+            options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]).collect();
+        if self.refuses_only_pods {
+            arguments.push("--refuse-only-pods".to_owned());
+        }
+        Ok(arguments)
     }
 }
 
@@ -239,11 +259,13 @@ impl ConfigMapFiles {
     ) -> Result<Vec<String>, Error> {
         let Some(path) = path else { return Ok(Vec::new()) };
         let bytes = read_option_file(path)?;
+
         if self.0.get(name).is_some_and(|other| *other != bytes) {
             let message =
                 format!("the policy names a file `{name}`, which differs from `{}`", path.display());
             return Err(Error::invalid_request(message).hint("rename the file that the policy names"));
         }
+
         self.0.insert(name.to_owned(), bytes);
         Ok(vec![option.to_owned(), format!("{}/{name}", WebhookInstallation::SETTINGS_FOLDER)])
     }

@@ -28,18 +28,22 @@ pub(super) async fn add_log_proofs(
     parts: &mut ImageParts,
 ) {
     let repository = &verdict.repository;
-    let (names, known_proofs) = (collect_repository_names(policy, verdict), collect_log_proofs(parts));
+    let names = collect_repository_names(policy, verdict);
+    let known_proofs = collect_log_proofs(parts);
     let proves = |proof: &InclusionProof, anchor: &ReleaseLogRule| {
         verify_release_proof(proof, verdict.digest, &names, anchor).is_ok()
     };
+
     let mut anchors = policy.release_logs_for(repository);
     anchors.retain(|anchor| !known_proofs.iter().any(|proof| proves(proof, anchor)));
     if anchors.is_empty() {
         return;
     }
+
     // If a read fails, the proofs are read again when they are needed.
     let attached = registry.fetch_proofs(repository, parts.digest()).await.ok().flatten();
     let attached = attached.map(parse_log_proofs).unwrap_or_default();
+
     for anchor in anchors {
         let mut text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);
         if text.is_none()
@@ -50,6 +54,7 @@ pub(super) async fn add_log_proofs(
                 log.find_index(verdict.digest, &names).and_then(|index| log.inclusion_proof(index as u64));
             text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
         }
+
         if let Some(text) = text {
             parts.add_child(ImagePart { media_type: LOG_PROOF.to_owned(), bytes: text.into_bytes() });
         }

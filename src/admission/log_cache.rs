@@ -68,11 +68,13 @@ impl ReleaseLogCache {
             {
                 return Ok(log.clone());
             }
+
             let pending = entry.pending_read.clone().filter(SharedRead::is_pending);
             let read = pending.unwrap_or_else(|| start_log_read(registry, anchor, cached.clone()));
             entry.pending_read = Some(read.clone());
             (old.map(|(log, _)| log), read)
         };
+
         let problem = match read.wait_until(tokio::time::Instant::now() + limits.timeout).await {
             Some(Ok(log)) => return Ok(log),
             Some(Err(unread)) => unread,
@@ -83,6 +85,7 @@ impl ReleaseLogCache {
                 ))
             }
         };
+
         match (&*problem, old) {
             (ReleaseLogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
             (ReleaseLogProblem::Unavailable(error), _) => {
@@ -102,9 +105,11 @@ fn start_log_read(
     let anchor = anchor.clone();
     let task = async move {
         let found = fetch_release_log(&registry, &anchor).await.map(Arc::new);
+
         let mut cached = lock(&cached);
         let is_outage = matches!(&found, Err(ReleaseLogProblem::Unavailable(error)) if error.is_outage());
         cached.last_outage = is_outage.then(Instant::now);
+
         let found = found.map(|log| match &cached.log {
             // A log never becomes shorter: the registry returned an old one.
             Some((before, _)) if !log.begins_with(before) => before.clone(),
@@ -115,6 +120,7 @@ fn start_log_read(
         });
         found.map_err(Arc::new)
     };
+
     SharedRead::start(task, || {
         ReleaseLogProblem::Unavailable(Error::undecided("reading the log was interrupted"))
     })
@@ -147,6 +153,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
                 Error::outage(why).hint("try again when the registry answers"),
             ));
         }
+
         let registry = self.votes.registry().with_deadline(READ_TIMEOUT);
         let limits = LogCacheLimits {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
@@ -161,6 +168,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
         if let Some(kept) = self.kept_proofs {
             return Ok(kept.clone());
         }
+
         let found = self
             .votes
             .get_or_fetch_votes(self.generation, &image.clone().into(), self.namespace, self.deadline)
@@ -192,14 +200,16 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
         if lock(self.counted_by_contract).contains(&cache_key) {
             return Ok(ContractAnswer::Counted);
         }
+
         let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
         let registry = self.votes.registry().with_deadline(time_limit);
-        let has = crate::ops::contract_votes::query_contract(&registry, policy, contract, verdict).await?;
-        if matches!(has, ContractAnswer::Counted) {
+        let answer = crate::ops::contract_votes::query_contract(&registry, policy, contract, verdict).await?;
+
+        if matches!(answer, ContractAnswer::Counted) {
             // A contract never removes a release.
             lock(self.counted_by_contract).insert(cache_key);
         }
-        Ok(has)
+        Ok(answer)
     }
 }
 

@@ -60,6 +60,7 @@ impl KeptVotesMetrics {
     fn register(registry: &mut Registry) -> Self {
         let metrics = Self::default();
         metrics.store_is_current.set(1);
+
         let help = "Answers for an image that rely on kept votes, because its registry is down";
         registry.register("kept_votes_used", help, metrics.decisions.clone());
         registry.register("kept_images", "Images whose votes this replica keeps", metrics.images.clone());
@@ -72,18 +73,25 @@ impl KeptVotesMetrics {
 impl Default for WebhookMetrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("quorate");
-        let (reviews, certificate_expiry) = (Family::default(), Gauge::default());
-        let rules_current = Gauge::<i64, AtomicI64>::default();
-        rules_current.set(1);
-        let duration = Histogram::new(DURATION_BUCKETS);
+
+        let reviews = Family::default();
         registry.register("admission_reviews", "Reviews, by their most severe answer", reviews.clone());
+
         let denials = Counter::default();
         registry.register("admission_denials", "Objects that were refused", denials.clone());
+
+        let duration = Histogram::new(DURATION_BUCKETS);
         registry.register("admission_duration_seconds", "How long an answer took", duration.clone());
+
+        let certificate_expiry = Gauge::default();
         let help = "When the certificate of the server expires";
         registry.register("certificate_expiry_timestamp_seconds", help, certificate_expiry.clone());
+
+        let rules_current = Gauge::<i64, AtomicI64>::default();
+        rules_current.set(1);
         let help = "1 if the current settings are loaded; 0 if changed files cannot be loaded";
         registry.register("rules_current", help, rules_current.clone());
+
         let kept_votes = KeptVotesMetrics::register(&mut registry);
         Self { registry, reviews, denials, duration, certificate_expiry, rules_current, kept_votes }
     }

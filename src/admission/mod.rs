@@ -136,17 +136,15 @@ impl AdmissionWebhook {
                 );
             }
         };
-        self.answer_review(
-            phase,
-            request.body,
-            response_time_limit(&request.query, API_SERVER_TIMEOUT_SECONDS),
-        )
-        .await
+
+        let time_limit = response_time_limit(&request.query, API_SERVER_TIMEOUT_SECONDS);
+        self.answer_review(phase, request.body, time_limit).await
     }
 
     /// Handles a request of Gatekeeper, whose constraints decide whether to refuse an object.
     async fn handle_gatekeeper_request(&self, body: &[u8], query: &str) -> ServerResponse {
-        let (started, path) = (Instant::now(), "gatekeeper");
+        let started = Instant::now();
+        let path = "gatekeeper";
         let request = match provider::ProviderRequest::parse(body) {
             Ok(request) => request,
             Err(error) => {
@@ -154,10 +152,10 @@ impl AdmissionWebhook {
                 return ServerResponse::text(StatusCode::BAD_REQUEST, error.to_string());
             }
         };
-        let (_, decisions) = self
-            .guard
-            .decide_workload(&request.images, "", response_time_limit(query, GATEKEEPER_TIMEOUT_SECONDS))
-            .await;
+
+        let time_limit = response_time_limit(query, GATEKEEPER_TIMEOUT_SECONDS);
+        let (_, decisions) = self.guard.decide_workload(&request.images, "", time_limit).await;
+
         self.count_review(path, "", &decisions, started.elapsed());
         ServerResponse::json(&request.to_response_json(&decisions))
     }
@@ -170,10 +168,9 @@ impl AdmissionWebhook {
         duration: Duration,
     ) {
         self.metrics.count_review(path, kind, most_severe_label(decisions), duration);
-        self.metrics
-            .kept_votes
-            .decisions
-            .inc_by(decisions.iter().map(|decided| u64::from(decided.late)).sum());
+
+        let from_kept_votes: u64 = decisions.iter().map(|decided| u64::from(decided.late)).sum();
+        self.metrics.kept_votes.decisions.inc_by(from_kept_votes);
     }
 
     /// Handles probes and requests for metrics.
@@ -189,13 +186,11 @@ impl AdmissionWebhook {
                 ServerResponse::text(StatusCode::SERVICE_UNAVAILABLE, "shutting down")
             }
             (&Method::GET, "/metrics") => {
-                self.metrics
-                    .kept_votes
-                    .images
-                    .set(self.guard.votes.folder.count_images().try_into().unwrap_or(i64::MAX));
-                let (media_type, body) =
-                    (metrics::OPENMETRICS_MEDIA_TYPE, self.metrics.to_openmetrics_text().into_bytes());
-                ServerResponse { status: StatusCode::OK, media_type, body }
+                let images = self.guard.votes.folder.count_images();
+                self.metrics.kept_votes.images.set(images.try_into().unwrap_or(i64::MAX));
+
+                let body = self.metrics.to_openmetrics_text().into_bytes();
+                ServerResponse { status: StatusCode::OK, media_type: metrics::OPENMETRICS_MEDIA_TYPE, body }
             }
             _ => ServerResponse::text(
                 StatusCode::NOT_FOUND,

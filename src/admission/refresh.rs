@@ -111,6 +111,7 @@ impl ImageRefresher {
     pub(super) async fn run(guard: Arc<AdmissionGuard>) {
         let refresher = Arc::new(Self { guard, jitter: RandomState::new(), next_attempts: Mutex::default() });
         let mut tasks: HashMap<String, JoinHandle<()>> = HashMap::new();
+
         loop {
             tasks.retain(|_, task| !task.is_finished());
             for (registry, names) in refresher.list_due_names() {
@@ -118,6 +119,7 @@ impl ImageRefresher {
                     .entry(registry)
                     .or_insert_with(|| tokio::spawn(refresher.clone().refresh_in_turn(names)));
             }
+
             sleep((refresher.period() / 10).min(10 * MAX_PAUSE)).await;
         }
     }
@@ -169,6 +171,7 @@ impl ImageRefresher {
                     next_attempt_after /= 10;
                 }
             }
+
             lock(&self.next_attempts).insert(name, Instant::now() + next_attempt_after);
             sleep(pause).await;
         }

@@ -38,11 +38,14 @@ pub(super) struct ServerCertificate {
 impl ServerCertificateFiles<'_> {
     /// Reads both files. cert-manager writes the authority into a third file.
     pub(super) fn read(self) -> Result<ServerCertificate, Error> {
-        let (mut chain, key) = (read_option_file(self.certificate)?, read_option_file(self.key)?);
+        let mut chain = read_option_file(self.certificate)?;
+        let key = read_option_file(self.key)?;
+
         let authority = files::read_file(&self.certificate.with_file_name("ca.crt")).unwrap_or_default();
         if certificate::is_issued_by(&chain, &authority) && !chain.ends_with(&authority) {
             chain.extend([b"\n", &*authority].concat());
         }
+
         Ok(ServerCertificate { chain, key })
     }
 }
@@ -69,16 +72,21 @@ impl WebhookReloader<'_> {
     /// Reloads rules, logins and the certificate until the future is dropped. Prints each new error once.
     pub(super) async fn run(mut self) -> Infallible {
         let mut logins_read_at = Instant::now();
-        let [mut rules_errors, mut vote_errors, mut certificate_errors] =
-            [(); 3].map(|()| RepeatedErrorFilter::default());
+        let mut rules_errors = RepeatedErrorFilter::default();
+        let mut vote_errors = RepeatedErrorFilter::default();
+        let mut certificate_errors = RepeatedErrorFilter::default();
+
         loop {
             tokio::time::sleep(FILE_RELOAD_INTERVAL).await;
+
             if logins_read_at.elapsed() > LOGIN_RELOAD_INTERVAL {
                 self.webhook.guard.reset_registry_state();
                 logins_read_at = Instant::now();
             }
+
             let rules_error = self.reload_rules().await.err();
             self.webhook.set_settings_problem(rules_error.as_ref().map(report::describe_reload_failure));
+
             let new_errors = [
                 rules_errors.pass_on_nth_occurrence(1, rules_error),
                 self.webhook
@@ -88,7 +96,9 @@ impl WebhookReloader<'_> {
                 // Certificate and key are written separately, so a single mismatch is not reported.
                 certificate_errors.pass_on_nth_occurrence(2, self.reload_certificate().err()),
             ];
-            new_errors.iter().flatten().for_each(|error| self.printer.print_error(error));
+            for error in new_errors.iter().flatten() {
+                self.printer.print_error(error);
+            }
         }
     }
 
@@ -109,6 +119,7 @@ impl WebhookReloader<'_> {
                     "replace the certificate and its key together; until then, the webhook uses the old ones",
                 )
         };
+
         let new = self.certificate_files.read().map_err(not_used_error)?;
         if new != self.certificate {
             self.identity.replace_certificate(&new.chain, &new.key).map_err(not_used_error)?;
@@ -132,7 +143,8 @@ impl RepeatedErrorFilter {
         let message = error.as_ref().map(|error| answer_from_error(error).1);
         self.occurrences = if message == self.message { self.occurrences.saturating_add(1) } else { 1 };
         self.message = message;
-        error.filter(|_| self.occurrences == nth)
+
+        if self.occurrences == nth { error } else { None }
     }
 }
 

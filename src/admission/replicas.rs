@@ -47,6 +47,7 @@ pub(crate) struct ReplicaClient {
 impl ReplicaClient {
     pub(crate) fn new(replica_key: Arc<ReplicaKey>) -> Result<Self, Error> {
         let failed = || Error::invalid_request("cannot create a client for the other replicas");
+
         let provider = Arc::new(ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
@@ -57,6 +58,7 @@ impl ReplicaClient {
                 provider,
             }))
             .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(replica_key.certified_key.clone())));
+
         let http = http::client_builder(config, CONNECT_TIMEOUT).no_proxy().build();
         let http = http.map_err(|error| failed().caused_by(error))?;
         Ok(Self { http, replica_key })
@@ -73,6 +75,7 @@ impl ReplicaClient {
         let request = self.http.get(format!("https://{address}{path}"));
         let request = request.timeout(deadline.saturating_duration_since(Instant::now()));
         let mut response = request.send().await.map_err(|_| ReplicaError::NoAnswer)?;
+
         match response.status().as_u16() {
             200 => http::read_body(&mut response, max_bytes).await.map_err(|_| ReplicaError::NoAnswer),
             405 => Err(ReplicaError::UnknownPath),

@@ -48,6 +48,7 @@ impl TimedOutTags {
     fn record_undecided(&self, decisions: &[DecidedImage<'_>]) {
         let mut tags = lock(&self.0);
         tags.retain(|_, at| at.elapsed() < TIMEOUT_REMEMBERED_FOR);
+
         let undecided =
             decisions.iter().filter(|decided| matches!(decided.answer, AdmissionDecision::Undecided(_)));
         tags.extend(undecided.map(|decided| (decided.one.written.clone(), Instant::now())));
@@ -88,9 +89,11 @@ impl AdmissionWebhook {
             }
         };
         drop(body);
+
         if self.refuses_only_pods {
             request.effect = request.effect.restrict_to_pods();
         }
+
         let response = match (&request.subject, phase) {
             (AdmissionSubject::Nothing(why), _) => {
                 self.metrics.count_review(phase.metrics_label(), "", "passed", started.elapsed());
@@ -123,10 +126,12 @@ impl AdmissionWebhook {
             );
             return AdmissionResponse::default();
         };
+
         let (_, decisions) = self.guard.decide_workload(&pod, &request.namespace, time_limit).await;
         if started.elapsed() >= time_limit {
             self.timed_out_tags.record_undecided(&decisions);
         }
+
         self.count_review(AdmissionPhase::Mutate.metrics_label(), kind, &decisions, started.elapsed());
         AdmissionResponse::for_mutation(&decisions)
     }
@@ -139,16 +144,17 @@ impl AdmissionWebhook {
         time_limit: Duration,
     ) -> AdmissionResponse {
         let started = Instant::now();
-        let time_limit = self
-            .timed_out_tags
-            .validation_time_limit(&list_unpinned_tags(request, &self.guard.rules()), time_limit);
+        let unpinned_tags = list_unpinned_tags(request, &self.guard.rules());
+        let time_limit = self.timed_out_tags.validation_time_limit(&unpinned_tags, time_limit);
         let (rules, decisions) = self.guard.decide_workload(workload, &request.namespace, time_limit).await;
+
         let mode = enforcement_mode(&request.namespace, &rules);
         let mut response =
             AdmissionResponse::for_validation(mode, &request.effect, rules.policy.digest(), &decisions);
         response
             .warnings
             .extend(self.settings_problem.read().unwrap_or_else(PoisonError::into_inner).clone());
+
         self.count_review(
             AdmissionPhase::Validate.metrics_label(),
             &workload.kind,
@@ -158,6 +164,7 @@ impl AdmissionWebhook {
         if response.refused.is_some() {
             self.metrics.count_denial();
         }
+
         let images = decisions
             .iter()
             .map(|decided| json!({ "image": decided.one.written, "answer": decided.answer.as_str(), "detail": decided.why }));
@@ -172,6 +179,7 @@ impl AdmissionWebhook {
             "cluster": rules.cluster.as_ref().map(ClusterSettings::digest),
             "milliseconds": u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
         }));
+
         response
     }
 }
@@ -183,11 +191,14 @@ fn images_to_pin(request: &AdmissionRequest, rules: &AdmissionRules) -> Option<W
     else {
         return None;
     };
+
     let tags: Vec<ImageUse> =
         pod.uses.iter().filter(|image_use| image_use.is_named_by_tag()).cloned().collect();
-    let should_pin =
-        !tags.is_empty() && enforcement_mode(&request.namespace, rules) != EnforcementMode::Audit;
-    should_pin.then(|| Workload { uses: tags, ..Workload::default() })
+    if tags.is_empty() || enforcement_mode(&request.namespace, rules) == EnforcementMode::Audit {
+        return None;
+    }
+
+    Some(Workload { uses: tags, ..Workload::default() })
 }
 
 /// The images of a Pod that need votes, and that `/mutate` has not pinned.

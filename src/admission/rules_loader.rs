@@ -92,7 +92,6 @@ impl<'a> AdmissionRulesLoader<'a> {
         tuf_cache: PathBuf,
         printer: Printer,
     ) -> Self {
-        let (tuf_archive, roots_checked_at) = (watch::Sender::default(), Instant::now());
         Self {
             source,
             registry,
@@ -100,8 +99,8 @@ impl<'a> AdmissionRulesLoader<'a> {
             printer,
             loaded_digests: None,
             roots: Vec::new(),
-            roots_checked_at,
-            tuf_archive,
+            roots_checked_at: Instant::now(),
+            tuf_archive: watch::Sender::default(),
         }
     }
 
@@ -115,6 +114,7 @@ impl<'a> AdmissionRulesLoader<'a> {
                 None => self.fetch_new_root(source).await?,
             });
         }
+
         self.assemble_rules(settings, roots).await
     }
 
@@ -127,15 +127,18 @@ impl<'a> AdmissionRulesLoader<'a> {
         if self.loaded_digests != Some(settings.digests()) || !settings.trust_sources.iter().all(is_loaded) {
             return self.load_rules(settings).await.map(Some);
         }
+
         if self.roots_checked_at.elapsed() < ROOT_CHECK_INTERVAL {
             return Ok(None);
         }
+
         let mut roots = Vec::new();
         for LoadedTrustedRoot { source, .. } in &self.roots {
             roots.push(self.fetch_root(source, ROOT_REFRESH_AFTER, FETCH_TIMEOUT).await?);
         }
         let rules =
             if roots == self.roots { None } else { Some(self.assemble_rules(settings, roots).await?) };
+
         self.publish_tuf_archive();
         self.roots_checked_at = Instant::now();
         Ok(rules)
@@ -143,9 +146,12 @@ impl<'a> AdmissionRulesLoader<'a> {
 
     /// Fetches a trusted root that is not loaded yet. If that fails, the cache is used.
     async fn fetch_new_root(&self, source: &TrustedRootLocation) -> Result<LoadedTrustedRoot, Error> {
-        if let Some(url) = source.tuf_url().filter(|_| !self.source.is_offline) {
+        if !self.source.is_offline
+            && let Some(url) = source.tuf_url()
+        {
             self.printer.print_message(&format!("fetching the trusted root from {url}"));
         }
+
         let started = Instant::now();
         match self.fetch_root(source, Duration::ZERO, FETCH_TIMEOUT).await {
             Err(_) if started.elapsed() >= FETCH_TIMEOUT / 2 => {
@@ -187,8 +193,11 @@ impl<'a> AdmissionRulesLoader<'a> {
                 .await?;
             trusts.push((name.clone(), trust));
         }
-        (self.loaded_digests, self.roots) = (Some(settings.digests()), roots);
+
+        self.loaded_digests = Some(settings.digests());
+        self.roots = roots;
         self.publish_tuf_archive();
+
         let WebhookSettings { policy, cluster, .. } = settings;
         let evidence_from = self.source.evidence_from.clone();
         Ok(AdmissionRules { policy, cluster, trusts: trusts.into_iter().collect(), evidence_from })

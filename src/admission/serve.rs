@@ -58,7 +58,8 @@ pub(crate) async fn serve_webhook(
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
     let settings = (source.read_settings)()?;
-    let (votes_folder, certificate_files) = (request.resolve_votes_folder()?, request.certificate_files);
+    let votes_folder = request.resolve_votes_folder()?;
+    let certificate_files = request.certificate_files;
     let certificate = certificate_files.read()?;
     let identity = Arc::new(ServerIdentity::new(&certificate.chain, &certificate.key)?);
     let store = match request.vote_store_namespace {
@@ -72,12 +73,14 @@ pub(crate) async fn serve_webhook(
     {
         printer.print_error(&error);
     }
+
     let mut rules_loader = AdmissionRulesLoader::new(source, request.registry.clone(), tuf_cache, printer);
     let guard = AdmissionGuard::new(
         rules_loader.load_rules(settings).await?,
         request.registry.clone(),
         VoteFolder::open(&votes_folder)?,
     );
+
     // The webhook keeps running if stdout is closed.
     let log: ReviewLogger = Box::new(move |line| drop(printer.print_result(&line.to_string())));
     let webhook = AdmissionWebhook::with_refusal_scope(guard, log, request.refuses_only_pods);
@@ -159,6 +162,7 @@ impl VoteKeeper {
                 Err(error) => printer.print_error(&error),
             }
         }
+
         if let Some(mut replicas) = replicas {
             match replicas.copy_votes().await {
                 Ok(0) => {
@@ -176,6 +180,7 @@ impl VoteKeeper {
             tokio::spawn(follow_running_images(guard.clone(), store));
         }
         tokio::spawn(ImageRefresher::run(guard));
+
         if let Some(sync) = store_sync {
             sync.run(shutdown).await;
         }
@@ -196,6 +201,7 @@ impl WebhookServers {
     ) -> Result<Self, Error> {
         let reviews = HttpServer::listen(request.review_address, Some(identity.clone())).await?;
         let status = HttpServer::listen(request.status_address, None).await?;
+
         for (server, purpose) in [(&reviews, "reviews"), (&status, "status")] {
             let address = server
                 .local_address()
@@ -213,6 +219,7 @@ impl WebhookServers {
         let handler = webhook.clone();
         let answer_status: RequestHandler =
             Arc::new(move |request| std::future::ready(handler.handle_status_request(&request)).boxed());
+
         let (reviews_running, reviews_ended) = oneshot::channel::<()>();
         let reviews = async {
             let shutdown = async {
@@ -224,6 +231,7 @@ impl WebhookServers {
             drop(reviews_running);
         };
         let status = self.status.serve(answer_status, reviews_ended.map(|_| ()), Duration::from_secs(1));
+
         join(reviews, status).await;
     }
 }

@@ -37,14 +37,9 @@ struct CachedTufRepository {
 impl TufCacheArchive {
     /// Reads the named repositories from a cache. A repository that cannot be read is left out.
     pub(super) fn read_from_cache(cache: &Path, names: impl Iterator<Item = String>) -> Self {
-        let read_repository = |name: String| {
-            let folder = cache.join(&name);
-            let mut repository =
-                CachedTufRepository { fetched: read_fetch_time(&folder)?, files: BTreeMap::new() };
-            repository.add_files(&folder, "", MAX_DEPTH).ok()?;
-            Some((name, repository))
-        };
-        Self { repositories: names.filter_map(read_repository).collect() }
+        let repositories =
+            names.filter_map(|name| CachedTufRepository::read(&cache.join(&name)).map(|found| (name, found)));
+        Self { repositories: repositories.collect() }
     }
 
     /// Writes the repositories into a cache, except those that the cache has from a later fetch.
@@ -54,11 +49,13 @@ impl TufCacheArchive {
             if read_fetch_time(&folder).is_some_and(|own| own > repository.fetched) {
                 continue;
             }
+
             for (path, content) in &repository.files {
                 let path = folder.join(require_relative_path(path)?);
                 fs::create_dir_all(path.parent().unwrap_or(&folder))?;
                 fs::write(path, STANDARD.decode(content).map_err(io::Error::other)?)?;
             }
+
             let fetched = Timestamp::from_second(repository.fetched).map_err(io::Error::other)?;
             File::create(folder.join(LAST_FETCH_FILE))?.set_modified(fetched.into())?;
         }
@@ -73,6 +70,7 @@ impl TufCacheArchive {
                 repositories.insert(name.clone(), repository.clone());
             }
         }
+
         let mut newest: Vec<_> = repositories.into_iter().collect();
         newest.sort_by_key(|(_, repository)| std::cmp::Reverse(repository.fetched));
         Self { repositories: newest.into_iter().take(MAX_REPOSITORIES).collect() }
@@ -84,10 +82,17 @@ impl TufCacheArchive {
 }
 
 impl CachedTufRepository {
+    fn read(folder: &Path) -> Option<Self> {
+        let mut repository = Self { fetched: read_fetch_time(folder)?, files: BTreeMap::new() };
+        repository.add_files(folder, "", MAX_DEPTH).ok()?;
+        Some(repository)
+    }
+
     fn add_files(&mut self, folder: &Path, prefix: &str, depth: usize) -> io::Result<()> {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
-            let (kind, path) = (entry.file_type()?, format!("{prefix}{}", entry.file_name().display()));
+            let kind = entry.file_type()?;
+            let path = format!("{prefix}{}", entry.file_name().display());
             if kind.is_file() {
                 self.files.insert(path, STANDARD.encode(files::read_file(&entry.path())?));
             } else if kind.is_dir() && depth > 0 {

@@ -54,26 +54,33 @@ struct ChangesHeader {
 pub(super) fn encode_vote_changes(folder: &VoteFolder, instance_id: u64, query: &str) -> Vec<u8> {
     let query_number =
         |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.parse::<u64>().ok());
-    let change = query_number("after=").filter(|_| query_number("run=") == Some(instance_id)).unwrap_or(0);
+    let is_same_run = query_number("run=") == Some(instance_id);
+    let change = if is_same_run { query_number("after=").unwrap_or(0) } else { 0 };
     let mut header =
         ChangesHeader { cursor: ChangeCursor { run: instance_id, change }, dissents: BTreeSet::new() };
+
     // The DNS name of the replicas also has the address of the reader.
     let changes = if query_number("reader=") == Some(instance_id) {
         Vec::new()
     } else {
         folder.list_changes_after(change)
     };
+
     let mut files = Vec::new();
     for (image, summary) in changes {
         header.cursor.change = summary.last_change;
         let read = folder.peek_votes(&image).inspect_err(|_| folder.mark_as_changed(&image));
         let Ok(Some(kept)) = read else { continue };
-        header.dissents.extend(summary.has_dissent.then_some(kept.about.digest));
+
+        if summary.has_dissent {
+            header.dissents.insert(kept.about.digest);
+        }
         files.extend(kept.to_bytes().unwrap_or_default());
         if files.len() >= PAGE_BYTES {
             break;
         }
     }
+
     // Serializing numbers and digests cannot fail.
     [serde_json::to_vec(&header).unwrap_or_default(), b"\n".to_vec(), files].concat()
 }
@@ -142,15 +149,18 @@ impl ReplicaSync {
         if !Arc::ptr_eq(&key, &self.client.replica_key) {
             self.client = ReplicaClient::new(key)?;
         }
+
         let listed = self.resolve_addresses().await;
         let mut replicas = std::mem::take(&mut self.replicas);
         replicas.retain(|address, twin| twin.has_answered || listed.contains(address));
         for address in listed {
             replicas.entry(address).or_default();
         }
+
         let deadline = Instant::now() + COPY_TIMEOUT;
         join_all(replicas.iter_mut().map(|(address, twin)| self.copy_from_replica(*address, twin, deadline)))
             .await;
+
         self.replicas = replicas;
         Ok(self.replicas.values().map(|twin| twin.copied_images).sum())
     }
@@ -179,10 +189,12 @@ impl ReplicaSync {
             let ChangeCursor { run, change } = progress.cursor;
             let path = format!("{CHANGES_PATH}?reader={}&run={run}&after={change}", self.instance_id);
             let mut header = self.client.fetch_path(address, &path, MAX_SHARED_PAGE_BYTES, deadline).await?;
+
             let end = header.iter().position(|byte| *byte == b'\n').ok_or(ReplicaError::NoAnswer)?;
             let files = header.split_off(end + 1);
             let ChangesHeader { cursor, dissents } =
                 serde_json::from_slice(&header).map_err(|_| ReplicaError::NoAnswer)?;
+
             let is_last = files.len() < PAGE_BYTES;
             progress.copied_images += self.import_files(files, dissents).await;
             progress.cursor = cursor;
@@ -200,25 +212,22 @@ impl ReplicaSync {
         deadline: Instant,
     ) -> Result<(), ReplicaError> {
         let mut previous = Digest::of(b"");
-        for page in 0..if progress.has_all_pages { 1 } else { usize::MAX } {
+        let max_pages = if progress.has_all_pages { 1 } else { usize::MAX };
+        for page in 0..max_pages {
+            let path = format!("{KEPT_VOTES_PATH}?page={page}");
             // A file may have grown since its page was planned.
-            let files = self
-                .client
-                .fetch_path(
-                    address,
-                    &format!("{KEPT_VOTES_PATH}?page={page}"),
-                    2 * MAX_SHARED_PAGE_BYTES,
-                    deadline,
-                )
-                .await?;
+            let files = self.client.fetch_path(address, &path, 2 * MAX_SHARED_PAGE_BYTES, deadline).await?;
+
             // The oldest version returns its only page again and again.
             let digest = Digest::of(&files);
             if files.is_empty() || digest == previous {
                 break;
             }
+
             previous = digest;
             progress.copied_images += self.import_files(files, BTreeSet::new()).await;
         }
+
         progress.has_all_pages = true;
         Ok(())
     }

@@ -38,6 +38,7 @@ pub(super) fn import_replica_votes(
 ) -> Result<(), Error> {
     let SharedVotes { mut kept, mut has_dissent } = votes;
     forget_future_times(&mut kept.about);
+
     let mut bundles_to_remove = BTreeSet::new();
     let lacks_votes =
         |own: &KeptVotes| kept.parts.bundles.keys().any(|digest| !own.parts.bundles.contains_key(digest));
@@ -45,11 +46,13 @@ pub(super) fn import_replica_votes(
         kept.merge(own);
         let verified = verify_kept_votes(rules, &kept);
         has_dissent |= verified.has_dissent;
+
         let stored_bundles = kept.parts.bundles.keys().copied().collect();
         bundles_to_remove =
             select_votes_to_keep(&kept.parts, &stored_bundles, &verified.proven, MAX_ENTRY_BYTES)
                 .bundles_to_remove;
     }
+
     folder.add_votes(NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Replica }).map(drop)
 }
 
@@ -63,6 +66,7 @@ pub(super) fn import_foreign_dissent(
     if !verified.has_dissent {
         return Ok(());
     }
+
     let mut kept = copy_without_votes(kept);
     kept.parts.bundles =
         verified.proven.into_iter().map(|vote| (Digest::of(&vote.bundle_bytes), vote.bundle_bytes)).collect();
@@ -102,9 +106,11 @@ struct VerifiedVotes {
 }
 
 fn verify_kept_votes(rules: &AdmissionRules, kept: &KeptVotes) -> VerifiedVotes {
-    let (AdmissionRules { policy, trusts, .. }, repository) = (rules, &kept.about.repository);
+    let AdmissionRules { policy, trusts, .. } = rules;
+    let repository = &kept.about.repository;
     let GatheredImage { candidate, evidence, verified_bundles: proven } =
         verify_image_parts(repository, &kept.parts, Vec::new(), policy, trusts);
+
     let has_dissent =
         build_requirements(policy, repository, None, None, VerdictPurpose::Verify).is_ok_and(|expected| {
             has_dissent_or_conflict(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)

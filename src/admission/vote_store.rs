@@ -98,19 +98,27 @@ impl VoteFolderIndex {
                 *last_seen = (header.digest, *at);
             }
         }
+
         self.last_change += 1;
-        let (image, change) = (header.image(), self.last_change);
+        let image = header.image();
+        let change = self.last_change;
         let before = self.images.remove(&image);
         let last_used = before.as_ref().map_or(file.last_used, |before| before.last_used.max(file.last_used));
         let before = before.map(|before| before.summary);
+
+        let revision = match before {
+            Some(before) if !file.has_new_parts => before.revision,
+            _ => change,
+        };
         let summary = VoteFileSummary {
             key: hash_reference(&image),
             bytes: file.bytes,
             last_complete_read: header.answered,
             has_dissent: file.has_dissent || before.is_some_and(|before| before.has_dissent),
             last_change: change,
-            revision: before.filter(|_| !file.has_new_parts).map_or(change, |before| before.revision),
+            revision,
         };
+
         self.images.insert(image, IndexedVoteFile { summary, last_used });
         self.total_bytes = self.total_bytes + file.bytes - before.map_or(0, |before| before.bytes);
         summary.revision
@@ -123,6 +131,7 @@ impl VoteFolderIndex {
         let priority =
             |entry: &IndexedVoteFile| (keeps_dissents && entry.summary.has_dissent, entry.last_used);
         let oldest = self.images.iter().min_by_key(|(_, entry)| priority(entry))?.0.clone();
+
         self.total_bytes -= self.images.remove(&oldest).map_or(0, |gone| gone.summary.bytes);
         self.tags.retain(|tag, (digest, _)| {
             oldest.target != TagOrDigest::Digest(*digest) || tag.repository != oldest.repository
@@ -151,6 +160,7 @@ impl VoteFolder {
                 .hint("name a writable folder with `--keep`")
         };
         fs::create_dir_all(path).map_err(storage_error)?;
+
         let mut index = VoteFolderIndex::default();
         for entry in fs::read_dir(path).map_err(storage_error)? {
             let file = entry.map_err(storage_error)?.path();
@@ -159,6 +169,7 @@ impl VoteFolder {
             if !is_vote_file {
                 continue;
             }
+
             match read_file_header(&file) {
                 Ok(VoteFileHeader { header, file_bytes, modified })
                     if file.ends_with(vote_file_name(&header.image(), VOTES_SUFFIX)) =>
@@ -178,6 +189,7 @@ impl VoteFolder {
                 _ => fs::remove_file(&file).map_err(storage_error)?,
             }
         }
+
         // Checks now that the folder is writable.
         tempfile::Builder::new().prefix(".part-").tempfile_in(path).map_err(storage_error)?;
         Ok(Self {
@@ -263,9 +275,11 @@ impl VoteFolder {
     pub(crate) fn add_votes(&self, new: NewVotes) -> Result<VoteFileRevision, Error> {
         let NewVotes { kept: new, bundles_to_remove, has_dissent, origin } = new;
         let image = new.about.image();
+
         let _adding = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         // Another process may use the same folder, if the file system supports locks.
         let _shared = File::create(self.path.join(".lock")).and_then(|file| file.lock().map(|()| file));
+
         let storage_error = |why: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided(format!("the votes on `{image}` cannot be stored")).caused_by(why)
         };
@@ -274,14 +288,19 @@ impl VoteFolder {
         merged.merge(new);
         merged.parts.bundles.retain(|digest, _| !bundles_to_remove.contains(digest));
         let bundles = merged.parts.bundles.keys().copied().collect();
+
         let known = self.file_summary(&image);
         let has_new_dissent = has_dissent && !known.is_some_and(|known| known.has_dissent);
         let has_new_parts = before.as_ref().is_none_or(|before| has_new_parts(&merged, before));
         let is_unchanged =
             |before: &KeptVotes| before.parts == merged.parts && !has_newer_content(&merged, before);
-        if let Some(known) = known.filter(|_| !has_new_dissent && before.as_ref().is_some_and(is_unchanged)) {
+        if let Some(known) = known
+            && !has_new_dissent
+            && before.as_ref().is_some_and(is_unchanged)
+        {
             return Ok(VoteFileRevision { number: known.revision, bundles });
         }
+
         let bytes = merged.to_bytes().map_err(|error| storage_error(error.into()))?;
         let path = self.path.join(vote_file_name(&image, VOTES_SUFFIX));
         let written = if before.is_none() && origin == VoteOrigin::Replica {
@@ -291,24 +310,32 @@ impl VoteFolder {
             files::replace_atomically(&path, |file| file.write_all(&bytes))
         };
         written.map_err(|error| storage_error(error.into()))?;
+
         if has_new_dissent {
             // Without this file, the image only loses its priority after a restart.
             let _ = fs::write(self.path.join(vote_file_name(&image, DISSENT_SUFFIX)), b"");
         }
+
         let last_used = SystemTime::now().min(merged.about.answered.max(Timestamp::UNIX_EPOCH).into());
         let mut index = self.lock_index();
         let number = index.record_change(
             &merged.about,
             &VoteFileChange { bytes: bytes.len(), last_used, has_dissent, has_new_parts },
         );
+        self.shrink_to_size_limit(&mut index);
+
+        self.changed.notify_one();
+        Ok(VoteFileRevision { number, bundles })
+    }
+
+    /// Removes images until the folder has at most [`MAX_FOLDER_BYTES`] bytes.
+    fn shrink_to_size_limit(&self, index: &mut VoteFolderIndex) {
         while index.total_bytes > MAX_FOLDER_BYTES {
             let Some(oldest) = index.remove_oldest() else { break };
             for suffix in [VOTES_SUFFIX, DISSENT_SUFFIX] {
                 let _ = fs::remove_file(self.path.join(vote_file_name(&oldest, suffix)));
             }
         }
-        self.changed.notify_one();
-        Ok(VoteFileRevision { number, bundles })
     }
 
     /// A page of the files, each of at most `max_bytes` bytes. Recently used images come first.
@@ -323,20 +350,23 @@ impl VoteFolder {
             .map(|(image, entry)| (entry.last_used, image.clone(), entry.summary.bytes))
             .collect();
         images.sort_by(|one, other| other.cmp(one));
-        let (mut number, mut length, mut bytes) = (0, 0, Vec::new());
+
+        let mut number = 0;
+        let mut length = 0;
+        let mut bytes = Vec::new();
         for (_, image, size) in images {
             length += size;
             if length > max_bytes {
-                (number, length) = (number + 1, size);
+                number += 1;
+                length = size;
             }
+
             if number > page {
                 break;
             }
             if number == page {
-                bytes.extend(
-                    files::read_file(&self.path.join(vote_file_name(&image, VOTES_SUFFIX)))
-                        .unwrap_or_default(),
-                );
+                let path = self.path.join(vote_file_name(&image, VOTES_SUFFIX));
+                bytes.extend(files::read_file(&path).unwrap_or_default());
             }
         }
         bytes
@@ -390,8 +420,10 @@ fn read_file_header(path: &Path) -> std::io::Result<VoteFileHeader> {
     let file = File::open(path)?;
     let metadata = file.metadata()?;
     let length = usize::try_from(metadata.len()).unwrap_or(usize::MAX);
+
     let mut line = Vec::new();
     BufReader::new(file.take(MAX_HEADER_BYTES as u64 + 1)).read_until(b'\n', &mut line)?;
+
     match KeptVotesHeader::parse(line.strip_suffix(b"\n").unwrap_or(&line)) {
         Ok(header) if length <= MAX_ENTRY_BYTES => {
             Ok(VoteFileHeader { header, file_bytes: length, modified: metadata.modified()? })

@@ -36,31 +36,29 @@ pub(super) fn select_votes_to_keep(
     let available_bytes =
         max_bytes.saturating_sub(MAX_HEADER_BYTES + stored_part_size(&parts.root.bytes) + children_bytes);
     let max_bundles = MAX_PARTS.saturating_sub(1 + parts.children.len());
+
     let mut signers = group_bundles_by_signer(proven);
-    let measure = |signers: &BTreeMap<&Signer, Vec<&VerifiedBundle>>| -> (usize, usize) {
-        let bundles = signers.values().flatten();
-        bundles.fold((0, 0), |(bytes, count), vote| (bytes + stored_part_size(&vote.bundle_bytes), count + 1))
-    };
-    let (mut bytes, mut count) = measure(&signers);
+    let mut bytes: usize = signers.values().map(|bundles| stored_bundles_size(bundles)).sum();
+    let mut count: usize = signers.values().map(Vec::len).sum();
     while bytes > available_bytes || count > max_bundles {
-        let bytes_of = |bundles: &Vec<&VerifiedBundle>| {
-            bundles.iter().map(|vote| stored_part_size(&vote.bundle_bytes)).sum::<usize>()
-        };
-        let largest = signers.values_mut().max_by_key(|bundles| bytes_of(bundles));
+        let largest = signers.values_mut().max_by_key(|bundles| stored_bundles_size(bundles));
         let Some(removed) = largest.and_then(Vec::pop) else { break };
-        (bytes, count) = (bytes - stored_part_size(&removed.bundle_bytes), count - 1);
+        bytes -= stored_part_size(&removed.bundle_bytes);
+        count -= 1;
     }
+
     let kept = signers.into_values().flatten();
     let kept: BTreeMap<_, _> =
         kept.map(|vote| (Digest::of(&vote.bundle_bytes), vote.bundle_bytes.clone())).collect();
     let verified: BTreeSet<Digest> = proven.iter().map(|vote| Digest::of(&vote.bundle_bytes)).collect();
+
     // Today's rules reject the other bundles of the file. Later rules may accept them, so they stay
     // while there is room.
     let rejected = stored_bundles.iter().filter_map(|digest| parts.bundles.get_key_value(digest));
     let rejected: Vec<_> = rejected.filter(|(digest, _)| !verified.contains(digest)).collect();
-    let rejected_fit = bytes + rejected.iter().map(|(_, bundle)| stored_part_size(bundle)).sum::<usize>()
-        <= available_bytes
-        && count + rejected.len() <= max_bundles;
+    let rejected_bytes: usize = rejected.iter().map(|(_, bundle)| stored_part_size(bundle)).sum();
+    let rejected_fit = bytes + rejected_bytes <= available_bytes && count + rejected.len() <= max_bundles;
+
     let is_needless =
         |digest: &&Digest| !kept.contains_key(digest) && (!rejected_fit || verified.contains(digest));
     let needless = stored_bundles.iter().filter(is_needless).copied().collect();
@@ -79,6 +77,7 @@ pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[VerifiedBundl
 /// The first and last bundle with each statement, by signer: dissents first, then by age.
 fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&VerifiedBundle>> {
     let seen_times = |vote: &VerifiedBundle| vote.attestation.verified_time_range().unzip();
+
     let mut first_and_last: BTreeMap<(Digest, &Signer), [&VerifiedBundle; 2]> = BTreeMap::new();
     for vote in proven {
         let [first, last] =
@@ -90,6 +89,7 @@ fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&
             *last = vote;
         }
     }
+
     let mut signers: BTreeMap<&Signer, Vec<&VerifiedBundle>> = BTreeMap::new();
     for ((_, signer), [first, last]) in first_and_last {
         let bundles = signers.entry(signer).or_default();
@@ -98,6 +98,7 @@ fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&
             bundles.push(last);
         }
     }
+
     for bundles in signers.values_mut() {
         bundles.sort_by_key(|vote| (!is_dissent(&vote.attestation), seen_times(vote).0));
     }
@@ -106,6 +107,10 @@ fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&
 
 fn is_dissent(attestation: &AnyAttestation) -> bool {
     attestation.predicate_type() == DISSENT_V1
+}
+
+fn stored_bundles_size(bundles: &[&VerifiedBundle]) -> usize {
+    bundles.iter().map(|vote| stored_part_size(&vote.bundle_bytes)).sum()
 }
 
 /// The space that a part needs in the file, which stores it in base64.

@@ -56,6 +56,7 @@ pub(crate) async fn store_audit_dissents(
             break;
         }
     }
+
     notes
 }
 
@@ -76,6 +77,7 @@ async fn store_dissent(
     let judged = context
         .judge_parts(location, &mut parts, &skipped, stored_bundles.clone(), &ReleaseExpectations::default())
         .await?;
+
     let verified = &judged.gathered.verified_bundles;
     if !has_dissent_or_conflict(&judged.verdict, verified) {
         return Err(Error::undecided("the registry no longer returns the dissent").into());
@@ -98,6 +100,7 @@ async fn store_dissent(
         .to_bytes()
         .map_err(|error| Error::undecided("the votes are too large").caused_by(error))?;
     let mut entry = VoteStoreObject::unsigned(&name, image.to_string(), &content, true)?;
+
     if let Some(current) = current {
         entry.metadata.resource_version = current.metadata.resource_version;
         client.update(entries, &name, &entry).await?;

@@ -126,6 +126,7 @@ impl KubernetesVoteStore {
         } else {
             with_request_timeout(self.client.create(&self.entries, &entry)).await
         };
+
         match written {
             Err(error)
                 if error.status() == Some(409) || (replaced.is_some() && error.status() == Some(404)) =>

@@ -24,7 +24,7 @@ const IMAGE_ENTRY_PREFIX: &str = "image-";
 
 /// An object of the store, of the kind `CacheEntry`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a `CacheEntry` object")]
 pub(super) struct VoteStoreObject {
     api_version: String,
     kind: String,
@@ -35,7 +35,7 @@ pub(super) struct VoteStoreObject {
 
 /// The content of an entry. Bytes are in base64.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(default, expecting = "the `spec` of a `CacheEntry`")]
 struct CacheEntrySpec {
     /// The image, for people. It is not signed and never read.
     subject: String,
@@ -101,10 +101,10 @@ impl VoteStoreObject {
     /// Whether a replica of this webhook wrote the entry as it is.
     pub(super) fn is_authentic(&self, key: &ReplicaKey) -> bool {
         let CacheEntrySpec { certificate, signature, .. } = &self.spec;
-        let decoded = STANDARD.decode(certificate).ok().zip(STANDARD.decode(signature).ok());
-        decoded.is_some_and(|(certificate, signature)| {
-            key.is_signed_by_replica(self.signed_message().as_bytes(), &certificate, &signature)
-        })
+        let Ok(certificate) = STANDARD.decode(certificate) else { return false };
+        let Ok(signature) = STANDARD.decode(signature) else { return false };
+
+        key.is_signed_by_replica(self.signed_message().as_bytes(), &certificate, &signature)
     }
 
     /// Whether the entry states that it contains a dissent.
@@ -119,13 +119,15 @@ impl VoteStoreObject {
 
     /// The content; `None` if it is malformed, or larger than the file of an image.
     pub(super) fn decode_content(&self) -> Option<Vec<u8>> {
-        let (compressed, mut content) = (STANDARD.decode(&self.spec.data).ok()?, Vec::new());
+        let compressed = STANDARD.decode(&self.spec.data).ok()?;
+        let mut content = Vec::new();
         GzDecoder::new(&*compressed).take(MAX_ENTRY_BYTES as u64 + 1).read_to_end(&mut content).ok()?;
         (content.len() <= MAX_ENTRY_BYTES).then_some(content)
     }
 
     fn signed_message(&self) -> String {
-        let (name, data) = (&self.metadata.name, Digest::of(self.spec.data.as_bytes()));
+        let name = &self.metadata.name;
+        let data = Digest::of(self.spec.data.as_bytes());
         format!("quorate.dev/v1 CacheEntry\n{name}\n{}\n{data}\n", self.spec.dissent)
     }
 }

@@ -38,5 +38,6 @@ pub(super) fn import_entry_into(
         Some(kept) if has_dissent => (None, import_foreign_dissent(folder, rules, &kept)),
         _ => (None, Ok(())),
     });
+
     EntryImport { authentic, content_bytes: content.len(), result }
 }

@@ -100,15 +100,14 @@ impl VoteStoreSync {
         roots: watch::Receiver<TufCacheArchive>,
     ) -> Self {
         let replica_key = store.identity.current_key();
-        let (stored_images, synced_changes) = (HashMap::new(), HashMap::new());
         Self {
             store,
             webhook,
             roots,
             has_stored_roots: false,
             replica_key,
-            stored_images,
-            synced_changes,
+            stored_images: HashMap::new(),
+            synced_changes: HashMap::new(),
             watch_version: None,
         }
     }
@@ -127,6 +126,7 @@ impl VoteStoreSync {
             sleep(RETRY_INTERVAL).await;
             result = self.import_all_entries().await;
         }
+
         self.webhook.metrics.kept_votes.store_is_current.set(result.is_ok().into());
         result.map(|_| self.stored_images.len()).map_err(ApiStoreError::into_log_error)
     }
@@ -138,7 +138,9 @@ impl VoteStoreSync {
                 if let Err(error) = self.follow_watch().await {
                     // An old resource version is normal. Other refusals may mean that the objects are gone.
                     let status = error.status();
-                    self.watch_version.take_if(|_| status.is_some());
+                    if status.is_some() {
+                        self.watch_version = None;
+                    }
                     if status != Some(410) {
                         self.report_error(error);
                     }
@@ -147,10 +149,12 @@ impl VoteStoreSync {
                 sleep(ROUND_INTERVAL).await;
             }
         };
+
         tokio::select! {
             () = follow => {}
             () = shutdown => {}
         }
+
         while self.run_write_round().await.is_ok_and(|tasks| tasks > 0) {}
     }
 
@@ -163,7 +167,9 @@ impl VoteStoreSync {
     async fn follow_watch(&mut self) -> Result<(), ApiStoreError> {
         let mut watch = self.start_watch().await?;
         let folder = self.webhook.guard.votes.folder.clone();
-        let (mut earliest_round, mut next_round) = (Instant::now(), Instant::now());
+        let mut earliest_round = Instant::now();
+        let mut next_round = Instant::now();
+
         // After a change of the certificate, entries by the old authority must be signed again.
         while Arc::ptr_eq(&self.replica_key, &self.store.identity.current_key()) {
             tokio::select! {
@@ -184,15 +190,18 @@ impl VoteStoreSync {
                 }
             }
         }
+
         Ok(())
     }
 
     async fn start_watch(&mut self) -> Result<WatchStream, ApiStoreError> {
         let key = self.store.identity.current_key();
         if !Arc::ptr_eq(&self.replica_key, &key) {
-            (self.replica_key, self.watch_version) = (key, None);
+            self.replica_key = key;
+            self.watch_version = None;
             self.stored_images.clear();
         }
+
         let version = match self.watch_version.clone() {
             Some(version) => version,
             None => self.import_all_entries().await?,
@@ -202,7 +211,8 @@ impl VoteStoreSync {
 
     /// Lists and imports all entries, and returns the resource version of the list.
     async fn import_all_entries(&mut self) -> Result<String, ApiStoreError> {
-        let (mut listed, mut continue_token) = (HashSet::new(), None);
+        let mut listed = HashSet::new();
+        let mut continue_token = None;
         let version = loop {
             let request = self.store.client.list_page::<VoteStoreObject>(
                 &self.store.entries,
@@ -210,15 +220,18 @@ impl VoteStoreSync {
                 continue_token.as_deref(),
             );
             let page = with_request_timeout(request).await?;
+
             for entry in page.items {
                 listed.extend(parse_image_key(&entry.metadata.name));
                 self.apply_change(&entry);
             }
+
             continue_token = page.continue_token;
             if continue_token.is_none() {
                 break page.resource_version;
             }
         };
+
         self.stored_images.retain(|key, _| listed.contains(key));
         self.synced_changes.retain(|key, _| listed.contains(key));
         self.has_stored_roots = false;
@@ -243,7 +256,10 @@ impl VoteStoreSync {
                 entry
             }
         };
-        self.has_stored_roots &= entry.metadata.name != TRUSTED_ROOTS_ENTRY;
+
+        if entry.metadata.name == TRUSTED_ROOTS_ENTRY {
+            self.has_stored_roots = false;
+        }
         self.watch_version = Some(entry.metadata.resource_version);
     }
 
@@ -255,11 +271,9 @@ impl VoteStoreSync {
     /// Imports an entry, unless this version of it is known.
     fn apply_change(&mut self, entry: &VoteStoreObject) {
         let Some(key) = parse_image_key(&entry.metadata.name) else { return };
-        if self
-            .stored_images
-            .get(&key)
-            .is_none_or(|known| known.resource_version != entry.metadata.resource_version)
-        {
+
+        let known = self.stored_images.get(&key);
+        if known.is_none_or(|known| known.resource_version != entry.metadata.resource_version) {
             // The next round of writes repeats a failed import, and reports its error.
             let _ = self.import_entry(key, entry);
         }
@@ -285,17 +299,20 @@ impl VoteStoreSync {
                 bytes: content_bytes.max(entry.data_bytes()),
             }
         };
+
         let resource_version = entry.metadata.resource_version.clone();
         self.stored_images
             .insert(key, StoredImageEntry { resource_version, retention, is_imported: imported.is_ok() });
         self.synced_changes.remove(&key);
         imported?;
+
         if let Some(stored) = &authentic
             && let Some((own, change)) = self.read_own_votes(&stored.kept.about.image())?
             && !has_more_than_stored(&own, stored)
         {
             self.synced_changes.insert(key, change);
         }
+
         Ok(authentic)
     }
 
@@ -309,6 +326,7 @@ impl VoteStoreSync {
     /// Runs the most important tasks, and returns their number. One failed entry does not hold up the others.
     async fn run_write_round(&mut self) -> Result<usize, ApiStoreError> {
         let tasks = self.plan_tasks();
+
         let mut result = Ok(tasks.len());
         for task in tasks {
             let done = match task {
@@ -326,6 +344,7 @@ impl VoteStoreSync {
                 Err(error) => result = Err(error),
             }
         }
+
         result
     }
 
@@ -333,6 +352,7 @@ impl VoteStoreSync {
         let own_files: HashMap<_, _> =
             self.folder().list_changes_after(0).into_iter().map(|file| (file.1.key, file)).collect();
         self.synced_changes.retain(|key, _| own_files.contains_key(key));
+
         let mut weights: HashMap<_, _> =
             self.stored_images.iter().map(|(key, stored)| (*key, stored.retention)).collect();
         for (key, (_, file)) in &own_files {
@@ -352,15 +372,20 @@ impl VoteStoreSync {
         let syncs = retained.iter().filter(|key| !is_imported(key) || !is_synced(key));
         let syncs = syncs
             .map(|key| VoteStoreTask::SyncImage(*key, own_files.get(key).map(|(image, _)| image.clone())));
+
         let retained_keys: HashSet<&Digest> = retained.iter().collect();
         let deletions = self
             .stored_images
             .keys()
             .filter(|key| !retained_keys.contains(key))
             .map(|key| VoteStoreTask::DeleteImage(*key));
-        let roots_are_due = !self.has_stored_roots || self.roots.has_changed().unwrap_or(false);
-        let roots = roots_are_due.then_some(VoteStoreTask::SyncRoots);
-        syncs.take(WRITES_PER_ROUND).chain(deletions.take(WRITES_PER_ROUND)).chain(roots).collect()
+
+        let mut tasks: Vec<_> =
+            syncs.take(WRITES_PER_ROUND).chain(deletions.take(WRITES_PER_ROUND)).collect();
+        if !self.has_stored_roots || self.roots.has_changed().unwrap_or(false) {
+            tasks.push(VoteStoreTask::SyncRoots);
+        }
+        tasks
     }
 
     fn retention_limits(&self) -> RetentionLimits {
@@ -375,19 +400,24 @@ impl VoteStoreSync {
         let current = self.store.fetch_entry(&image_entry_name(key)).await?;
         self.forget_entry(key);
         let stored = current.as_ref().map(|entry| self.import_entry(key, entry)).transpose()?.flatten();
+
         let Some(image) = image else { return Ok(()) };
         let Some((own, change)) = self.read_own_votes(image)? else {
-            self.synced_changes.extend(self.folder().file_summary(image).map(|file| (key, file.last_change)));
+            if let Some(file) = self.folder().file_summary(image) {
+                self.synced_changes.insert(key, file.last_change);
+            }
             return Ok(());
         };
+
         let outgoing = block_in_place(|| self.encode_votes(key, own))?;
-        if let Some((entry, _)) =
-            outgoing.filter(|(_, own)| stored.is_none_or(|stored| has_more_than_stored(own, &stored)))
+        if let Some((entry, own)) = outgoing
+            && stored.is_none_or(|stored| has_more_than_stored(&own, &stored))
         {
             // After a conflict, the next round imports the votes of the other replica first.
             let Some(written) = self.store.write_entry(entry, current.as_ref()).await? else { return Ok(()) };
             self.import_entry(key, &written)?;
         }
+
         self.synced_changes.insert(key, change);
         Ok(())
     }
@@ -413,15 +443,18 @@ impl VoteStoreSync {
                 &self.replica_key,
             )
         };
+
         let mut entry = encode(&votes)?;
         if entry.data_bytes() > MAX_DATA_BYTES && votes.has_dissent {
             votes.kept = reduce_votes_to_size(&self.webhook.guard.rules(), &votes.kept, MAX_DATA_BYTES / 2);
             entry = encode(&votes)?;
         }
+
         if entry.data_bytes() > MAX_DATA_BYTES {
             self.webhook.guard.votes.report_storage_error(too_large());
             return Ok(None);
         }
+
         Ok(Some((entry, votes)))
     }
 
@@ -429,13 +462,9 @@ impl VoteStoreSync {
     async fn delete_image(&mut self, key: Digest) -> Result<(), ApiStoreError> {
         let Some(stored) = self.stored_images.get(&key) else { return Ok(()) };
         let name = image_entry_name(key);
-        match with_request_timeout(self.store.client.delete(
-            &self.store.entries,
-            &name,
-            &stored.resource_version,
-        ))
-        .await
-        {
+
+        let request = self.store.client.delete(&self.store.entries, &name, &stored.resource_version);
+        match with_request_timeout(request).await {
             Err(error) if !matches!(error.status(), Some(404 | 409)) => return Err(error),
             // If the entry has changed, the watch returns it again.
             _ => self.forget_entry(key),
@@ -447,21 +476,26 @@ impl VoteStoreSync {
     async fn sync_roots(&mut self) -> Result<(), ApiStoreError> {
         self.has_stored_roots = false;
         let own = self.roots.borrow_and_update().clone();
+
         let current = if own.is_empty() { None } else { self.store.fetch_entry(TRUSTED_ROOTS_ENTRY).await? };
         let stored = self.store.decode_roots(current.as_ref());
         let merged = stored.merged_with(&own);
-        self.has_stored_roots = merged == stored || {
-            // Serializing strings and numbers cannot fail.
-            let content = serde_json::to_vec(&merged).unwrap_or_default();
-            let entry = VoteStoreObject::new(
-                TRUSTED_ROOTS_ENTRY,
-                "trusted roots".to_owned(),
-                &content,
-                false,
-                &self.replica_key,
-            )?;
-            self.store.write_entry(entry, current.as_ref()).await?.is_some()
-        };
+
+        if merged == stored {
+            self.has_stored_roots = true;
+            return Ok(());
+        }
+
+        // Serializing strings and numbers cannot fail.
+        let content = serde_json::to_vec(&merged).unwrap_or_default();
+        let entry = VoteStoreObject::new(
+            TRUSTED_ROOTS_ENTRY,
+            "trusted roots".to_owned(),
+            &content,
+            false,
+            &self.replica_key,
+        )?;
+        self.has_stored_roots = self.store.write_entry(entry, current.as_ref()).await?.is_some();
         Ok(())
     }
 }

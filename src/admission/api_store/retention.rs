@@ -48,9 +48,11 @@ pub(super) fn select_retained_entries(
     };
     let mut entries: Vec<_> = entries.iter().filter(is_needed).collect();
     entries.sort_unstable_by_key(|(key, weight)| (Reverse(weight.last_used), **key));
+
     let mut reserved = FreeSpace { images: limits.max_images / 2, bytes: limits.max_bytes / 2 };
     let (dissents, others): (Vec<_>, Vec<_>) =
         entries.into_iter().partition(|(_, weight)| weight.has_dissent && reserved.try_reserve(weight));
+
     let mut space = FreeSpace { images: limits.max_images, bytes: limits.max_bytes };
     dissents
         .into_iter()
@@ -69,8 +71,13 @@ struct FreeSpace {
 impl FreeSpace {
     /// Takes the space for an entry, and returns whether it fits.
     fn try_reserve(&mut self, entry: &RetentionFacts) -> bool {
-        let left = self.images.checked_sub(1).zip(self.bytes.checked_sub(entry.bytes));
-        left.map(|(images, bytes)| *self = Self { images, bytes }).is_some()
+        if self.images == 0 || self.bytes < entry.bytes {
+            return false;
+        }
+
+        self.images -= 1;
+        self.bytes -= entry.bytes;
+        true
     }
 }
 

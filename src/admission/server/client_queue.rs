@@ -78,6 +78,7 @@ impl QueueTicket {
             client.bytes += bytes;
             queue.total_bytes += bytes;
         }
+
         while queue.total_bytes > self.waiting.max_bytes {
             queue.evict_oldest(1);
         }

@@ -29,10 +29,12 @@ impl ReplicaRecognizer {
         provider: &Arc<CryptoProvider>,
     ) -> Option<Self> {
         let (own, authorities) = chain.split_first()?;
+
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(authorities.iter().cloned());
         let verifier =
             WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build().ok();
+
         let name = EndEntityCert::try_from(own)
             .ok()
             .and_then(|own| own.valid_dns_names().next()?.to_owned().try_into().ok());
@@ -50,6 +52,7 @@ impl ReplicaRecognizer {
             let end = UnixTime::since_unix_epoch(validity.not_after.to_unix_duration());
             verifier.verify_server_cert(presented, intermediates, name, &[], end.min(UnixTime::now())).ok()
         };
+
         *presented == self.own_certificate || verified().is_some()
     }
 }

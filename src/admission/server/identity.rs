@@ -63,6 +63,7 @@ impl ReplicaKey {
         let chain = chain.map_err(|error| not_pem().caused_by(error))?;
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|_| Error::invalid_request("the key of the server's certificate is not PEM"))?;
+
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let recognizer = ReplicaRecognizer::from_chain(&chain, &provider).ok_or_else(not_pem)?;
         let key = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
@@ -88,6 +89,7 @@ impl ReplicaKey {
     pub(crate) fn is_signed_by_replica(&self, message: &[u8], certificate: &[u8], signature: &[u8]) -> bool {
         let chain = [CertificateDer::from(certificate)];
         let Ok(signer) = EndEntityCert::try_from(&chain[0]) else { return false };
+
         let known = rustls::crypto::ring::default_provider().signature_verification_algorithms.mapping;
         let mut algorithms =
             known.iter().filter(|(scheme, _)| SIGNATURE_SCHEMES.contains(scheme)).flat_map(|(_, all)| *all);

@@ -26,7 +26,7 @@ use quorate_types::error::Error;
 use rustls::ServerConfig;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
 
@@ -96,6 +96,14 @@ async fn bind_listener(address: SocketAddr) -> std::io::Result<TcpListener> {
     }
 }
 
+fn build_tls_acceptor(identity: Arc<ServerIdentity>) -> TlsAcceptor {
+    let clients = AnyClientCertVerifier { provider: Arc::new(rustls::crypto::ring::default_provider()) };
+    let mut config =
+        ServerConfig::builder().with_client_cert_verifier(Arc::new(clients)).with_cert_resolver(identity);
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    TlsAcceptor::from(Arc::new(config))
+}
+
 /// A listening server.
 pub struct HttpServer {
     listener: TcpListener,
@@ -125,15 +133,8 @@ impl HttpServer {
         let listener = bind_listener(address).await.map_err(|error| {
             Error::invalid_request(format!("cannot listen on {address}")).caused_by(error)
         })?;
-        let tls = identity.map(|identity| {
-            let clients =
-                AnyClientCertVerifier { provider: Arc::new(rustls::crypto::ring::default_provider()) };
-            let mut config = ServerConfig::builder()
-                .with_client_cert_verifier(Arc::new(clients))
-                .with_cert_resolver(identity.clone());
-            config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-            (TlsAcceptor::from(Arc::new(config)), identity)
-        });
+
+        let tls = identity.map(|identity| (build_tls_acceptor(identity.clone()), identity));
         Ok(Self { listener, tls, limits: HttpServerLimits::DEFAULT })
     }
 
@@ -150,10 +151,11 @@ impl HttpServer {
     /// If all connections are in use, the one that has waited longest for a complete request is closed.
     pub async fn serve(self, handler: RequestHandler, end: impl Future<Output = ()>, grace: Duration) {
         let connection_permits = Arc::new(Semaphore::new(self.limits.max_connections));
-        let (idle, bodies) =
-            (WaitingClients::new(usize::MAX), WaitingClients::new(self.limits.max_incomplete_bytes));
+        let idle = WaitingClients::new(usize::MAX);
+        let bodies = WaitingClients::new(self.limits.max_incomplete_bytes);
         let graceful = GracefulShutdown::new();
         tokio::pin!(end);
+
         loop {
             let accepted = async {
                 let Ok((stream, _)) = self.listener.accept().await else {
@@ -162,6 +164,7 @@ impl HttpServer {
                     tokio::time::sleep(RETRY_INTERVAL).await;
                     return None;
                 };
+
                 loop {
                     if let Ok(permit) = connection_permits.clone().try_acquire_owned() {
                         return Some((stream, permit));
@@ -171,39 +174,29 @@ impl HttpServer {
                     let _ = tokio::time::timeout(RETRY_INTERVAL, connection_permits.acquire()).await;
                 }
             };
+
             let accepted = tokio::select! {
                 biased;
                 () = &mut end => break,
                 accepted = accepted => accepted,
             };
             let Some((stream, permit)) = accepted else { continue };
+
             let _ = stream.set_nodelay(true);
-            let (tls, handler, watcher) = (self.tls.clone(), handler.clone(), graceful.watcher());
+            let tls = self.tls.clone();
+            let handler = handler.clone();
+            let watcher = graceful.watcher();
             let client = ClientConnection::new(idle.clone(), bodies.clone());
             tokio::spawn(async move {
                 let _permit = permit;
-                let served = async {
-                    match tls {
-                        None => client.serve(stream, false, handler, watcher).await,
-                        Some((tls, identity)) => {
-                            if let Ok(Ok(stream)) =
-                                tokio::time::timeout(CLIENT_TIMEOUT, tls.accept(stream)).await
-                            {
-                                let presented = stream.get_ref().1.peer_certificates();
-                                let is_replica = presented.is_some_and(|shown| {
-                                    identity.current_key().recognizer.is_replica_chain(shown)
-                                });
-                                client.serve(stream, is_replica, handler, watcher).await;
-                            }
-                        }
-                    }
-                };
+                let served = client.serve_socket(stream, tls, handler, watcher);
                 tokio::select! {
                     () = served => {}
                     () = client.wait_until_must_close() => {}
                 }
             });
         }
+
         drop(self.listener);
         let _ = tokio::time::timeout(grace, graceful.shutdown()).await;
     }
@@ -248,11 +241,35 @@ impl ClientConnection {
             if waited >= IDLE_TIMEOUT {
                 return;
             }
+
             tokio::select! {
                 () = self.evicted.notified() => return,
                 () = tokio::time::sleep(IDLE_TIMEOUT.saturating_sub(waited)) => {}
             }
         }
+    }
+
+    /// Serves a new connection, after a handshake if the server uses TLS.
+    async fn serve_socket(
+        self: &Arc<Self>,
+        stream: TcpStream,
+        tls: Option<(TlsAcceptor, Arc<ServerIdentity>)>,
+        handler: RequestHandler,
+        watcher: Watcher,
+    ) {
+        let Some((acceptor, identity)) = tls else {
+            self.serve(stream, false, handler, watcher).await;
+            return;
+        };
+
+        let Ok(Ok(stream)) = tokio::time::timeout(CLIENT_TIMEOUT, acceptor.accept(stream)).await else {
+            return;
+        };
+        let presented = stream.get_ref().1.peer_certificates();
+        let is_replica =
+            presented.is_some_and(|shown| identity.current_key().recognizer.is_replica_chain(shown));
+
+        self.serve(stream, is_replica, handler, watcher).await;
     }
 
     async fn serve(
@@ -264,9 +281,11 @@ impl ClientConnection {
     ) {
         let client = self.clone();
         let service = service_fn(move |request| {
-            let (client, handler) = (client.clone(), handler.clone());
+            let client = client.clone();
+            let handler = handler.clone();
             async move { Ok::<_, Infallible>(client.handle_request(request, is_replica, &handler).await) }
         });
+
         let mut builder = Builder::new(TokioExecutor::new());
         builder
             .http1()
@@ -278,6 +297,7 @@ impl ClientConnection {
             .timer(TokioTimer::new())
             .keep_alive_interval(Duration::from_secs(30))
             .max_concurrent_streams(250);
+
         let served = builder.serve_connection(TokioIo::new(stream), service).into_owned();
         // An error here means that the client closed the connection.
         let _ = watcher.watch(served).await;
@@ -293,12 +313,13 @@ impl ClientConnection {
         let reply = match self.read_body(body).await {
             Ok(body) => {
                 let _answering = ActiveRequestGuard::new(&self);
-                let (path, query) =
-                    (head.uri.path().to_owned(), head.uri.query().unwrap_or_default().to_owned());
+                let path = head.uri.path().to_owned();
+                let query = head.uri.query().unwrap_or_default().to_owned();
                 handler(ServerRequest { method: head.method, path, query, body, by_twin: is_replica }).await
             }
             Err(reply) => reply,
         };
+
         let mut response = Response::new(Full::new(Bytes::from(reply.body)));
         *response.status_mut() = reply.status;
         let media_type = header::HeaderValue::from_static(reply.media_type);
@@ -311,6 +332,7 @@ impl ClientConnection {
         let evicted = Arc::new(Notify::new());
         let ticket = self.body_queue.enqueue(&evicted);
         let mut body = Limited::new(body, MAX_BODY_BYTES);
+
         let read_frames = async {
             let mut received = BytesMut::new();
             while let Some(frame) = body.frame().await {
@@ -326,6 +348,7 @@ impl ClientConnection {
             }
             Ok(received.freeze())
         };
+
         let timed_out =
             || Err(ServerResponse::text(StatusCode::REQUEST_TIMEOUT, "the request did not arrive in time"));
         tokio::select! {

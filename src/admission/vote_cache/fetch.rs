@@ -68,6 +68,7 @@ impl VoteCache {
         if let Some(kept) = self.folder.peek_votes(&image)? {
             add_kept_manifests(&self.known_manifests, &generation.rules, kept);
         }
+
         let pinned = ImageName { reference: image, pinned_tag: name.tag().cloned() };
         Box::pin(self.fetch_with_client(&registry, generation, &pinned)).await
     }
@@ -106,6 +107,7 @@ impl VoteCache {
         let for_name = expected.clone().with_tag_of(name);
         let judged =
             context.judge_parts(repository.into(), &mut parts, &skipped, kept_bundles, &for_name).await?;
+
         let completeness = match judged.unread_origin {
             None => ReadCompleteness::Complete,
             Some(_) if judged.is_approved_without_origin() => ReadCompleteness::WithoutOrigin,
@@ -164,6 +166,7 @@ impl VoteCache {
         if is_recorded() || self.folder.file_summary(&repository.at_digest(digest)).is_none() {
             return;
         }
+
         // Many Pods with this tag may start at once.
         let _turn = self.tag_write.lock().await;
         if is_recorded() {

@@ -62,6 +62,7 @@ impl VoteCache {
             TagOrDigest::Digest(digest) => Some(digest),
             TagOrDigest::Tag(_) => find_early().await.map(|votes| votes.image.candidate.digest()),
         };
+
         if let Some(digest) = digest
             && self
                 .try_import_entry(&import, generation, name.reference.repository.at_digest(digest), deadline)
@@ -78,6 +79,7 @@ impl VoteCache {
                 "the webhook has just started, and still reads its kept votes; the next request may succeed";
             return Err(Arc::new(Error::undecided(message)));
         }
+
         find_votes().await
     }
 

@@ -122,6 +122,7 @@ impl CachedImage {
         let bundles = parts.bundles.values().map(|bundle| bundle.len());
         let size_bytes =
             CACHED_IMAGE_OVERHEAD + parts.root.bytes.len() + children.chain(bundles).sum::<usize>();
+
         Self {
             candidate,
             evidence,
@@ -160,9 +161,11 @@ impl CachedImage {
 
     fn freshness(&self, rules: &AdmissionRules, name: &ImageName) -> CacheFreshness {
         let is_approved = self.judge_as(rules, name).is_ok_and(|verdict| verdict.approval().is_some());
-        let read_at =
-            self.read_at.filter(|_| !(is_approved && self.completeness == ReadCompleteness::Partial));
-        read_at.map_or(CacheFreshness::Expired, |at| CacheFreshness::from_age(is_approved, at.elapsed()))
+        if is_approved && self.completeness == ReadCompleteness::Partial {
+            return CacheFreshness::Expired;
+        }
+
+        self.read_at.map_or(CacheFreshness::Expired, |at| CacheFreshness::from_age(is_approved, at.elapsed()))
     }
 }
 
@@ -198,11 +201,13 @@ impl ImageCache {
         if let Some((before, _)) = self.images.insert(image, (cached.clone(), Instant::now())) {
             self.total_bytes -= before.size_bytes;
         }
+
         while self.total_bytes > MAX_CACHED_BYTES {
             let oldest = self.images.iter().min_by_key(|(_, (_, used))| *used);
             let Some(oldest) = oldest.map(|(image, _)| image.clone()) else { break };
             self.total_bytes -= self.images.remove(&oldest).map_or(0, |(gone, _)| gone.size_bytes);
         }
+
         self.tags.retain(|_, (_, at)| at.elapsed() < TAG_MAX_AGE);
     }
 
@@ -214,6 +219,7 @@ impl ImageCache {
                 image.repository.at_digest(*digest)
             }
         };
+
         let (cached, used) = self.images.get_mut(&by_digest)?;
         *used = Instant::now();
         Some(cached.clone())
@@ -303,16 +309,19 @@ impl VoteCache {
     ) -> Result<ImageVotes, Arc<Error>> {
         let image = &name.reference;
         let current_votes = |image| Ok(ImageVotes { image, uses_kept_votes: false });
+
         let cached = self
             .find_in_memory(generation, image)
             .map(|cached| (cached.freshness(&generation.rules, name), cached));
         if let Some((CacheFreshness::Fresh, cached)) = cached {
             return current_votes(cached);
         }
+
         let mut read = self.join_or_start_read(generation, name, namespace);
         if let Some((CacheFreshness::RefreshInBackground, cached)) = cached {
             return current_votes(cached);
         }
+
         let kept_votes = || {
             self.find_kept_votes(generation, image).map(|image| ImageVotes { image, uses_kept_votes: true })
         };
@@ -321,6 +330,7 @@ impl VoteCache {
         {
             return Ok(found);
         }
+
         let waiting_since = Instant::now();
         let error = loop {
             match read.result.wait_until(deadline).await {
@@ -357,11 +367,13 @@ impl VoteCache {
             // The next request for the same Pod need not wait again. The end of the read corrects this.
             lock(&self.outages).insert(repository.clone(), Instant::now());
         }
+
         if has_begun || self.queue_for(repository).has_slow_read() {
             return Error::outage(
                 "its registry has not answered in time; reading goes on, and the next request may succeed",
             );
         }
+
         // No outage: a flood of requests must not bring back an old approval.
         Error::undecided("too many images are being read; the next request may succeed")
     }
@@ -388,21 +400,33 @@ impl VoteCache {
             TagOrDigest::Digest(_) => image.clone(),
             TagOrDigest::Tag(_) => image.repository.at_digest(self.find_kept_tag_digest(generation, image)?),
         };
+
         let summary = self.folder.file_summary(&by_digest);
-        let kept = self.find_in_memory(generation, &by_digest).or_else(|| {
-            let KeptVotes { about: header, parts } = self.folder.get(&by_digest)?;
-            let AdmissionRules { policy, trusts, .. } = &*generation.rules;
-            let gathered = verify_image_parts(&image.repository, &parts, Vec::new(), policy, trusts);
-            let revision = summary.map_or(0, |summary| summary.revision);
-            let kept =
-                CachedImage::new(gathered.candidate, gathered.evidence, &parts, header.answered, revision);
-            let kept = Arc::new(kept);
-            generation.lock_cache().insert(by_digest, &kept);
-            Some(kept)
-        });
+        let revision = summary.map_or(0, |summary| summary.revision);
+        let kept = self
+            .find_in_memory(generation, &by_digest)
+            .or_else(|| self.load_from_folder(generation, by_digest, revision));
+
         // Another replica may have read the same votes later.
         let answered = summary.map_or(Timestamp::MIN, |summary| summary.last_complete_read);
         kept.filter(|image| generation.rules.is_usable_in_outage(image.last_complete_read.max(answered)))
+    }
+
+    /// Verifies the votes in the file of an image, which is given by digest, and adds the image to the cache.
+    fn load_from_folder(
+        &self,
+        generation: &RulesGeneration,
+        image: Reference,
+        revision: u64,
+    ) -> Option<Arc<CachedImage>> {
+        let KeptVotes { about: header, parts } = self.folder.get(&image)?;
+        let AdmissionRules { policy, trusts, .. } = &*generation.rules;
+        let gathered = verify_image_parts(&image.repository, &parts, Vec::new(), policy, trusts);
+
+        let kept = CachedImage::new(gathered.candidate, gathered.evidence, &parts, header.answered, revision);
+        let kept = Arc::new(kept);
+        generation.lock_cache().insert(image, &kept);
+        Some(kept)
     }
 
     /// The read of an image that is under way, or a new one. It goes on if no request waits for it any more.
@@ -416,15 +440,20 @@ impl VoteCache {
         if let Some(read) = cache.pending_reads.get(name).filter(|read| read.result.is_pending()) {
             return read.clone();
         }
+
         let has_begun = Arc::new(AtomicBool::default());
-        let (votes, generation, begun) = (self.clone(), generation.clone(), has_begun.clone());
-        let (owned_name, namespace) = (name.clone(), namespace.to_owned());
+        let votes = self.clone();
+        let generation = generation.clone();
+        let begun = has_begun.clone();
+        let owned_name = name.clone();
+        let namespace = namespace.to_owned();
         let task = async move {
             let queue = votes.queue_for(&owned_name.reference.repository);
             let _turn = queue.wait_for_turn(&namespace).await;
             begun.store(true, Ordering::Relaxed);
             votes.fetch_into_cache(&generation, &owned_name).await
         };
+
         let result = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
         let read = SharedImageRead { result, has_begun };
         cache.pending_reads.insert(name.clone(), read.clone());
@@ -443,6 +472,7 @@ impl VoteCache {
     ) -> Result<Arc<CachedImage>, Arc<Error>> {
         let image = &name.reference;
         let repository = &image.repository;
+
         let mut reading = Box::pin(self.fetch_and_keep_votes(generation, name));
         let queue = self.queue_for(repository);
         let mut slow = None;
@@ -450,20 +480,16 @@ impl VoteCache {
             if let Ok(result) = tokio::time::timeout(REGISTRY_SLOW_AFTER, &mut reading).await {
                 break result;
             }
+
             slow.get_or_insert_with(|| queue.count_slow_read());
             // A registry that was down is down until it answers.
             if let Some(at) = lock(&self.outages).get_mut(repository) {
                 *at = Instant::now();
             }
         };
-        {
-            let mut outages = lock(&self.outages);
-            outages.retain(|_, at| at.elapsed() < REGISTRY_RETRY_AFTER);
-            match &result {
-                Err(error) if error.is_outage() => outages.insert(repository.clone(), Instant::now()),
-                _ => outages.remove(repository),
-            };
-        }
+
+        self.record_registry_state(repository, result.as_ref().err());
+
         let result = result.map_err(Arc::new);
         let mut cache = generation.lock_cache();
         cache.pending_reads.remove(name);
@@ -475,6 +501,18 @@ impl VoteCache {
             cache.insert(repository.at_digest(digest), read);
         }
         result
+    }
+
+    /// Records whether a registry is down, after a read that succeeded or ended with `error`.
+    fn record_registry_state(&self, repository: &Repository, error: Option<&Error>) {
+        let mut outages = lock(&self.outages);
+        outages.retain(|_, at| at.elapsed() < REGISTRY_RETRY_AFTER);
+
+        if error.is_some_and(Error::is_outage) {
+            outages.insert(repository.clone(), Instant::now());
+        } else {
+            outages.remove(repository);
+        }
     }
 }
 
