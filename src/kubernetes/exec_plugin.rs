@@ -41,13 +41,13 @@ pub(super) async fn run_credential_plugin(
         Error::undecided(format!("the credential plugin `{name}` of the kubeconfig {what}"))
             .hint("log in to the cluster, until `kubectl get pods` works without a question")
     };
+
     let mut command = new_command(&plugin.program);
     command.args(&plugin.arguments).envs(plugin.variables.iter().cloned());
     command.env("KUBERNETES_EXEC_INFO", build_exec_info(plugin, cluster, authorities).to_string());
-    let output = match ProgramRun::new(&mut command, PLUGIN_TIMEOUT)
-        .capture_output(MAX_CREDENTIAL_BYTES)
-        .await
-    {
+
+    let result = ProgramRun::new(&mut command, PLUGIN_TIMEOUT).capture_output(MAX_CREDENTIAL_BYTES).await;
+    let output = match result {
         Ok(output) => output,
         Err(ProgramError::NotStarted(error)) => {
             let hint =
@@ -60,6 +60,7 @@ pub(super) async fn run_credential_plugin(
     if !output.status.success() {
         return Err(plugin_error(&format!("failed with {}", output.status)));
     }
+
     // The error has no cause, because the output may contain a secret.
     parse_exec_credential(&output.stdout)
         .ok_or_else(|| plugin_error("printed no `ExecCredential` with a token or a certificate"))
@@ -77,18 +78,20 @@ fn build_exec_info(plugin: &ExecPlugin, cluster: &KubeCluster, authorities: Opti
             "proxy-url": cluster.proxy,
         });
     }
+
     json!({ "apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec })
 }
 
 fn parse_exec_credential(output: &[u8]) -> Option<KubeUser> {
     let ExecCredential { status } = serde_json::from_slice(output).ok()?;
+
     let to_pem =
         |text: Option<String>| text.filter(|text| !text.is_empty()).map(|text| PemSource::Data(text.into()));
     let certificate_and_key = to_pem(status.client_certificate_data).zip(to_pem(status.client_key_data));
     let token = status.token.filter(|token| !token.is_empty());
-    (token.is_some() || certificate_and_key.is_some()).then(|| KubeUser {
-        certificate_and_key,
-        token,
-        ..KubeUser::default()
-    })
+    if token.is_none() && certificate_and_key.is_none() {
+        return None;
+    }
+
+    Some(KubeUser { certificate_and_key, token, ..KubeUser::default() })
 }

@@ -31,6 +31,7 @@ impl KubernetesLogin {
         if paths.is_empty() && context.is_none() {
             return Self::from_service_account();
         }
+
         read_context_login(&paths, context).await
     }
 }
@@ -51,32 +52,37 @@ async fn read_context_login(paths: &[PathBuf], context: Option<&str>) -> Result<
     let KubeContext { cluster, user } = select_context(&files, context).map_err(explain_kubeconfig_error)?;
     let server = parse_kubeconfig_url("server", &cluster.server)?;
     let certificate_authorities = cluster.certificate_authorities.as_ref().map(read_pem).transpose()?;
+
     let user = match &user.exec_plugin {
         // Like `kubectl`, send no credentials without TLS. `kubectl proxy` needs none.
         _ if server.scheme() == "http" => KubeUser::default(),
         Some(plugin) => run_credential_plugin(plugin, &cluster, certificate_authorities.as_deref()).await?,
         None => user,
     };
+
     let proxy = match &cluster.proxy {
         Some(proxy) => KubernetesProxy::Url(parse_kubeconfig_url("proxy-url", proxy)?),
         None if server.host_str().is_some_and(is_loopback_host) => KubernetesProxy::None,
         None => KubernetesProxy::FromEnvironment,
     };
+
     let certificate_and_key = match &user.certificate_and_key {
         Some((certificate, key)) => Some((read_pem(certificate)?, read_pem(key)?)),
         None => None,
     };
+    let token = match (user.token_file, user.token) {
+        (Some(path), _) => KubernetesToken::File(path),
+        (None, Some(token)) => KubernetesToken::Fixed(token),
+        (None, None) => KubernetesToken::None,
+    };
+
     Ok(KubernetesLogin {
         server,
         certificate_authorities,
         server_name: cluster.server_name,
         skips_tls_verification: cluster.skips_tls_verification,
         certificate_and_key,
-        token: user
-            .token_file
-            .map(KubernetesToken::File)
-            .or(user.token.map(KubernetesToken::Fixed))
-            .unwrap_or(KubernetesToken::None),
+        token,
         proxy,
     })
 }

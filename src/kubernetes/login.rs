@@ -71,14 +71,17 @@ impl KubernetesLogin {
             )
             .hint("set KUBECONFIG to the path of a kubeconfig")
         })?;
+
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         let server = format!("https://{host}:{port}").parse().map_err(|error| {
             Error::invalid_request(format!("`{host}:{port}` is not the address of an API server"))
                 .caused_by(error)
         })?;
+
         let folder = Path::new(SERVICE_ACCOUNT_FOLDER);
         let authorities = read_login_file(&folder.join("ca.crt"))
             .map_err(|error| error.hint("set `automountServiceAccountToken: true` in the Pod"))?;
+
         Ok(Self {
             server,
             certificate_authorities: Some(authorities),
@@ -94,13 +97,16 @@ impl KubernetesLogin {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let name = self.server_name.clone().map(ServerName::try_from).transpose();
         let name = name.map_err(|error| unusable_login_error("the server name").caused_by(error))?;
-        let verifier = (!self.skips_tls_verification).then(|| self.server_verifier(&provider)).transpose()?;
+        let verifier =
+            if self.skips_tls_verification { None } else { Some(self.server_verifier(&provider)?) };
         let verifier = NamedServerVerifier { verifier, name, provider: provider.clone() };
+
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
             .map_err(|error| unusable_login_error("TLS").caused_by(error))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
+
         let mut config = match &self.certificate_and_key {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
@@ -109,12 +115,13 @@ impl KubernetesLogin {
                     PrivateKeyDer::from_pem_slice(key).map_err(|_| unusable_login_error("the client key"))?;
                 let key = provider.key_provider.load_private_key(key);
                 let key = key.map_err(|error| unusable_login_error("the client key").caused_by(error))?;
+
                 // `with_client_auth_cert` refuses certificates of X.509 version 1, which Kubernetes accepts.
-                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(
-                    chain, key,
-                ))))
+                let certified_key = CertifiedKey::new(chain, key);
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key)))
             }
         };
+
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(config)
     }
@@ -125,6 +132,7 @@ impl KubernetesLogin {
             let system = rustls_platform_verifier::Verifier::new(provider.clone());
             return Ok(Arc::new(system.map_err(|error| failed().caused_by(error))?));
         };
+
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
         let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build();

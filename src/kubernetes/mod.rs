@@ -63,7 +63,7 @@ impl KubernetesError {
 
 /// The body of an error response.
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, expecting = "a `Status` object")]
 struct KubernetesStatus {
     code: u16,
     message: String,
@@ -71,7 +71,7 @@ struct KubernetesStatus {
 
 /// The fields of `metadata` that identify an object and its version.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(default, rename_all = "camelCase", expecting = "the `metadata` of an object")]
 pub(crate) struct ObjectMetadata {
     pub(crate) name: String,
     /// Empty for a new object.
@@ -129,6 +129,7 @@ impl KubernetesClient {
             KubernetesProxy::FromEnvironment => Ok(builder),
             KubernetesProxy::Url(url) => reqwest::Proxy::all(url.as_str()).map(|proxy| builder.proxy(proxy)),
         };
+
         let http = builder.and_then(reqwest::ClientBuilder::build).map_err(|error| {
             Error::invalid_request("cannot create a client for Kubernetes").caused_by(error)
         })?;
@@ -148,21 +149,25 @@ impl KubernetesClient {
         continue_token: Option<&str>,
     ) -> Result<ListPage<T>, KubernetesError> {
         #[derive(Deserialize)]
+        #[serde(expecting = "an object with `metadata` and `items`")]
         struct RawResourceList<T> {
             metadata: RawListMetadata,
             items: Option<Vec<T>>,
         }
+
         #[derive(Deserialize)]
-        #[serde(rename_all = "camelCase")]
+        #[serde(rename_all = "camelCase", expecting = "the `metadata` of a list")]
         struct RawListMetadata {
             resource_version: String,
             r#continue: Option<String>,
         }
+
         let mut url = self.resource_url(collection, None);
         url.query_pairs_mut()
             .append_pair("limit", &limit.to_string())
             .extend_pairs(collection.field_selector.iter().map(|selector| ("fieldSelector", selector)))
             .extend_pairs(continue_token.map(|token| ("continue", token)));
+
         let RawResourceList { metadata, items } = fetch_json(self.build_request(Method::GET, url)?).await?;
         Ok(ListPage {
             items: items.unwrap_or_default(),
@@ -184,6 +189,7 @@ impl KubernetesClient {
             ("resourceVersion", resource_version),
             ("timeoutSeconds", &WATCH_DURATION.as_secs().to_string()),
         ]);
+
         let request = self.build_request(Method::GET, url)?.timeout(WATCH_DURATION + REQUEST_TIMEOUT);
         Ok(WatchStream::new(send_request(request).await?))
     }
@@ -229,6 +235,7 @@ impl KubernetesClient {
     ) -> Result<(), KubernetesError> {
         let mut url = self.resource_url(collection, Some(name));
         url.query_pairs_mut().extend_pairs([("fieldManager", "quorate"), ("force", "true")]);
+
         let request =
             self.build_request(Method::PATCH, url)?.header("Content-Type", "application/apply-patch+yaml");
         send_request(request.body(object.to_string())).await.map(drop)
@@ -309,6 +316,7 @@ async fn send_attempt(request: RequestBuilder) -> Result<Response, FailedAttempt
     } else {
         RetryAdvice::Never
     };
+
     let body = read_body(response).await.unwrap_or_default();
     let message = match serde_json::from_slice::<KubernetesStatus>(&body) {
         Ok(body) => body.message,

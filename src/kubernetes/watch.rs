@@ -41,10 +41,12 @@ impl WatchStream {
                 let line: Vec<u8> = self.buffer.drain(..=searched + end).collect();
                 return parse_watch_event(&line).map(Some);
             }
+
             searched = self.buffer.len();
             if searched > MAX_EVENT_BYTES {
                 return Err(KubernetesError::TooLarge(MAX_EVENT_BYTES));
             }
+
             let Some(chunk) = self.response.chunk().await? else { return Ok(None) };
             self.buffer.extend_from_slice(&chunk);
         }
@@ -53,7 +55,7 @@ impl WatchStream {
 
 fn parse_watch_event<T: DeserializeOwned>(line: &[u8]) -> Result<WatchEvent<T>, KubernetesError> {
     #[derive(Deserialize)]
-    #[serde(tag = "type", content = "object", rename_all = "UPPERCASE")]
+    #[serde(tag = "type", content = "object", rename_all = "UPPERCASE", expecting = "a watch event")]
     enum RawWatchEvent {
         Added(Value),
         Modified(Value),
@@ -61,6 +63,7 @@ fn parse_watch_event<T: DeserializeOwned>(line: &[u8]) -> Result<WatchEvent<T>, 
         Bookmark { metadata: ObjectMetadata },
         Error(KubernetesStatus),
     }
+
     Ok(match serde_json::from_slice(line)? {
         RawWatchEvent::Added(object) | RawWatchEvent::Modified(object) => {
             WatchEvent::Changed(serde_json::from_value(object)?)
