@@ -17,12 +17,14 @@ const DEFAULT_CONFIG_PATH: &str = "/etc/containerd/certs.d:/etc/docker/certs.d";
 
 /// The relevant parts of the output of `containerd config dump`, which includes default values.
 #[derive(Deserialize)]
+#[serde(expecting = "the output of `containerd config dump`")]
 struct RawContainerdConfig {
     disabled_plugins: Vec<String>,
     plugins: RawContainerdPlugins,
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a table of plugins")]
 struct RawContainerdPlugins {
     #[serde(rename = "io.containerd.cri.v1.images")]
     images: RawCriImageOptions,
@@ -34,6 +36,7 @@ struct RawContainerdPlugins {
 /// How images of Pods are pulled.
 #[derive(Deserialize)]
 #[allow(clippy::struct_excessive_bools, reason = "these are the options of containerd")]
+#[serde(expecting = "a table of image options")]
 struct RawCriImageOptions {
     /// Required, so that parsing fails for versions before 2.1, which call no verifiers for Pods.
     use_local_image_pull: bool,
@@ -48,12 +51,13 @@ struct RawCriImageOptions {
 }
 
 #[derive(Deserialize, Default)]
+#[serde(expecting = "a table of pinned images")]
 struct RawPinnedImages {
     sandbox: Option<String>,
 }
 
 #[derive(Deserialize, Default)]
-#[serde(default)]
+#[serde(default, expecting = "a table of registry options")]
 struct RawCriRegistry {
     config_path: String,
     mirrors: Table,
@@ -62,6 +66,7 @@ struct RawCriRegistry {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a table of verifier options")]
 struct RawVerifierOptions {
     bin_dir: String,
     max_verifiers: i64,
@@ -103,6 +108,7 @@ impl ContainerdConfig {
     /// When the text is not such output, or is from a version before 2.1.
     pub fn parse(dump: &str) -> Result<Self, toml::de::Error> {
         let RawContainerdConfig { disabled_plugins, plugins } = toml::from_str(dump)?;
+
         let mut problems = Vec::new();
         let is_required = |name: &&String| {
             name.starts_with("io.containerd.image-verifier.v1")
@@ -113,6 +119,7 @@ impl ContainerdConfig {
             problems.push(node_problem(NodeCode::VerifiersOff, detail));
         }
         problems.extend(plugins.images.list_verifier_bypasses());
+
         let verifiers = plugins.verifiers.as_ref();
         let timeout = verifiers.and_then(|options| options.per_verifier_timeout.parse().ok());
         let config_path = Some(plugins.images.registry.config_path).filter(|path| !path.is_empty());
@@ -155,9 +162,11 @@ impl ContainerdConfig {
         if self.folder.is_empty() {
             return;
         }
+
         let mut add_problem = |code, detail| self.problems.push(node_problem(code, detail));
         entries.sort_by(|one, other| one.name.cmp(&other.name));
         let folder = &self.folder;
+
         for entry in entries.iter().filter(|entry| !entry.is_program) {
             let name = &entry.name;
             add_problem(
@@ -165,6 +174,7 @@ impl ContainerdConfig {
                 format!("`{folder}/{name}` cannot be started: every pull of this node fails"),
             );
         }
+
         let max_verifiers = self.max_verifiers.unwrap_or(entries.len());
         match entries.iter().position(|entry| entry.is_ours) {
             None => add_problem(NodeCode::NoVerifier, format!("`{folder}` has no link to quorate")),
@@ -175,7 +185,8 @@ impl ContainerdConfig {
                 );
             }
             Some(_) if self.patience <= needed_timeout => {
-                let (needed, patience) = (needed_timeout.as_secs(), self.patience);
+                let needed = needed_timeout.as_secs();
+                let patience = self.patience;
                 add_problem(
                     NodeCode::Impatient,
                     format!(
@@ -203,25 +214,37 @@ impl RawCriImageOptions {
         let remove_hint = "remove the option";
         let hosts_hint = "use `config_path` and a `hosts.toml` instead";
         let downloads = self.max_concurrent_downloads;
-        let options = [
-            self.use_local_image_pull.then(|| local_pull_problem("use_local_image_pull = true", remove_hint)),
-            (downloads != DEFAULT_CONCURRENT_DOWNLOADS).then(|| {
-                let hint = "set it for the plugin `io.containerd.transfer.v1.local`";
-                local_pull_problem(&format!("max_concurrent_downloads = {downloads}"), hint)
-            }),
-            (!self.disable_snapshot_annotations).then(|| {
-                let hint = "set `enable_remote_snapshot_annotations` in the `exports` of the snapshotter";
-                local_pull_problem("disable_snapshot_annotations = false", hint)
-            }),
-            self.discard_unpacked_layers
-                .then(|| local_pull_problem("discard_unpacked_layers = true", remove_hint)),
-            self.image_pull_with_sync_fs
-                .then(|| local_pull_problem("image_pull_with_sync_fs = true", remove_hint)),
-            (!self.registry.mirrors.is_empty()).then(|| local_pull_problem("registry.mirrors", hosts_hint)),
-            (!self.registry.configs.is_empty()).then(|| local_pull_problem("registry.configs", hosts_hint)),
-            (!self.registry.auths.is_empty()).then(|| local_pull_problem("registry.auths", hosts_hint)),
-        ];
-        options.into_iter().flatten().collect()
+
+        let mut problems = Vec::new();
+        if self.use_local_image_pull {
+            problems.push(local_pull_problem("use_local_image_pull = true", remove_hint));
+        }
+        if downloads != DEFAULT_CONCURRENT_DOWNLOADS {
+            let hint = "set it for the plugin `io.containerd.transfer.v1.local`";
+            problems.push(local_pull_problem(&format!("max_concurrent_downloads = {downloads}"), hint));
+        }
+        if !self.disable_snapshot_annotations {
+            let hint = "set `enable_remote_snapshot_annotations` in the `exports` of the snapshotter";
+            problems.push(local_pull_problem("disable_snapshot_annotations = false", hint));
+        }
+        if self.discard_unpacked_layers {
+            problems.push(local_pull_problem("discard_unpacked_layers = true", remove_hint));
+        }
+        if self.image_pull_with_sync_fs {
+            problems.push(local_pull_problem("image_pull_with_sync_fs = true", remove_hint));
+        }
+
+        if !self.registry.mirrors.is_empty() {
+            problems.push(local_pull_problem("registry.mirrors", hosts_hint));
+        }
+        if !self.registry.configs.is_empty() {
+            problems.push(local_pull_problem("registry.configs", hosts_hint));
+        }
+        if !self.registry.auths.is_empty() {
+            problems.push(local_pull_problem("registry.auths", hosts_hint));
+        }
+
+        problems
     }
 }
 

@@ -119,6 +119,7 @@ pub(super) fn contains_key(entries: &MapEntries, key: &str) -> bool {
 impl<'de> Deserialize<'de> for DocumentNode {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct DocumentNodeVisitor;
+
         impl<'de> Visitor<'de> for DocumentNodeVisitor {
             type Value = DocumentNode;
 
@@ -173,6 +174,7 @@ impl<'de> Deserialize<'de> for DocumentNode {
                 Ok(DocumentNode::Map(entries))
             }
         }
+
         deserializer.deserialize_any(DocumentNodeVisitor)
     }
 }

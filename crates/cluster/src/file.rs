@@ -31,7 +31,7 @@ pub struct ClusterSettings {
 
 /// How a cluster treats an image that is neither approved nor exempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "lowercase", expecting = "`enforce`, `warn` or `audit`")]
 pub enum EnforcementMode {
     /// The Pod is refused.
     Enforce,
@@ -82,7 +82,7 @@ pub fn find_image_coverage<'a>(
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a table of cluster settings")]
 struct RawClusterSettings {
     version: u32,
     #[serde(default)]
@@ -97,14 +97,14 @@ struct RawClusterSettings {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a table with `name` and `mode`")]
 struct RawNamespaceMode {
     name: String,
     mode: EnforcementMode,
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a table with `repository` and `reason`")]
 struct RawExemption {
     repository: String,
     reason: String,
@@ -122,6 +122,30 @@ impl RawClusterSettings {
     }
 }
 
+/// Validates the `[[namespace]]` tables. `file` is the text of the cluster file, for line numbers.
+fn parse_namespace_modes(
+    file: &str,
+    entries: Vec<Spanned<RawNamespaceMode>>,
+) -> Result<BTreeMap<String, EnforcementMode>, PolicyError> {
+    let mut modes = BTreeMap::new();
+    for entry in entries {
+        let line = line_at_offset(file, entry.span().start);
+        let RawNamespaceMode { name, mode } = entry.into_inner();
+        let location = format!("[[namespace]] {name:?}");
+
+        let is_plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+        if name.is_empty() || name.len() > 63 || !name.bytes().all(is_plain) {
+            let why = "`name` must be one namespace: lower-case letters, digits and `-`";
+            return Err(table_error(&location, why).with_line(line));
+        }
+
+        if modes.insert(name, mode).is_some() {
+            return Err(table_error(&location, "the namespace is listed twice").with_line(line));
+        }
+    }
+    Ok(modes)
+}
+
 impl ClusterSettings {
     /// Parses a `cluster.toml`, and validates it against `policy`.
     ///
@@ -131,6 +155,7 @@ impl ClusterSettings {
     pub fn parse(file: &str, policy: &Policy) -> Result<Self, PolicyError> {
         let RawClusterSettings { mode: default_mode, node: node_mode, stale, namespace, exempt, .. } =
             RawClusterSettings::parse(file)?;
+
         let mut exemptions: Vec<Exemption> = Vec::new();
         for exemption in exempt {
             let line = line_at_offset(file, exemption.span().start);
@@ -140,21 +165,8 @@ impl ClusterSettings {
                 .map_err(|error| error.with_line(line))?;
             exemptions.push(exemption);
         }
-        let mut namespace_modes = BTreeMap::new();
-        for entry in namespace {
-            let line = line_at_offset(file, entry.span().start);
-            let RawNamespaceMode { name, mode } = entry.into_inner();
-            let location = format!("[[namespace]] {name:?}");
-            let is_plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-            let why = if name.is_empty() || name.len() > 63 || !name.bytes().all(is_plain) {
-                "`name` must be one namespace: lower-case letters, digits and `-`"
-            } else if namespace_modes.insert(name, mode).is_some() {
-                "the namespace is listed twice"
-            } else {
-                continue;
-            };
-            return Err(table_error(&location, why).with_line(line));
-        }
+
+        let namespace_modes = parse_namespace_modes(file, namespace)?;
         let stale_period = stale.map_or(DEFAULT_STALE_PERIOD, |stale_period| stale_period.0);
         Ok(Self {
             digest: Digest::of(file.as_bytes()),
@@ -222,11 +234,11 @@ impl ClusterSettings {
                 && (exemption.digest.is_none() || exemption.digest == digest)
         };
         let matching = || self.exemptions.iter().filter(applies);
-        let rule_specificity = policy
-            .find_image_rule(repository)
-            .map(|rule_specificity| rule_specificity.pattern().specificity());
+
+        let rule_specificity = policy.find_image_rule(repository).map(|rule| rule.pattern().specificity());
         let more_specific = matching()
             .filter(|exemption| rule_specificity.is_none_or(|rule| rule < exemption.pattern.specificity()));
+
         matching()
             .find(|exemption| exemption.is_break_glass())
             .or_else(|| more_specific.max_by_key(|exemption| exemption.pattern.specificity()))
@@ -239,6 +251,7 @@ impl ClusterSettings {
             let mut add_spot = |code, why: &str| {
                 spots.push(WeakSpot::new(code, format!("{}: {why}", exemption.pattern)));
             };
+
             if exemption.until.is_some_and(|until| until <= now) {
                 add_spot(WeakSpotCode::ExemptEnded, "the exemption has expired; remove it");
             } else if exemption.pattern.covers_whole_host() && exemption.digest.is_none() {
@@ -247,9 +260,10 @@ impl ClusterSettings {
                     "anyone with push access to this registry can run images here",
                 );
             }
+
             let is_overridden = |rule: &&ImageRule| rule.pattern().is_broader_than(&exemption.pattern);
-            if let Some(rule) =
-                policy.image_rules().iter().find(is_overridden).filter(|_| !exemption.is_break_glass())
+            if !exemption.is_break_glass()
+                && let Some(rule) = policy.image_rules().iter().find(is_overridden)
             {
                 let rule = rule.repository();
                 add_spot(
@@ -282,9 +296,8 @@ impl RawExemption {
         check_text(&location, "reason", &self.reason, MAX_REASON_LENGTH)?;
         let until = self.until.map(|until| until.0);
         let exemption = Exemption { pattern, reason: self.reason, until, digest: self.digest };
-        if earlier
-            .iter()
-            .any(|other| (&other.pattern, other.digest) == (&exemption.pattern, exemption.digest))
+
+        if earlier.iter().any(|other| other.pattern == exemption.pattern && other.digest == exemption.digest)
         {
             return Err(table_error(&location, "the repository is exempt twice"));
         }
@@ -296,6 +309,7 @@ impl RawExemption {
                 "the policy has a rule with the same pattern, so the exemption needs `digest` and `until`",
             ));
         }
+
         Ok(exemption)
     }
 }

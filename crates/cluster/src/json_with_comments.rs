@@ -10,17 +10,15 @@ pub(super) struct JsonAndComments {
 
 /// Removes the comments, and the commas at the end of lists and objects.
 pub(super) fn split_json_and_comments(text: &str) -> JsonAndComments {
-    let (mut json, mut comments, mut rest) = (String::with_capacity(text.len()), String::new(), text);
+    let mut json = String::with_capacity(text.len());
+    let mut comments = String::new();
+    let mut rest = text;
+
     while let Some(first) = rest.chars().next() {
-        let comment_length = if rest.starts_with("//") {
-            Some(rest.find('\n').unwrap_or(rest.len()))
-        } else if rest.starts_with("/*") {
-            Some(rest.get(2..).and_then(|inner| inner.find("*/")).map_or(rest.len(), |at| at + 4))
-        } else {
-            None
-        };
+        let comment_length = leading_comment_length(rest);
         let length = if first == '"' { string_literal_length(rest) } else { first.len_utf8() };
         let (part, after) = rest.split_at_checked(comment_length.unwrap_or(length)).unwrap_or((rest, ""));
+
         if comment_length.is_some() {
             comments.push_str(part);
             comments.push('\n');
@@ -33,7 +31,19 @@ pub(super) fn split_json_and_comments(text: &str) -> JsonAndComments {
         }
         rest = after;
     }
+
     JsonAndComments { json, comments }
+}
+
+/// The bytes of the comment at the beginning of a text, if there is one.
+fn leading_comment_length(text: &str) -> Option<usize> {
+    if text.starts_with("//") {
+        Some(text.find('\n').unwrap_or(text.len()))
+    } else if text.starts_with("/*") {
+        Some(text.get(2..).and_then(|inner| inner.find("*/")).map_or(text.len(), |at| at + 4))
+    } else {
+        None
+    }
 }
 
 /// The bytes of the string at the beginning of a text, with its quotes.

@@ -71,12 +71,18 @@ impl KeptVotesHeader {
     /// # Errors
     /// [`KeptVotesError::Head`].
     pub fn parse(line: &[u8]) -> Result<Self, KeptVotesError> {
-        let head: Option<RawKeptVotesHeader> =
-            (line.len() <= MAX_HEADER_BYTES).then(|| serde_json::from_slice(line).ok()).flatten();
-        let head =
-            head.filter(|head| head.media_type == KEPT_VOTES_MEDIA_TYPE).ok_or(KeptVotesError::Head)?;
+        if line.len() > MAX_HEADER_BYTES {
+            return Err(KeptVotesError::Head);
+        }
+
+        let head: RawKeptVotesHeader = serde_json::from_slice(line).map_err(|_| KeptVotesError::Head)?;
+        if head.media_type != KEPT_VOTES_MEDIA_TYPE {
+            return Err(KeptVotesError::Head);
+        }
+
         let image: Reference = head.image.parse().map_err(|_| KeptVotesError::Head)?;
         let TagOrDigest::Digest(digest) = image.target else { return Err(KeptVotesError::Head) };
+
         let tags =
             head.tags.into_iter().map(|(tag, at)| Ok((tag.parse().map_err(|_| KeptVotesError::Head)?, at)));
         let tags = tags.collect::<Result<_, KeptVotesError>>()?;
@@ -94,6 +100,7 @@ impl KeptVotes {
         let header = KeptVotesHeader::parse(lines.next().unwrap_or_default())?;
         let pack = lines.next().unwrap_or_default();
         let parts = ImageParts::from_offline_bundle(pack.strip_suffix(b"\n").unwrap_or(pack).to_vec())?;
+
         match parts.digest() {
             digest if digest == header.digest => Ok(Self { about: header, parts }),
             other => Err(PackError::OtherImage(other).into()),
@@ -118,11 +125,13 @@ impl KeptVotes {
             answered: self.about.answered,
             tags: self.about.tags.iter().map(|(tag, at)| (tag.to_string(), *at)).collect(),
         };
+
         // Serializing strings and times cannot fail.
         let mut bytes = serde_json::to_vec(&head).unwrap_or_default();
         bytes.push(b'\n');
         bytes.extend_from_slice(self.parts.to_offline_bundle()?.bytes());
         bytes.push(b'\n');
+
         if bytes.len() > MAX_ENTRY_BYTES { Err(PackError::TooLarge(bytes.len())) } else { Ok(bytes) }
     }
 
@@ -131,16 +140,19 @@ impl KeptVotes {
         if other.about.image() != self.about.image() {
             return;
         }
+
         self.about.answered = self.about.answered.max(other.about.answered);
         for (tag, seen_at) in other.about.tags {
             let last = self.about.tags.entry(tag).or_insert(seen_at);
             *last = seen_at.max(*last);
         }
+
         while self.about.tags.len() > MAX_TAGS {
             let oldest = self.about.tags.iter().min_by_key(|(_, at)| **at);
             let Some(oldest) = oldest.map(|(tag, _)| tag.clone()) else { break };
             self.about.tags.remove(&oldest);
         }
+
         self.parts.children.extend(other.parts.children);
         self.parts.bundles.extend(other.parts.bundles);
     }

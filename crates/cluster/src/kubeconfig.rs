@@ -119,14 +119,18 @@ pub fn select_context(files: &[KubeconfigFile], name: Option<&str>) -> Result<Ku
     for KubeconfigFile { path, text } in files {
         let parsed =
             parse_kubeconfig_yaml(text).map_err(|error| KubeconfigError::Malformed(path.clone(), error))?;
-        documents.extend(parsed.into_iter().next().map(|document| (document, path.parent().unwrap_or(path))));
+        if let Some(document) = parsed.into_iter().next() {
+            documents.push((document, path.parent().unwrap_or(path)));
+        }
     }
+
     let roots: Vec<KubeconfigObject<'_>> =
         documents.iter().map(|(node, folder)| KubeconfigObject { node, folder }).collect();
     let find = |kind: &'static str, name: &str| {
         let found = roots.iter().find_map(|root| root.find_named(kind, name));
         found.ok_or_else(|| KubeconfigError::NoEntry { kind, name: name.to_owned() })
     };
+
     let current = || roots.iter().find_map(|root| root.text_field("current-context"));
     let context = find("context", name.or_else(current).ok_or(KubeconfigError::NoCurrentContext)?)?;
     let cluster = find("cluster", context.require_field("cluster")?)?.to_cluster()?;
@@ -182,6 +186,7 @@ impl<'a> KubeconfigObject<'a> {
         let Some(data) = self.text_field(&format!("{key}-data")) else {
             return Ok(self.path_field(key).map(PemSource::File));
         };
+
         let data = STANDARD.decode(data.split_ascii_whitespace().collect::<String>());
         data.map(|data| Some(PemSource::Data(data))).map_err(|_| KubeconfigError::NotBase64(key))
     }
@@ -203,15 +208,20 @@ impl<'a> KubeconfigObject<'a> {
         if let Some(field) = UNSUPPORTED_USER_FIELDS.into_iter().find(is_set) {
             return Err(KubeconfigError::Unsupported(field));
         }
-        let certificate_and_key = match (self.pem_field("client-certificate")?, self.pem_field("client-key")?)
-        {
-            (Some(_), None) => return Err(KubeconfigError::NoField("client-key")),
-            (certificate, key) => certificate.zip(key),
-        };
-        let (token, token_file) = (self.string_field("token"), self.path_field("tokenFile"));
+
+        let certificate = self.pem_field("client-certificate")?;
+        let key = self.pem_field("client-key")?;
+        if certificate.is_some() && key.is_none() {
+            return Err(KubeconfigError::NoField("client-key"));
+        }
+
+        let certificate_and_key = certificate.zip(key);
+        let token = self.string_field("token");
+        let token_file = self.path_field("tokenFile");
+
         let needs_plugin =
             is_set(&"exec") && certificate_and_key.is_none() && token.is_none() && token_file.is_none();
-        let exec_plugin = needs_plugin.then(|| self.child("exec").to_plugin()).transpose()?;
+        let exec_plugin = if needs_plugin { Some(self.child("exec").to_plugin()?) } else { None };
         Ok(KubeUser { certificate_and_key, token, token_file, exec_plugin })
     }
 
@@ -219,6 +229,7 @@ impl<'a> KubeconfigObject<'a> {
         let command = self.require_field("command")?;
         let to_variable =
             |item: Self| Some((item.string_field("name")?, item.string_field("value").unwrap_or_default()));
+
         Ok(ExecPlugin {
             program: if command.contains('/') { self.folder.join(command) } else { command.into() },
             arguments: self

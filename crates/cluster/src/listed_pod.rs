@@ -58,13 +58,16 @@ impl ListedPod {
                 return None;
             }
         };
+
         let namespace = self.workload.namespace.clone()?;
         let identity = Digest::of(format!("{} {reason} {}", self.uid, image.written).as_bytes());
         let name = format!("quorate.{}", data_encoding::HEXLOWER.encode(identity.as_bytes().get(..16)?));
+
         let mut message = to_printable_line(&format!("{}: {explanation}", image.written));
         while message.len() > MAX_MESSAGE_BYTES {
             message.pop();
         }
+
         let now = now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         let object = json!({
             "apiVersion": "v1",

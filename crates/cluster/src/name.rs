@@ -35,6 +35,7 @@ pub fn expand_image_name(image: &str) -> Result<Reference, ImageNameError> {
     if let Some((scheme, _)) = image.split_once("://").filter(|(scheme, _)| is_url_scheme(scheme)) {
         return Err(ImageNameError::Address(scheme.to_owned()));
     }
+
     let name = image.split_once('@').map_or(image, |(name, _)| name);
     // Only hosts may have capital letters.
     let is_host = |first: &str| {

@@ -189,7 +189,9 @@ pub fn parse_objects_and_list_skipped(
 ) -> Result<(KubernetesObjects, Vec<usize>), KubernetesObjectError> {
     let documents =
         if with_spans { yaml_reader::parse_yaml_documents(text) } else { parse_json_or_yaml(text) }?;
-    let (mut reader, mut skipped) = (WorkloadCollector::default(), Vec::new());
+
+    let mut reader = WorkloadCollector::default();
+    let mut skipped = Vec::new();
     for (document, number) in documents.iter().zip(1..) {
         reader.document_number = number;
         let objects = match &**document {
@@ -198,12 +200,14 @@ pub fn parse_objects_and_list_skipped(
             DocumentNode::List(items) => items.as_slice(),
             _ => std::slice::from_ref(document),
         };
+
         if objects.iter().all(|object| object_kind(object).is_some()) {
             objects.iter().try_for_each(|object| reader.add_object(object, None))?;
         } else {
             skipped.push(number);
         }
     }
+
     Ok((reader.objects, skipped))
 }
 
@@ -218,29 +222,34 @@ fn parse_json_or_yaml(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError
             return Ok(parsed);
         }
     }
+
     // Flow-style YAML also starts with a bracket.
     yaml_reader::parse_yaml_documents(text)
 }
 
 /// Whether `kubectl` can find a `kind` in a text that cannot be read here.
 pub fn may_have_kind(text: &str) -> bool {
-    // A key can also have letters as escapes, or be encoded (`!!binary`).
-    let escapes = ["\\x", "\\u", "\\U", "\\\n", "\\\r"];
-    let has_kind = |text: &str| {
-        // If a word follows, as in `kind of` or `kindest`, the scalar is not the key `kind`.
-        let is_whole_word = |after: &str| !after.trim_start_matches(' ').starts_with(char::is_alphanumeric);
-        text.split("kind").skip(1).any(is_whole_word)
-            || escapes.iter().any(|escape| text.contains(escape))
-            || (text.contains('!') && (text.contains("binary") || text.contains('%')))
-    };
-    if !has_kind(text) {
+    if !may_spell_kind(text) {
         return false;
     }
+
     // Settings such as `tasks.json` can have a `kind` further below.
     let JsonAndComments { json, comments } = split_json_and_comments(text);
     let settings =
         serde_json::from_str::<DocumentNode>(&json).ok().filter(|node| matches!(node, DocumentNode::Map(_)));
-    settings.is_none_or(|settings| settings.has_key("kind") || has_kind(&comments))
+    settings.is_none_or(|settings| settings.has_key("kind") || may_spell_kind(&comments))
+}
+
+/// Whether a text may contain the key `kind`, in any spelling and at any depth.
+fn may_spell_kind(text: &str) -> bool {
+    // A key can also have letters as escapes, or be encoded (`!!binary`).
+    let escapes = ["\\x", "\\u", "\\U", "\\\n", "\\\r"];
+    // If a word follows, as in `kind of` or `kindest`, the scalar is not the key `kind`.
+    let is_whole_word = |after: &str| !after.trim_start_matches(' ').starts_with(char::is_alphanumeric);
+
+    text.split("kind").skip(1).any(is_whole_word)
+        || escapes.iter().any(|escape| text.contains(escape))
+        || (text.contains('!') && (text.contains("binary") || text.contains('%')))
 }
 
 fn object_kind(object: &DocumentNode) -> Option<&str> {
@@ -266,6 +275,7 @@ impl WorkloadCollector {
         let kind = object_kind(object)
             .or(inherited_kind)
             .ok_or(KubernetesObjectError::NoKind(self.document_number))?;
+
         // `kubectl` applies the `items` of any object, whatever its kind.
         if object.has_key("items") {
             let item_kind =
@@ -275,17 +285,20 @@ impl WorkloadCollector {
         } else if kind != "List" {
             self.objects.count += 1;
         }
+
         let workload = parse_workload(kind, object);
         let is_unchecked = workload.is_none() || has_images_outside_containers(object);
         if let Some(workload) = workload {
             self.item_count += workload.uses.len();
             self.objects.workloads.push(workload);
         }
+
         // A `Template` of OpenShift may have the group of Kubernetes.
         let is_custom = !has_built_in_api_group(object) || kind == "Template";
         if is_unchecked && is_custom && kind != "List" && !object.has_key("items") {
             *self.objects.unchecked.entry(kind.to_owned()).or_default() += 1;
         }
+
         if self.item_count > MAX_OBJECTS_AND_IMAGES { Err(KubernetesObjectError::TooMany) } else { Ok(()) }
     }
 }
@@ -318,25 +331,12 @@ fn has_images_outside_containers(object: &DocumentNode) -> bool {
 
 /// The object as a workload, if it is a Pod or has a Pod template.
 pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Workload> {
-    let is_workload_group = WORKLOAD_GROUPS.contains(&api_group(object));
-    let mut is_known_kind = true;
-    let pod_spec_path: Option<&[&str]> = match kind {
-        "Pod" if is_workload_group => Some(&["spec"]),
-        "PodTemplate" if is_workload_group => Some(&["template", "spec"]),
-        "CronJob" if is_workload_group => Some(&["spec", "jobTemplate", "spec", "template", "spec"]),
-        "Deployment" | "ReplicaSet" | "ReplicationController" | "StatefulSet" | "DaemonSet" | "Job"
-            if is_workload_group =>
-        {
-            Some(&["spec", "template", "spec"])
-        }
-        _ => {
-            is_known_kind = false;
-            POD_SPEC_PATHS
-                .into_iter()
-                .find(|path| object.get_path(path).get("containers").as_list().is_some())
-        }
-    };
-    let (pod, metadata) = (object.get_path(pod_spec_path?), object.get("metadata"));
+    let built_in_path = built_in_pod_spec_path(kind, object);
+    let has_containers = |path: &&[&str]| object.get_path(path).get("containers").as_list().is_some();
+    let pod_spec_path = built_in_path.or_else(|| POD_SPEC_PATHS.into_iter().find(has_containers))?;
+    let pod = object.get_path(pod_spec_path);
+    let metadata = object.get("metadata");
+
     let status = if kind == "Pod" { object.get("status") } else { &DocumentNode::Null };
     let mut uses: Vec<ImageUse> =
         ImageRole::ALL.into_iter().flat_map(|role| list_image_uses(role, pod, status)).collect();
@@ -345,7 +345,8 @@ pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Worklo
             image_use.can_start = image_use.running.is_some();
         }
     }
-    if !is_known_kind {
+
+    if built_in_path.is_none() {
         // The operator adds missing images when it creates the Pod.
         uses.retain(|image_use| !image_use.written.trim().is_empty());
         if uses.is_empty() {
@@ -356,13 +357,13 @@ pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Worklo
         // A partial object, such as a kustomize patch.
         uses.push(ImageUse::from_node(ImageRole::Container, 0, "", &DocumentNode::Null));
     }
+
     let text = |key: &str| metadata.get(key).as_text().map(str::to_owned);
     let name = text("name").or_else(|| text("generateName").map(|name| name + "*")).unwrap_or_default();
     let controller = if kind == "Pod" { find_controller(metadata) } else { None };
-    let (kind, namespace) = (kind.to_owned(), text("namespace"));
     Some(Workload {
-        kind,
-        namespace,
+        kind: kind.to_owned(),
+        namespace: text("namespace"),
         name,
         maker: controller,
         starts_nodes: runs_before_node_is_ready(pod),
@@ -370,39 +371,60 @@ pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Worklo
     })
 }
 
+/// The path of the Pod spec, if the object is a built-in workload.
+fn built_in_pod_spec_path(kind: &str, object: &DocumentNode) -> Option<&'static [&'static str]> {
+    if !WORKLOAD_GROUPS.contains(&api_group(object)) {
+        return None;
+    }
+
+    match kind {
+        "Pod" => Some(&["spec"]),
+        "PodTemplate" => Some(&["template", "spec"]),
+        "CronJob" => Some(&["spec", "jobTemplate", "spec", "template", "spec"]),
+        "Deployment" | "ReplicaSet" | "ReplicationController" | "StatefulSet" | "DaemonSet" | "Job" => {
+            Some(&["spec", "template", "spec"])
+        }
+        _ => None,
+    }
+}
+
 /// Whether an object was printed by a cluster. With these fields `kubectl apply` can only change an object that is
 /// there, and creates none.
 fn is_from_cluster(metadata: &DocumentNode) -> bool {
-    let [uid, version] =
-        ["uid", "resourceVersion"].map(|key| metadata.get(key).as_text().unwrap_or_default());
+    let uid = metadata.get("uid").as_text().unwrap_or_default();
+    let version = metadata.get("resourceVersion").as_text().unwrap_or_default();
     let is_number = version.bytes().all(|byte| byte.is_ascii_digit());
     !uid.is_empty() && is_number && version.parse::<u64>().is_ok_and(|version| version > 0)
 }
 
 /// Whether a Pod uses the host network and tolerates nodes that are not ready.
 fn runs_before_node_is_ready(pod: &DocumentNode) -> bool {
-    let tolerates_not_ready = |toleration: &Rc<DocumentNode>| {
-        let field = |key: &str| toleration.get(key).as_text().unwrap_or_default();
-        let matches_taint = match field("key") {
-            "" => field("operator") == "Exists",
-            key => key == "node.kubernetes.io/not-ready",
-        };
-        matches_taint && matches!(field("effect"), "" | "NoSchedule")
-    };
     let tolerations = pod.get("tolerations").as_list().unwrap_or_default();
-    pod.get("hostNetwork").as_text() == Some("true") && tolerations.iter().any(tolerates_not_ready)
+    pod.get("hostNetwork").as_text() == Some("true")
+        && tolerations.iter().any(|toleration| tolerates_not_ready(toleration))
+}
+
+fn tolerates_not_ready(toleration: &DocumentNode) -> bool {
+    let field = |key: &str| toleration.get(key).as_text().unwrap_or_default();
+    let matches_taint = match field("key") {
+        "" => field("operator") == "Exists",
+        key => key == "node.kubernetes.io/not-ready",
+    };
+    matches_taint && matches!(field("effect"), "" | "NoSchedule")
 }
 
 /// The controller of a Pod. For the `ReplicaSet` of a Deployment, returns the Deployment.
 fn find_controller(metadata: &DocumentNode) -> Option<(String, String)> {
     let owners = metadata.get("ownerReferences").as_list()?;
     let owner = owners.iter().find(|owner| owner.get("controller").as_text() == Some("true"))?;
-    let (kind, name) = (owner.get("kind").as_text()?, owner.get("name").as_text()?);
+    let kind = owner.get("kind").as_text()?;
+    let name = owner.get("name").as_text()?;
+
     let hash = metadata.get("labels").get("pod-template-hash").as_text();
     let deployment = hash.and_then(|hash| name.strip_suffix(hash)?.strip_suffix('-'));
-    Some(match deployment.filter(|_| kind == "ReplicaSet") {
-        Some(deployment) => ("Deployment".to_owned(), deployment.to_owned()),
-        None => (kind.to_owned(), name.to_owned()),
+    Some(match deployment {
+        Some(deployment) if kind == "ReplicaSet" => ("Deployment".to_owned(), deployment.to_owned()),
+        _ => (kind.to_owned(), name.to_owned()),
     })
 }
 
@@ -410,6 +432,7 @@ fn find_controller(metadata: &DocumentNode) -> Option<(String, String)> {
 fn list_image_uses(role: ImageRole, pod: &DocumentNode, status: &DocumentNode) -> Vec<ImageUse> {
     let (key, statuses) = role.spec_and_status_keys();
     let entries = pod.get(key).as_list().unwrap_or_default().iter().enumerate();
+
     if role == ImageRole::Volume {
         let images = entries.filter(|(_, volume)| matches!(volume.get("image"), DocumentNode::Map(_)));
         let to_image_use = |(number, volume): (usize, &Rc<DocumentNode>)| {
@@ -417,10 +440,12 @@ fn list_image_uses(role: ImageRole, pod: &DocumentNode, status: &DocumentNode) -
         };
         return images.map(to_image_use).collect();
     }
+
     let statuses = status.get(statuses).as_list().unwrap_or_default().iter();
     let ids =
         statuses.filter_map(|status| Some((name_field(status), (status.get("imageID").as_text()?, status))));
     let ids: HashMap<&str, (&str, &Rc<DocumentNode>)> = ids.filter(|(_, (id, _))| !id.is_empty()).collect();
+
     let to_image_use = |(number, container): (usize, &Rc<DocumentNode>)| {
         let image_use = ImageUse::from_node(role, number, name_field(container), container.get("image"));
         let Some((id, status)) = ids.get(&*image_use.name) else { return image_use };
@@ -464,8 +489,16 @@ impl ImageUse {
     /// A container image for which only the name is known.
     pub(super) fn from_image_name(written: String) -> Self {
         let image = expand_image_name(&written);
-        let (role, name, number) = (ImageRole::Container, String::new(), 0);
-        Self { role, name, number, written, image, at: None, running: None, can_start: false }
+        Self {
+            role: ImageRole::Container,
+            name: String::new(),
+            number: 0,
+            written,
+            image,
+            at: None,
+            running: None,
+            can_start: false,
+        }
     }
 
     fn from_node(role: ImageRole, index: usize, name: &str, image: &DocumentNode) -> Self {

@@ -27,6 +27,7 @@ impl ImagePins {
         if !image_use.is_named_by_tag() {
             return;
         }
+
         match image_use.at.clone() {
             Some(span) => {
                 self.by_offset.insert(span.start, (span, image_use.written.clone(), digest));
@@ -53,6 +54,7 @@ impl ImagePins {
         if let Some(image) = &self.image_without_span {
             return Err(PinError(image.clone()));
         }
+
         let mut pinned = String::with_capacity(text.len() + self.by_offset.len() * 80);
         let mut copied_until = 0;
         for (span, image, digest) in self.by_offset.values() {
@@ -63,11 +65,13 @@ impl ImagePins {
             if unquoted.unwrap_or(written) != image {
                 return Err(PinError(image.clone()));
             }
+
             let end = span.end - usize::from(unquoted.is_some());
             pinned.push_str(text.get(copied_until..end).unwrap_or_default());
             let _ = write!(pinned, "@{digest}");
             copied_until = end;
         }
+
         pinned.push_str(text.get(copied_until..).unwrap_or_default());
         Ok(pinned)
     }

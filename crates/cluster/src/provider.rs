@@ -38,7 +38,7 @@ pub enum ProviderRequestError {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an object with `apiVersion`, `kind` and `request`")]
 struct RawProviderRequest {
     api_version: String,
     kind: String,
@@ -46,6 +46,7 @@ struct RawProviderRequest {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "an object with `keys`")]
 struct RawProviderKeys {
     keys: Vec<String>,
 }
@@ -63,6 +64,7 @@ impl ProviderRequest {
         if request.keys.len() > MAX_KEYS {
             return Err(ProviderRequestError::TooMany);
         }
+
         let uses = request.keys.into_iter().map(ImageUse::from_image_name).collect();
         let images = Workload { uses, ..Workload::default() };
         Ok(Self { api_version, images })
@@ -73,25 +75,6 @@ impl ProviderRequest {
     /// Gatekeeper caches each item for three minutes, but no `systemError`. So an image that is not decided yet has no
     /// item.
     pub fn to_response_json(&self, decisions: &[DecidedImage<'_>]) -> Value {
-        let describe_error = |DecidedImage { one, answer, why, .. }: &DecidedImage<'_>| {
-            let next =
-                answer.hint_text(&one.written).map(|next| format!("; next: {next}")).unwrap_or_default();
-            truncate_explanation(to_printable_line(&format!("{why}{next}")))
-        };
-        let to_item = |decided: &DecidedImage<'_>| {
-            let key = &decided.one.written;
-            match decided.answer {
-                AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))
-                    if decided.one.is_named_by_tag() =>
-                {
-                    json!({ "key": key, "value": format!("{key}@{digest}") })
-                }
-                AdmissionDecision::Met(_) | AdmissionDecision::Exempt(_) => {
-                    json!({ "key": key, "value": key })
-                }
-                _ => json!({ "key": key, "error": describe_error(decided) }),
-            }
-        };
         let is_undecided = |decided: &&DecidedImage<'_>| {
             matches!(decided.answer, AdmissionDecision::Undecided(ErrorKind::Undecided))
         };
@@ -100,6 +83,7 @@ impl ProviderRequest {
             .filter(is_undecided)
             .map(|decided| format!("{}: {}", decided.one.written, describe_error(decided)));
         let undecided: Vec<String> = undecided.collect();
+
         let response = if undecided.is_empty() {
             json!({ "idempotent": true, "items": decisions.iter().map(to_item).collect::<Vec<_>>() })
         } else {
@@ -107,6 +91,28 @@ impl ProviderRequest {
         };
         json!({ "apiVersion": self.api_version, "kind": REQUEST_AND_RESPONSE_KINDS.1, "response": response })
     }
+}
+
+/// The item of a `ProviderResponse` for one image.
+fn to_item(decided: &DecidedImage<'_>) -> Value {
+    let key = &decided.one.written;
+    match decided.answer {
+        AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))
+            if decided.one.is_named_by_tag() =>
+        {
+            json!({ "key": key, "value": format!("{key}@{digest}") })
+        }
+        AdmissionDecision::Met(_) | AdmissionDecision::Exempt(_) => {
+            json!({ "key": key, "value": key })
+        }
+        _ => json!({ "key": key, "error": describe_error(decided) }),
+    }
+}
+
+/// Why an image may not run, with the next step.
+fn describe_error(DecidedImage { one, answer, why, .. }: &DecidedImage<'_>) -> String {
+    let next = answer.hint_text(&one.written).map(|next| format!("; next: {next}")).unwrap_or_default();
+    truncate_explanation(to_printable_line(&format!("{why}{next}")))
 }
 
 #[cfg(test)]

@@ -106,7 +106,7 @@ pub enum AdmissionReviewError {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an object with `apiVersion`, `kind` and `request`")]
 struct RawAdmissionReview<R> {
     #[serde(default)]
     api_version: String,
@@ -116,7 +116,7 @@ struct RawAdmissionReview<R> {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an object with `uid` and `operation`")]
 struct RawAdmissionRequest {
     uid: String,
     operation: String,
@@ -131,6 +131,7 @@ struct RawAdmissionRequest {
 }
 
 #[derive(Deserialize, Default)]
+#[serde(expecting = "an object with `username`")]
 struct RawUserInfo {
     #[serde(default)]
     username: String,
@@ -159,9 +160,8 @@ impl AdmissionRequest {
     pub fn parse(bytes: &[u8]) -> Result<Self, AdmissionReviewError> {
         let RawAdmissionReview { api_version, kind, request } = serde_json::from_slice(bytes)?;
         if (api_version.as_str(), kind.as_str()) != API_VERSION_AND_KIND {
-            return Err(AdmissionReviewError::Version(truncate_explanation(to_printable_line(&format!(
-                "{api_version} {kind}"
-            )))));
+            let found = to_printable_line(&format!("{api_version} {kind}"));
+            return Err(AdmissionReviewError::Version(truncate_explanation(found)));
         }
         let request: RawAdmissionRequest = request.ok_or(AdmissionReviewError::Empty)?;
 
@@ -218,6 +218,7 @@ fn select_images_to_check(
     if old.is_some() && !matches!(object.get_path(&["metadata", "deletionTimestamp"]), DocumentNode::Null) {
         return AdmissionSubject::Nothing("the object is being deleted");
     }
+
     let Some(mut workload) = workload_from_object(object) else {
         return AdmissionSubject::Nothing("the object uses no image");
     };
@@ -236,6 +237,7 @@ fn select_images_to_check(
     if !workload.uses.iter().any(is_new) {
         return AdmissionSubject::Nothing("no image changes");
     }
+
     if workload.kind == "Pod" {
         // Unchanged containers already run, so their current verdict must not block the update.
         workload.uses.retain(is_new);
@@ -286,39 +288,28 @@ impl AdmissionResponse {
         let is_pod = *effect == AdmissionEffect::StartsContainers;
         let problems: Vec<String> =
             decisions.iter().filter_map(|decided| describe_problem(decided, is_pod)).collect();
+
         let most_severe = decisions.iter().max_by_key(|decided| decided.answer.severity());
         let answer = most_severe.map_or("met", |decided| decided.answer.as_str()).to_owned();
         let mut annotations = vec![("answer", answer), ("policy", policy_digest.to_string())];
         if !problems.is_empty() {
             annotations.push(("detail", truncate_explanation(problems.join("; "))));
         }
+
         let refused =
-            (mode == EnforcementMode::Enforce).then(|| describe_refusal(effect, decisions)).flatten();
-        let warns = refused.is_none() && mode != EnforcementMode::Audit;
-        let outage_warnings = decisions.iter().filter(|decided| decided.late).map(|decided| {
-            to_printable_line(&format!(
-                "{}: its registry does not answer: cached votes were used",
-                decided.one.written
-            ))
-        });
-        let warnings = if warns {
+            if mode == EnforcementMode::Enforce { describe_refusal(effect, decisions) } else { None };
+        let warnings = if refused.is_none() && mode != EnforcementMode::Audit {
+            let outage_warnings = decisions.iter().filter(|decided| decided.late).map(describe_outage);
             limit_warnings(&problems.into_iter().chain(outage_warnings).collect::<Vec<_>>())
         } else {
             Vec::new()
         };
+
         Self { refused, warnings, annotations, patches: Vec::new() }
     }
 
     /// The response of the mutating webhook, which pins the images of a Pod to the checked digests.
     pub fn for_mutation(decisions: &[DecidedImage<'_>]) -> Self {
-        let to_patch = |decided: &DecidedImage<'_>| match decided.answer {
-            AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))
-                if decided.one.is_named_by_tag() =>
-            {
-                Some((decided.one.json_pointer(), format!("{}@{digest}", decided.one.written)))
-            }
-            _ => None,
-        };
         Self { patches: decisions.iter().filter_map(to_patch).collect(), ..Self::default() }
     }
 
@@ -336,14 +327,35 @@ impl AdmissionResponse {
                 self.annotations.iter().map(|(key, value)| ((*key).to_owned(), value.as_str().into()));
             response["auditAnnotations"] = Value::Object(fields.collect());
         }
+
         if !self.patches.is_empty() {
             let to_operation = |(pointer, image): &(String, String)| json!({ "op": "replace", "path": pointer, "value": image });
             let patch = Value::Array(self.patches.iter().map(to_operation).collect());
             response["patchType"] = "JSONPatch".into();
             response["patch"] = STANDARD.encode(patch.to_string()).into();
         }
+
         json!({ "apiVersion": API_VERSION_AND_KIND.0, "kind": API_VERSION_AND_KIND.1, "response": response })
     }
+}
+
+/// The JSON pointer and the pinned name of an image, if its tag needs the checked digest.
+fn to_patch(decided: &DecidedImage<'_>) -> Option<(String, String)> {
+    match decided.answer {
+        AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))
+            if decided.one.is_named_by_tag() =>
+        {
+            Some((decided.one.json_pointer(), format!("{}@{digest}", decided.one.written)))
+        }
+        _ => None,
+    }
+}
+
+fn describe_outage(decided: &DecidedImage<'_>) -> String {
+    to_printable_line(&format!(
+        "{}: its registry does not answer: cached votes were used",
+        decided.one.written
+    ))
 }
 
 /// Why the mode `enforce` refuses an object, with the next step. `None` if it admits the object.
@@ -353,6 +365,7 @@ fn describe_refusal(effect: &AdmissionEffect, decisions: &[DecidedImage<'_>]) ->
     let (refused, lines): (Vec<_>, Vec<_>) =
         refused.filter_map(|decided| Some((decided, describe_problem(decided, is_pod)?))).unzip();
     let most_severe = refused.into_iter().max_by_key(|decided| decided.answer.severity())?;
+
     // An approved image still has its tag if the mutating webhook ran out of time.
     let hint = most_severe.answer.hint_text(&most_severe.one.written);
     let hint = hint.as_deref().unwrap_or("try again, or name the digest");
@@ -369,6 +382,7 @@ fn describe_problem(
     } else {
         image_use.written.clone()
     };
+
     let reason = match answer {
         // The kubelet resolves the tag again later, and may get another image.
         AdmissionDecision::Met(_) if is_pod && image_use.is_named_by_tag() => {
@@ -380,6 +394,7 @@ fn describe_problem(
         AdmissionDecision::Met(_) | AdmissionDecision::Exempt(_) => return None,
         _ => why,
     };
+
     Some(to_printable_line(&format!("{name}: {reason}")))
 }
 
@@ -389,6 +404,7 @@ fn limit_warnings(problems: &[String]) -> Vec<String> {
         Some((end, _)) => format!("{}…", line.get(..end).unwrap_or_default()),
         None => line.clone(),
     };
+
     let mut warnings: Vec<String> = problems.iter().take(MAX_WARNINGS).map(truncate).collect();
     if problems.len() > MAX_WARNINGS {
         warnings.push(format!("and {} more images", problems.len() - MAX_WARNINGS));

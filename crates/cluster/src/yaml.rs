@@ -78,6 +78,7 @@ fn format_scalar(text: &str) -> String {
     let is_plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.' | b'/');
     let is_word = text.bytes().next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'/');
     let keywords = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
+
     if is_word && text.bytes().all(is_plain) && !keywords.contains(&text.to_ascii_lowercase().as_str()) {
         text.to_owned()
     } else {

@@ -42,6 +42,7 @@ fn parse_yaml_with_keys(
         let why = "line 1: `kubectl` skips the invisible characters before `{`, but other tools do not: delete them";
         return Err(DocumentError(why.to_owned()));
     }
+
     let mut reader = YamlDocumentReader {
         text,
         keeps_key,
@@ -54,6 +55,7 @@ fn parse_yaml_with_keys(
         ambiguity: None,
         documents: Vec::new(),
     };
+
     let options: Options = options! { emit_comments: false, emit_anchor_events: true };
     for event in Parser::new_from_str_with_options(text, options) {
         let (event, span) = event.map_err(|error| {
@@ -64,6 +66,7 @@ fn parse_yaml_with_keys(
         reader.handle_event(event, &span)?;
         reader.check_size()?;
     }
+
     reader.check_line_breaks(text.len())?;
     Ok(reader.documents)
 }
@@ -112,6 +115,7 @@ struct YamlDocumentReader<'a> {
 impl YamlDocumentReader<'_> {
     fn handle_event(&mut self, event: Event<'_>, span: &Span) -> Result<(), DocumentError> {
         self.line = span.start.line();
+
         match event {
             Event::DocumentStart { .. } => {
                 self.anchors.clear();
@@ -123,15 +127,17 @@ impl YamlDocumentReader<'_> {
                 if is_needed {
                     self.check_tag(tag.as_deref())?;
                 }
+
                 let is_plain = matches!(style, ScalarStyle::Plain { .. });
                 if is_needed && is_plain && tag.is_none() && value == "<<" && self.try_begin_merge() {
                     return Ok(());
                 }
+
                 let is_null = is_plain && matches!(&*value, "" | "~" | "null" | "Null" | "NULL");
                 let node = if is_null || !is_needed {
                     DocumentNode::Null
                 } else {
-                    let at = span.byte_range().filter(|_| anchor_id == 0);
+                    let at = if anchor_id == 0 { span.byte_range() } else { None };
                     DocumentNode::Scalar(ScalarNode { text: value.into_owned(), span: at })
                 };
                 self.add_node(Rc::new(node), anchor_id)?;
@@ -155,19 +161,10 @@ impl YamlDocumentReader<'_> {
                 };
                 self.begin_collection(anchor_id, style, map)?;
             }
-            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
-                if let Some(OpenCollection { anchor, content, .. }) = self.open_collections.pop() {
-                    let node = match content {
-                        CollectionContent::List(list) => DocumentNode::List(list),
-                        CollectionContent::Map { entries, merged, .. } => {
-                            DocumentNode::Map(add_missing_entries(entries, &merged))
-                        }
-                    };
-                    self.add_node(Rc::new(node), anchor)?;
-                }
-            }
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.end_collection()?,
             _ => {}
         }
+
         Ok(())
     }
 
@@ -175,12 +172,14 @@ impl YamlDocumentReader<'_> {
         if self.nodes > self.max_nodes {
             return Err(self.error_at_line(&format!("it has more than {} keys and values", self.max_nodes)));
         }
+
         if let Some(OpenCollection { content: CollectionContent::Map { entries, merged, .. }, .. }) =
             self.open_collections.last()
             && entries.len() + merged.len() > MAX_YAML_KEYS
         {
             return Err(self.error_at_line(&format!("an object has more than {MAX_YAML_KEYS} keys")));
         }
+
         Ok(())
     }
 
@@ -197,6 +196,7 @@ impl YamlDocumentReader<'_> {
     /// Refuses an old line break before the byte `end`.
     fn check_line_breaks(&mut self, end: usize) -> Result<(), DocumentError> {
         let Some((at, found)) = self.yaml_1_1_breaks.next_if(|(at, _)| *at < end) else { return Ok(()) };
+
         let line = self.text.get(..at).unwrap_or_default().matches('\n').count() + 1;
         let code = found.chars().next().map_or(0, u32::from);
         Err(DocumentError(format!(
@@ -226,6 +226,7 @@ impl YamlDocumentReader<'_> {
             self.check_line_breaks(if is_needed { at.end } else { at.start })?;
             while self.yaml_1_1_breaks.next_if(|(found, _)| *found < at.end).is_some() {}
         }
+
         let is_flow = self.open_collections.last().is_some_and(|open| open.is_flow);
         if is_needed && is_flow && value.starts_with('?') && matches!(style, ScalarStyle::Plain { .. }) {
             return Err(
@@ -250,6 +251,7 @@ impl YamlDocumentReader<'_> {
         if tag.is_none_or(|tag| tag.is_yaml_core_schema_tag("str")) {
             return Ok(());
         }
+
         let why = "`kubectl` may read other text because of the tag (`!`): write the text without a tag";
         if self.expects_key() {
             return Err(self.error_at_line(why));
@@ -303,6 +305,7 @@ impl YamlDocumentReader<'_> {
         if self.open_collections.len() >= MAX_DEPTH {
             return Err(self.error_at_line(&format!("it is nested deeper than {MAX_DEPTH} levels")));
         }
+
         let is_flow = matches!(style, StructureStyle::Flow);
         self.open_collections.push(OpenCollection {
             anchor,
@@ -313,12 +316,25 @@ impl YamlDocumentReader<'_> {
         Ok(())
     }
 
+    fn end_collection(&mut self) -> Result<(), DocumentError> {
+        let Some(OpenCollection { anchor, content, .. }) = self.open_collections.pop() else { return Ok(()) };
+
+        let node = match content {
+            CollectionContent::List(list) => DocumentNode::List(list),
+            CollectionContent::Map { entries, merged, .. } => {
+                DocumentNode::Map(add_missing_entries(entries, &merged))
+            }
+        };
+        self.add_node(Rc::new(node), anchor)
+    }
+
     /// Puts a complete node where it belongs.
     fn add_node(&mut self, node: Rc<DocumentNode>, anchor: usize) -> Result<(), DocumentError> {
         self.nodes += 1;
         if anchor != 0 {
             self.anchors.insert(anchor, node.clone());
         }
+
         let Some(open) = self.open_collections.last_mut() else { return self.end_document(node) };
         let ambiguity = match &mut open.content {
             CollectionContent::List(list) => {
@@ -372,6 +388,7 @@ impl YamlDocumentReader<'_> {
                 }
             }
         };
+
         if let Some(why) = ambiguity {
             self.record_ambiguity(&why);
         }
@@ -383,9 +400,12 @@ impl YamlDocumentReader<'_> {
         let is_object = |node: &DocumentNode| node.has_key("kind");
         let is_for_kubernetes = is_object(&document)
             || document.as_list().is_some_and(|items| items.iter().any(|node| is_object(node)));
-        if let Some(doubt) = self.ambiguity.take().filter(|_| is_for_kubernetes) {
+        if let Some(doubt) = self.ambiguity.take()
+            && is_for_kubernetes
+        {
             return Err(doubt);
         }
+
         self.documents.push(document);
         Ok(())
     }

@@ -19,6 +19,7 @@ impl WebhookInstallation {
 
         let list_pods = json!([{ "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] }]);
         let [cluster_role, cluster_binding] = self.cluster_role_with_binding(WEBHOOK_NAME, &list_pods);
+
         [
             cache_entry_definition(),
             self.service_account(WEBHOOK_NAME),
@@ -42,6 +43,7 @@ impl WebhookInstallation {
         ]);
         let [role, binding] =
             self.role_with_binding("Role", &self.object_metadata(AUDIT_JOB_NAME), &store_dissents);
+
         [self.service_account(AUDIT_JOB_NAME), cluster_role, cluster_binding, role, binding]
     }
 
@@ -77,6 +79,7 @@ fn cache_entry_definition() -> Value {
     });
     let schema =
         json!({ "type": "object", "properties": { "spec": { "type": "object", "properties": fields } } });
+
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",

@@ -22,21 +22,22 @@ impl WebhookInstallation {
                 "resources": resources, "scope": "Namespaced",
             })
         };
+
         let pods = rule("", &["pods", "pods/ephemeralcontainers"]);
         let mut mutating = self.webhook_entry("mutate", std::slice::from_ref(&pods));
         mutating["reinvocationPolicy"] = "IfNeeded".into();
+
         let workloads = [
             pods,
             rule("", &["replicationcontrollers"]),
             rule("apps", &["daemonsets", "deployments", "replicasets", "statefulsets"]),
             rule("batch", &["cronjobs", "jobs"]),
         ];
+        let validating = self.webhook_entry("validate", &workloads);
+
         [
             self.webhook_configuration("MutatingWebhookConfiguration", &mutating),
-            self.webhook_configuration(
-                "ValidatingWebhookConfiguration",
-                &self.webhook_entry("validate", &workloads),
-            ),
+            self.webhook_configuration("ValidatingWebhookConfiguration", &validating),
         ]
     }
 
@@ -47,6 +48,7 @@ impl WebhookInstallation {
             annotations["cert-manager.io/inject-ca-from"] =
                 format!("{}/{CERTIFICATE_SECRET_NAME}", self.namespace).into();
         }
+
         json!({
             "apiVersion": "admissionregistration.k8s.io/v1",
             "kind": kind,
@@ -62,6 +64,7 @@ impl WebhookInstallation {
         if let Some(authority) = &self.ca_bundle {
             client_config["caBundle"] = STANDARD.encode(authority).into();
         }
+
         let unchecked = list_unchecked_namespaces(&self.namespace, &self.excluded_namespaces);
         json!({
             "name": format!("{path}.quorate.dev"),

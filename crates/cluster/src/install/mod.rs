@@ -73,11 +73,13 @@ impl WebhookInstallation {
         if self.namespace != SYSTEM_NAMESPACE {
             objects.push(self.resource_quota());
         }
+
         objects.extend(self.vote_store_objects());
         objects.extend([self.config_map(), self.deployment()]);
         objects.extend(self.services());
         objects.push(self.disruption_budget());
         objects.extend(self.webhook_configurations());
+
         if let Some(arguments) = &self.monitor_arguments {
             objects.extend(self.monitor_job_objects(arguments));
         }
@@ -85,6 +87,7 @@ impl WebhookInstallation {
             objects.extend(self.audit_account_objects());
             objects.push(self.audit_job(arguments));
         }
+
         objects
     }
 
@@ -116,13 +119,15 @@ impl WebhookInstallation {
     }
 
     fn config_map(&self) -> Value {
-        let (mut data, mut binary) = (serde_json::Map::new(), serde_json::Map::new());
+        let mut data = serde_json::Map::new();
+        let mut binary = serde_json::Map::new();
         for (path, bytes) in &self.files {
             match std::str::from_utf8(bytes) {
                 Ok(text) => data.insert(config_map_key(path), text.into()),
                 Err(_) => binary.insert(config_map_key(path), STANDARD.encode(bytes).into()),
             };
         }
+
         let mut map = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": self.object_metadata(WEBHOOK_NAME), "data": data });
         if !binary.is_empty() {
             map["binaryData"] = binary.into();
@@ -135,6 +140,7 @@ impl WebhookInstallation {
             { "name": "webhook", "port": 443, "targetPort": "webhook" },
             { "name": "metrics", "port": Self::STATUS_PORT, "targetPort": "status" },
         ]);
+
         [
             json!({
                 "apiVersion": "v1",

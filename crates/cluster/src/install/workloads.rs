@@ -37,12 +37,14 @@ impl WebhookInstallation {
 
         pod["priorityClassName"] = PRIORITY_CLASS.into();
         pod["terminationGracePeriodSeconds"] = 40.into();
+
         // By default, Kubernetes replaces the Pods of a failed node only after five minutes.
         let tolerate = |taint: &str, seconds: u32| json!({ "key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds });
         pod["tolerations"] = json!([
             tolerate("node.kubernetes.io/unreachable", 0),
             tolerate("node.kubernetes.io/not-ready", 15)
         ]);
+
         // Replicas of one version share a node only if no other node accepts them.
         pod["topologySpreadConstraints"] = json!([{
             "maxSkew": 1,
@@ -58,6 +60,7 @@ impl WebhookInstallation {
             // The webhook reads the certificates only at startup, so a change must replace the Pods.
             metadata["annotations"] = json!({ "quorate.dev/ca-file": Digest::of(certificates) });
         }
+
         json!({
             "apiVersion": "apps/v1",
             "kind": "Deployment",
@@ -78,10 +81,12 @@ impl WebhookInstallation {
             "metadata": self.object_metadata(MONITOR_JOB_NAME),
             "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "64Mi" } } },
         });
+
         let state = json!({ "name": "state", "persistentVolumeClaim": { "claimName": MONITOR_JOB_NAME } });
         let mut pod = self.pod_spec(None, arguments, &[(state, Self::MONITOR_FOLDER)]);
         // A new disk belongs to root.
         pod["securityContext"]["fsGroup"] = CONTAINER_USER_ID.into();
+
         [claim, self.cron_job(MONITOR_JOB_NAME, pod)]
     }
 
@@ -131,7 +136,9 @@ impl WebhookInstallation {
             // For the cached trusted root.
             (cache, "/var/cache/quorate"),
         ];
-        let (mut volumes, mut mounts) = (Vec::new(), Vec::new());
+
+        let mut volumes = Vec::new();
+        let mut mounts = Vec::new();
         for (volume, path) in usual_volumes.iter().chain(extra_volumes) {
             let mut mount = json!({ "name": volume["name"], "mountPath": path });
             if volume.get("configMap").or_else(|| volume.get("secret")).is_some() {
@@ -140,6 +147,7 @@ impl WebhookInstallation {
             mounts.push(mount);
             volumes.push(volume.clone());
         }
+
         let mut pod = json!({
             "automountServiceAccountToken": service_account.is_some(),
             // The image of quorate may be private, too. Without the Secret, it is pulled without a login.
@@ -165,6 +173,7 @@ impl WebhookInstallation {
             "securityContext": { "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" } },
             "volumes": volumes,
         });
+
         if let Some(account) = service_account {
             pod["serviceAccountName"] = account.into();
         }
