@@ -24,11 +24,13 @@ impl Registry {
             self.list_tagged_referrers(repository, subject),
         )
         .await?;
+
         let mut referrers = match listed {
             Referrers::Listed(listed) => listed,
             Referrers::Unsupported => Vec::new(),
         };
         referrers.append(&mut tagged);
+
         let mut seen = BTreeSet::new();
         referrers.retain(|entry| seen.insert(entry.digest));
         Ok(referrers)
@@ -62,6 +64,7 @@ impl Registry {
         if let Some(existing) = self.fetch_current_digest(&repository.at_tag(tag.clone())).await? {
             return Ok(existing);
         }
+
         let write =
             TagPutRequest { repository, tag, media_type: &manifest.media_type, bytes: manifest.bytes() };
         self.move_tag(None, write, &Interrupt::default()).await?;

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use url::Url;
 
 use super::challenge::AuthChallenge;
-use super::error::RegistryError;
+use super::error::{RegistryError, RequestLine};
 use super::host::{Access, Authentication, BearerToken, RegistryHost};
 use super::transport::{RegistryRequest, RequestAuthorization, RequestPayload, unexpected_status_error};
 use super::{Registry, realm};
@@ -61,17 +61,8 @@ impl Registry {
             }
             Some(Authentication::Required(AuthChallenge::Bearer { realm, service })) => {
                 let token = self.cached_or_new_token(host, path, access, &realm, service.as_deref()).await?;
-                Ok(AuthorizationHeader {
-                    header: Some(sensitive_header(&format!("Bearer {}", token.expose())).ok_or_else(
-                        || RegistryError::Credentials {
-                            host: host.name.clone(),
-                            why:
-                                "the token service returned a token that is not valid in a header".to_owned(),
-                            realm: None,
-                        },
-                    )?),
-                    token: Some(token),
-                })
+                let header = bearer_auth_header(host, &token)?;
+                Ok(AuthorizationHeader { header: Some(header), token: Some(token) })
             }
         }
     }
@@ -92,6 +83,7 @@ impl Registry {
         if let Some(found) = logins.get(path) {
             return found.clone();
         }
+
         let found = match format!("{}/{path}", host.name).parse() {
             Err(_) => FoundLogin {
                 key: "nobody".to_owned(),
@@ -104,9 +96,11 @@ impl Registry {
                 self.shared.credentials.find_login(&repository, is_only_registry).await
             }
         };
+
         if let Login::Password { password: secret, .. } | Login::Identity(secret) = &found.login {
             host.remember_secret(secret);
         }
+
         let found = Arc::new(found);
         logins.insert(path.to_owned(), found.clone());
         found
@@ -130,8 +124,10 @@ impl Registry {
         }) {
             return Ok(token.value.clone());
         }
+
         let realm = self.require_trusted_realm(host, realm, found.login == Login::Anonymous)?;
         let required_grants = BTreeMap::from([(path.to_owned(), access)]);
+
         // Request all access that this run needs at once.
         let mut grants = required_grants.clone();
         for (other, access) in host.needed_access() {
@@ -142,6 +138,7 @@ impl Registry {
         }
         let has_extra_grants =
             grants.len() > required_grants.len() || grants.get(path) > required_grants.get(path);
+
         let first_attempt = self.fetch_token(host, &realm, service, &found, &grants).await;
         let (value, lifetime) = match first_attempt {
             // Some services reject the whole request if one scope is not allowed.
@@ -151,6 +148,7 @@ impl Registry {
             }
             other => other?,
         };
+
         host.remember_secret(&value);
         // Renew the token a little before it expires.
         let renew_at = now + lifetime.saturating_sub((lifetime / 10).min(Duration::from_secs(10)));
@@ -169,22 +167,24 @@ impl Registry {
             why: why.to_owned(),
             realm,
         };
+
         let url = realm::parse_realm(&host.api_url, realm)
             .ok_or_else(|| refuse("the registry names a token service without a valid URL", None))?;
+
         let check =
             |named: &[String]| realm::check_realm(&host.name, &host.api_url, &url, named, is_anonymous);
-        check(&self.shared.token_realms).map_err(|why| {
-            let realm_host = match (url.host_str(), url.port()) {
-                (Some(name), Some(port)) => format!("{name}:{port}"),
-                (Some(name), None) => name.to_owned(),
-                (None, _) => String::new(),
-            };
-            refuse(
-                &format!("the registry names a token service that is not trusted, {realm_host}: {why}"),
-                check(std::slice::from_ref(&realm_host)).is_ok().then_some(realm_host),
-            )
-        })?;
-        Ok(url)
+        let Err(why) = check(&self.shared.token_realms) else { return Ok(url) };
+
+        let realm_host = match (url.host_str(), url.port()) {
+            (Some(name), Some(port)) => format!("{name}:{port}"),
+            (Some(name), None) => name.to_owned(),
+            (None, _) => String::new(),
+        };
+        let helps_to_trust_host = check(std::slice::from_ref(&realm_host)).is_ok();
+        Err(refuse(
+            &format!("the registry names a token service that is not trusted, {realm_host}: {why}"),
+            helps_to_trust_host.then_some(realm_host),
+        ))
     }
 
     /// Requests a token: with GET for a user or anonymously, with POST for an identity token.
@@ -199,6 +199,7 @@ impl Registry {
         let scopes: Vec<String> = grants.iter().map(|(p, a)| a.token_scope(p)).collect();
         let mut url = realm.clone();
         url.set_fragment(None);
+
         let (method, header, body) = if let Login::Identity(token) = &found.login {
             let mut form = url::form_urlencoded::Serializer::new(String::new());
             form.append_pair("grant_type", "refresh_token")
@@ -227,6 +228,7 @@ impl Registry {
             };
             (Method::GET, header, None)
         };
+
         let request = RegistryRequest {
             accept: Some("application/json"),
             body,
@@ -235,6 +237,7 @@ impl Registry {
             ..RegistryRequest::new(method, url, RequestAuthorization::Header(header))
         };
         let request_line = request.request_line(host);
+
         // Boxed, because `send` and `fetch_token` call each other.
         let response = Box::pin(self.send(host, request)).await?;
         if response.status != StatusCode::OK {
@@ -244,23 +247,28 @@ impl Registry {
             };
             return Err(unexpected_status_error(request_line, host, &response, Some(login_note)));
         }
-        // The parser's message could contain the token.
-        let token_response: RawTokenResponse =
-            serde_json::from_slice(&response.body).map_err(|_| RegistryError::Malformed {
-                asked: request_line.clone(),
-                why: "it is not a token response".to_owned(),
-            })?;
-        let value = [token_response.token, token_response.access_token]
-            .into_iter()
-            .flatten()
-            .find(|token| !token.is_empty())
-            .ok_or_else(|| RegistryError::Malformed {
-                asked: request_line,
-                why: "it contains no token".to_owned(),
-            })?;
-        let lifetime = token_response.expires_in.unwrap_or(DEFAULT_TOKEN_SECONDS).min(MAX_TOKEN_SECONDS);
-        Ok((Secret::new(value), Duration::from_secs(lifetime)))
+
+        parse_token_response(&response.body, request_line)
     }
+}
+
+/// The token in the response of a token service, and its lifetime.
+fn parse_token_response(body: &[u8], request_line: RequestLine) -> Result<(Secret, Duration), RegistryError> {
+    // The parser's message could contain the token.
+    let token_response: RawTokenResponse = serde_json::from_slice(body).map_err(|_| {
+        RegistryError::Malformed { asked: request_line.clone(), why: "it is not a token response".to_owned() }
+    })?;
+
+    let value = [token_response.token, token_response.access_token]
+        .into_iter()
+        .flatten()
+        .find(|token| !token.is_empty())
+        .ok_or_else(|| RegistryError::Malformed {
+            asked: request_line,
+            why: "it contains no token".to_owned(),
+        })?;
+    let lifetime = token_response.expires_in.unwrap_or(DEFAULT_TOKEN_SECONDS).min(MAX_TOKEN_SECONDS);
+    Ok((Secret::new(value), Duration::from_secs(lifetime)))
 }
 
 /// Describes credentials that were rejected, without the secret.
@@ -286,6 +294,14 @@ fn basic_auth_header(
     sensitive_header(&format!("Basic {}", encoded.expose())).ok_or_else(|| RegistryError::Credentials {
         host: host.name.clone(),
         why: "these credentials are not valid in a header".to_owned(),
+        realm: None,
+    })
+}
+
+fn bearer_auth_header(host: &RegistryHost, token: &Secret) -> Result<HeaderValue, RegistryError> {
+    sensitive_header(&format!("Bearer {}", token.expose())).ok_or_else(|| RegistryError::Credentials {
+        host: host.name.clone(),
+        why: "the token service returned a token that is not valid in a header".to_owned(),
         realm: None,
     })
 }

@@ -26,39 +26,38 @@ impl Registry {
         let path = repository.path();
         let request = host.new_request(Method::GET, path, &format!("blobs/{digest}"), Access::Pull)?;
         let request_line = request.request_line(&host);
+
         if size.is_some_and(|size| size > limit) {
             return Err(RegistryError::TooLarge { what: request_line.to_string(), limit });
         }
+
         let has_expected_size =
             |bytes: &Vec<u8>| size.map_or(bytes.len() as u64 <= limit, |size| bytes.len() as u64 == size);
         if let Some(bytes) = self.find_cached_blob(repository, digest).filter(has_expected_size) {
             self.count_held_bytes(&bytes)?;
             return Ok(Some(bytes));
         }
-        let response = self
-            .send(
-                &host,
-                RegistryRequest {
-                    max_response_bytes: limit,
-                    redirects: FollowRedirects::Anywhere,
-                    ..request
-                },
-            )
-            .await?;
+
+        let request =
+            RegistryRequest { max_response_bytes: limit, redirects: FollowRedirects::Anywhere, ..request };
+        let response = self.send(&host, request).await?;
         match response.status {
             StatusCode::OK => {}
             // A 404 of another server, after a redirect, does not prove that the blob is absent.
             StatusCode::NOT_FOUND if !response.is_from_other_host => return Ok(None),
             _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
+
         let found = Digest::of(&response.body);
         if found != digest {
             return Err(RegistryError::DigestMismatch { asked: request_line, expected: digest, found });
         }
+
         let length = response.body.len() as u64;
         if let Some(expected) = size.filter(|size| *size != length) {
             return Err(RegistryError::SizeMismatch { asked: request_line, expected, found: length });
         }
+
         self.count_held_bytes(&response.body)?;
         self.cache_blob(repository, digest, &response.body);
         Ok(Some(response.body))
@@ -88,6 +87,7 @@ impl Registry {
             redirects: FollowRedirects::Anywhere,
             ..request
         };
+
         let response = self.send(&host, request).await?;
         match response.status {
             StatusCode::OK => Ok(true),

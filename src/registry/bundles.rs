@@ -135,6 +135,7 @@ impl Registry {
         let digest = manifest.digest();
         let push_by_digest = self.push_manifest(repository, media_type::MANIFEST, manifest.bytes());
         let slot_tags = SlotTags { registry: self, repository, subject, slot };
+
         let (VoteTag { tag, is_late }, note) = if has_referrers_api {
             push_by_digest.await?;
             if self.is_listed_as_referrer(repository, subject, digest).await {
@@ -144,6 +145,7 @@ impl Registry {
                     notes: Vec::new(),
                 });
             }
+
             let written = slot_tags.write_to_free_tag(manifest).await?;
             let note = format!(
                 "the registry does not list the attestation yet: `quorate` finds it by the tag `{}`, but other tools may not",
@@ -157,14 +159,14 @@ impl Registry {
             });
             (written, note)
         };
-        let late_note = is_late.then(|| {
-            format!("the registry has confirmed the tag `{tag}`, but does not return it yet: `verify` finds the attestation when the tag appears")
-        });
-        Ok(BundleAttachment {
-            manifest: digest,
-            place: BundleLocation::Tag(tag),
-            notes: note.into_iter().chain(late_note).collect(),
-        })
+
+        let mut notes = Vec::from_iter(note);
+        if is_late {
+            notes.push(format!(
+                "the registry has confirmed the tag `{tag}`, but does not return it yet: `verify` finds the attestation when the tag appears"
+            ));
+        }
+        Ok(BundleAttachment { manifest: digest, place: BundleLocation::Tag(tag), notes })
     }
 
     /// Whether the referrers API lists `manifest`, after a few retries if necessary.
@@ -181,6 +183,7 @@ impl Registry {
             {
                 return true;
             }
+
             let Some(delay) = delays.next() else { return false };
             tokio::time::sleep(delay).await;
         }
@@ -230,6 +233,7 @@ impl Registry {
                 (false, listed, tagged.into_iter().flatten().collect())
             }
         };
+
         let found = self.fetch_bundles(repository, subject, tagged, listed, predicate_types).await?;
         Ok(CollectedBundles { by_api, ..found })
     }
@@ -251,12 +255,15 @@ impl Registry {
         if self.host_for(repository)?.lacks_referrers_api(repository.path()) {
             return Ok(CollectedBundles::default());
         }
+
         match self.collect_tagged_bundles(repository, subject, slots, predicate_types).await {
             Err(RegistryError::Denied { .. }) => {}
             collected => return collected,
         }
+
         // Artifactory returns 403 for an absent tag with some logins. That is only the cause if the login still works.
         self.fetch_referrers(repository, subject).await?;
+
         let slots: BTreeSet<&Slot> = slots.iter().collect();
         let tagged = try_join_all(slots.into_iter().map(async |slot| {
             let tags = SlotTags { registry: self, repository, subject, slot };
@@ -284,6 +291,7 @@ impl Registry {
                 SlotTags { registry: self, repository, subject, slot }.fetch_manifests(1).await
             });
         }
+
         let tagged = try_join_all(reads).await?.into_iter().flatten().collect();
         self.fetch_bundles(repository, subject, tagged, Vec::new(), predicate_types).await
     }
@@ -299,7 +307,9 @@ impl Registry {
     ) -> Result<CollectedBundles, RegistryError> {
         let mut seen: BTreeSet<Digest> = BTreeSet::new();
         let mut reads = Vec::new();
-        let (mut skipped, mut others) = (Vec::new(), Vec::new());
+        let mut skipped = Vec::new();
+        let mut others = Vec::new();
+
         for found in tagged {
             match found {
                 TaggedManifest::Found(fetched) => {
@@ -311,6 +321,7 @@ impl Registry {
                 TaggedManifest::Repeated => {}
             }
         }
+
         for entry in listed {
             if !seen.insert(entry.digest) {
                 continue;
@@ -323,12 +334,14 @@ impl Registry {
                 reads.push(PossibleBundle::Listed(entry));
             }
         }
+
         if reads.len() > MAX_ATTESTATIONS {
             return Err(RegistryError::TooMany {
                 what: format!("attestations of {repository}@{subject}"),
                 limit: MAX_ATTESTATIONS,
             });
         }
+
         let reads =
             reads.into_iter().map(|entry| self.fetch_bundle(repository, subject, entry, predicate_types));
         let mut bundles = BTreeMap::new();
@@ -341,6 +354,7 @@ impl Registry {
                 ReferrerContent::Other(referrer) => others.extend(referrer),
             }
         }
+
         skipped.sort_by_key(|one| one.digest);
         Ok(CollectedBundles { bundles: bundles.into_values().collect(), skipped, others, by_api: false })
     }
@@ -373,6 +387,7 @@ impl Registry {
                 (entry.digest, claims_to_be_bundle, fetched)
             }
         };
+
         let skip = |detail: String| {
             Ok(ReferrerContent::Skipped(SkippedManifest { digest, reason: Reason::BundleManifest, detail }))
         };
@@ -380,6 +395,7 @@ impl Registry {
             let detail = format!("the registry lists {description}, but does not return it");
             Ok(ReferrerContent::Skipped(SkippedManifest { digest, reason: Reason::BundleWithheld, detail }))
         };
+
         let Some(fetched) = fetched else {
             return withheld();
         };
@@ -389,6 +405,7 @@ impl Registry {
             Err(_) if !claims_to_be_bundle => return Ok(ReferrerContent::Other(None)),
             Err(error) => return skip(error.to_string()),
         };
+
         let is_referrer = manifest.subject.as_ref().is_some_and(|stated| stated.digest == subject);
         let other = || Ok(ReferrerContent::Other(is_referrer.then(|| to_referrer_descriptor(&manifest))));
         if manifest.artifact_type.as_deref() != Some(media_type::BUNDLE) {
@@ -404,6 +421,7 @@ impl Registry {
         if !may_have_predicate_type(&manifest.annotations, predicate_types) {
             return other();
         }
+
         let [layer] = manifest.layers.as_slice() else {
             return skip(format!("it has {} layers, not one", manifest.layers.len()));
         };
@@ -413,6 +431,7 @@ impl Registry {
         if layer.size > MAX_BUNDLE_BYTES {
             return Ok(ReferrerContent::Skipped(skipped_as_too_large(digest)));
         }
+
         if let Some(data) = &layer.data {
             return Ok(ReferrerContent::Bundle(layer.digest, data.clone()));
         }

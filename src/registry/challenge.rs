@@ -25,6 +25,7 @@ impl AuthChallenge {
             .filter_map(|value| value.to_str().ok())
             .flat_map(parse_challenges)
             .collect();
+
         challenges
             .iter()
             .find(|challenge| matches!(challenge, Self::Bearer { .. }))
@@ -44,6 +45,7 @@ fn parse_challenges(value: &str) -> Vec<AuthChallenge> {
         if word.is_empty() {
             break;
         }
+
         let spaced = after.trim_start_matches([' ', '\t']);
         if let Some(value) = spaced.strip_prefix('=') {
             let (text, after) = split_parameter_value(value.trim_start_matches([' ', '\t']));
@@ -56,17 +58,18 @@ fn parse_challenges(value: &str) -> Vec<AuthChallenge> {
             rest = after;
         }
     }
-    schemes
-        .into_iter()
-        .filter_map(|(scheme, parameters)| {
-            let get = |name: &str| parameters.iter().find(|(n, _)| n == name).map(|(_, v)| v.clone());
-            match scheme.as_str() {
-                "basic" => Some(AuthChallenge::Basic),
-                "bearer" => Some(AuthChallenge::Bearer { realm: get("realm")?, service: get("service") }),
-                _ => None,
-            }
-        })
-        .collect()
+
+    schemes.iter().filter_map(|(scheme, parameters)| to_challenge(scheme, parameters)).collect()
+}
+
+/// The challenge of a scheme; `None` if the scheme is not supported, or a required parameter is missing.
+fn to_challenge(scheme: &str, parameters: &[(String, String)]) -> Option<AuthChallenge> {
+    let get = |name: &str| parameters.iter().find(|(n, _)| n == name).map(|(_, v)| v.clone());
+    match scheme {
+        "basic" => Some(AuthChallenge::Basic),
+        "bearer" => Some(AuthChallenge::Bearer { realm: get("realm")?, service: get("service") }),
+        _ => None,
+    }
 }
 
 /// Splits off a token or quoted string.
@@ -75,6 +78,7 @@ fn split_parameter_value(text: &str) -> (String, &str) {
         let end = text.find([' ', '\t', ',']).unwrap_or(text.len());
         return (text[..end].to_owned(), &text[end..]);
     };
+
     let mut value = String::new();
     let mut escaped = false;
     for (at, c) in quoted.char_indices() {

@@ -85,6 +85,7 @@ impl RequestQueue {
         let _next_request = self.next_request.lock().await;
         let is_throttled = self.is_throttled_at(Instant::now());
         let max_concurrent = if is_throttled { self.max_throttled } else { max_concurrent };
+
         // The semaphore is never closed.
         RequestTurn { _shares: self.shares.acquire_many(ALL_SHARES / max_concurrent).await.ok() }
     }

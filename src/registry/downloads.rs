@@ -53,6 +53,7 @@ impl Registry {
         let Some(cached) = cached.filter(|cached| cached.bytes.len() as u64 <= limit) else {
             return Ok(None);
         };
+
         let is_unchanged = match reference.target {
             TagOrDigest::Digest(_) => true,
             TagOrDigest::Tag(_) => self.send_manifest_head(reference).await?.1 == Some(cached.digest),
@@ -62,7 +63,11 @@ impl Registry {
 
     pub(super) fn cache_manifest(&self, reference: &Reference, fetched: &FetchedManifest) {
         let is_release_tag = matches!(&reference.target, TagOrDigest::Tag(tag) if !is_attachment_tag(tag));
-        let Some(mut cache) = self.downloads.as_deref().filter(|_| !is_release_tag).map(lock) else { return };
+        if is_release_tag {
+            return;
+        }
+
+        let Some(mut cache) = self.downloads.as_deref().map(lock) else { return };
         if cache.try_reserve(&fetched.bytes) {
             cache.manifests.insert(reference.clone(), fetched.clone());
         }

@@ -340,6 +340,7 @@ pub(super) fn sanitize_server_text(text: &str) -> String {
     let spaced = text.replace(|c: char| c.is_control(), " ");
     let visible: String = spaced.chars().filter(|c| !is_hidden_char(*c)).collect();
     let clean = visible.split_whitespace().collect::<Vec<_>>().join(" ");
+
     match clean.char_indices().nth(MAX_MESSAGE_CHARS - 1) {
         Some((end, last)) if clean.len() > end + last.len_utf8() => format!("{}…", &clean[..end]),
         _ => clean,

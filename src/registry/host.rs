@@ -94,6 +94,7 @@ impl RegistryHost {
         let authority = if name == "docker.io" { "registry-1.docker.io" } else { name };
         let api = Url::parse(&format!("{scheme}://{authority}/"))
             .map_err(|error| RegistryError::Setup(format!("{name}: {error}")))?;
+
         Ok(Self {
             name: name.to_owned(),
             api_url: api,

@@ -28,16 +28,18 @@ impl Registry {
         &self,
         tag: &Reference,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
-        let (found, repository) =
-            (self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?, &tag.repository);
+        let repository = &tag.repository;
+        let found = self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?;
         if !self.host_for(repository)?.has_announced_push(repository.path()) {
             return Ok(found);
         }
+
         let record = WriteRecord::for_tag(tag);
         if found.is_some() {
             record.remove();
             return Ok(found);
         }
+
         match record.read() {
             Some(digest) => {
                 self.fetch_manifest_uncounted(&repository.at_digest(digest), MAX_MANIFEST_BYTES, true).await
@@ -57,12 +59,15 @@ impl Registry {
         let read_tag = async || {
             Ok(self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?.map(|found| found.digest))
         };
+
         let mut found: Result<_, RegistryError> = read_tag().await;
         if matches!(found, Ok(Some(_))) {
             return found;
         }
+
         let record = WriteRecord::for_tag(tag);
         let is_recorded = record.try_store(written);
+
         // The run may have more tags to write.
         let give_up_at = Instant::now() + MAX_WAIT_FOR_TAG.min(self.time_left() / 3);
         for delay in retry::polling_delays() {
@@ -72,6 +77,7 @@ impl Registry {
             tokio::time::sleep(delay).await;
             found = read_tag().await;
         }
+
         if matches!(found, Ok(Some(_))) {
             record.remove();
         }

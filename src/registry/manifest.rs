@@ -49,6 +49,7 @@ impl FetchedManifest {
     /// Verifies the media type.
     pub(super) fn into_manifest(self) -> Result<RawManifest, RegistryError> {
         let malformed = |why: String| RegistryError::Malformed { asked: self.request_line.clone(), why };
+
         let Some(content_type) = self.content_type.clone() else {
             return Err(malformed("it has no Content-Type".to_owned()));
         };
@@ -58,6 +59,7 @@ impl FetchedManifest {
                 super::error::sanitize_server_text(&content_type)
             )));
         }
+
         let media_type =
             media_type::detect_media_type(&self.bytes).map_err(|unclear| malformed(unclear.to_string()))?;
         if media_type != content_type {
@@ -66,6 +68,7 @@ impl FetchedManifest {
                 super::error::sanitize_server_text(&media_type)
             )));
         }
+
         Ok(RawManifest { bytes: self.bytes, digest: self.digest, media_type })
     }
 }
@@ -110,10 +113,12 @@ impl Registry {
             return Ok(None);
         };
         let raw = fetched.into_manifest()?;
+
         let mut held = held.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(same) = held.get(&raw.digest).filter(|same| same.media_type == raw.media_type) {
             return Ok(Some(same.clone()));
         }
+
         self.count_held_bytes(&raw.bytes)?;
         let raw = Arc::new(raw);
         held.insert(raw.digest, raw.clone());
@@ -175,6 +180,7 @@ impl Registry {
             bypass_caches,
             ..request
         };
+
         let response = self.send(&host, request).await?;
         match response.status {
             StatusCode::OK => {}
@@ -189,6 +195,7 @@ impl Registry {
             }
             _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
+
         let found = Digest::of(&response.body);
         let requested_digest = match reference.target {
             TagOrDigest::Digest(digest) => Some(digest),
@@ -200,6 +207,7 @@ impl Registry {
         {
             return Err(RegistryError::DigestMismatch { asked: request_line, expected, found });
         }
+
         let fetched = FetchedManifest {
             content_type: response.content_type(),
             bytes: response.body,
@@ -220,6 +228,7 @@ impl Registry {
     ) -> Result<Digest, RegistryError> {
         let digest = Digest::of(bytes);
         let target = digest.to_string();
+
         let mut backoff = self.new_backoff();
         loop {
             match self.put_manifest(repository, &target, media_type, bytes, true).await {
@@ -254,6 +263,7 @@ impl Registry {
         let query: Vec<String> = tags.iter().map(|tag| format!("tag={tag}")).collect();
         let target = format!("{}?{}", Digest::of(bytes), query.join("&"));
         let response = self.put_manifest(repository, &target, media_type, bytes, false).await?;
+
         let confirmed = response.headers.get_all("oci-tag").iter().filter_map(|value| value.to_str().ok());
         let confirmed =
             confirmed.flat_map(|value| value.split(',')).filter_map(|tag| tag.trim().parse().ok());
@@ -296,6 +306,7 @@ impl Registry {
         let TagPutRequest { repository, tag, media_type, bytes } = write;
         let target = tag.as_str();
         let reference = repository.at_tag(tag.clone());
+
         let mut backoff = self.new_backoff();
         let mut last_failure = None;
         loop {
@@ -310,9 +321,11 @@ impl Registry {
                 Err(error) if is_unknown_blob(&error) => error,
                 Err(error) => return Err(error.or_earlier_failure(last_failure)),
             };
+
             if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
                 return Err(error);
             }
+
             let current_digest =
                 match self.fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, true).await {
                     Ok(found) => found.map(|fetched| fetched.digest),
@@ -321,6 +334,7 @@ impl Registry {
             if current_digest == Some(Digest::of(bytes)) {
                 return Ok(());
             }
+
             // If the tag changed between two attempts, another client is moving it. After an interrupt, no
             // other write begins.
             if *before.get_or_init(|| current_digest) != current_digest || interrupt.is_interrupted() {
@@ -343,17 +357,20 @@ impl Registry {
         let path = repository.path();
         let request = host.new_request(Method::PUT, path, &format!("manifests/{target}"), Access::Push)?;
         let request_line = request.request_line(&host);
+
         if bytes.len() as u64 > MAX_MANIFEST_BYTES {
             return Err(RegistryError::TooLarge {
                 what: request_line.to_string(),
                 limit: MAX_MANIFEST_BYTES,
             });
         }
+
         let body = Some((media_type.to_owned(), RequestPayload::Bytes(Bytes::copy_from_slice(bytes))));
         let response = self.send(&host, RegistryRequest { body, may_retry, ..request }).await?;
         if !matches!(response.status.as_u16(), 200..=202 | 204) {
             return Err(self.error_for_response(&host, path, request_line, &response).await);
         }
+
         let found = Digest::of(bytes);
         match parse_digest_header(&response, &request_line)? {
             Some(stated_digest) if stated_digest != found => Err(RegistryError::DigestMismatch {
@@ -387,16 +404,15 @@ pub(super) fn parse_digest_header(
     response: &RegistryResponse,
     request_line: &RequestLine,
 ) -> Result<Option<Digest>, RegistryError> {
-    response
-        .headers
-        .get("docker-content-digest")
-        .map(|value| {
-            value.to_str().ok().and_then(|text| text.parse().ok()).ok_or_else(|| RegistryError::Malformed {
-                asked: request_line.clone(),
-                why: "Docker-Content-Digest is not a SHA-256 digest".to_owned(),
-            })
-        })
-        .transpose()
+    let Some(value) = response.headers.get("docker-content-digest") else { return Ok(None) };
+
+    match value.to_str().ok().and_then(|text| text.parse().ok()) {
+        Some(digest) => Ok(Some(digest)),
+        None => Err(RegistryError::Malformed {
+            asked: request_line.clone(),
+            why: "Docker-Content-Digest is not a SHA-256 digest".to_owned(),
+        }),
+    }
 }
 
 /// Whether the registry does not know a blob of the manifest. This may be temporary: while two clients upload

@@ -164,6 +164,7 @@ impl Registry {
             request_timeout,
             ca_file,
         } = options;
+
         let http =
             HttpClient::new(HttpOptions { plain_http, tls, ca_file, time_limit: deadline, request_timeout })?;
         Ok(Self::with_client(http, credentials, token_realms))
@@ -179,6 +180,7 @@ impl Registry {
             body_memory: memory,
             transfers: RequestQueue::for_transfers(),
         });
+
         Self {
             http,
             shared,
@@ -276,6 +278,7 @@ impl Registry {
         if let Some(host) = hosts.get(name) {
             return Ok(host.clone());
         }
+
         let host = Arc::new(RegistryHost::new(name, &self.http)?);
         hosts.insert(name.to_owned(), host.clone());
         Ok(host)

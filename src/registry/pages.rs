@@ -50,6 +50,7 @@ impl Pagination {
                 limit: self.max_pages,
             });
         }
+
         self.requested_urls.insert(url.clone());
         Ok(Some(RegistryRequest { url, ..self.first_request.clone() }))
     }
@@ -86,6 +87,7 @@ fn parse_link_header(mut text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
         if text.is_empty() {
             return Some(links);
         }
+
         let (target, rest) = match text.strip_prefix('<') {
             Some(text) => text.split_once('>')?,
             None if ["/", "http://", "https://"].iter().any(|start| text.starts_with(start)) => {
@@ -96,33 +98,47 @@ fn parse_link_header(mut text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
         if target.contains('>') {
             return None;
         }
-        let (mut parameters, mut from, mut end) = (Vec::new(), 0, rest.len());
-        let (mut quoted, mut escaped) = (false, false);
-        for (at, c) in rest.char_indices() {
-            match c {
-                _ if escaped => escaped = false,
-                '\\' if quoted => escaped = true,
-                '"' => quoted = !quoted,
-                ';' | ',' if !quoted => {
-                    parameters.push(&rest[from..at]);
-                    from = at + 1;
-                    if c == ',' {
-                        end = at;
-                        break;
-                    }
-                }
-                _ => {}
-            }
-        }
-        if quoted {
-            return None;
-        }
-        if end == rest.len() {
-            parameters.push(&rest[from..]);
-        }
+
+        let (parameters, next_links) = split_link_parameters(rest)?;
         links.push((target, parameters));
-        text = &rest[end..];
+        text = next_links;
     }
+}
+
+/// Splits the parameters of one link from the following links; `None` if a quote is not closed.
+fn split_link_parameters(text: &str) -> Option<(Vec<&str>, &str)> {
+    let mut parameters = Vec::new();
+    let mut from = 0;
+    let mut quoted = false;
+    let mut escaped = false;
+    for (at, c) in text.char_indices() {
+        match c {
+            _ if escaped => escaped = false,
+            '\\' if quoted => escaped = true,
+            '"' => quoted = !quoted,
+            ';' | ',' if !quoted => {
+                parameters.push(&text[from..at]);
+                if c == ',' {
+                    return Some((parameters, &text[at..]));
+                }
+                from = at + 1;
+            }
+            _ => {}
+        }
+    }
+    if quoted {
+        return None;
+    }
+
+    parameters.push(&text[from..]);
+    Some((parameters, ""))
+}
+
+/// Whether a parameter of a link is a `rel` that includes `next`.
+fn is_next_relation(parameter: &str) -> bool {
+    let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
+    let mut relations = value.trim().trim_matches('"').split_ascii_whitespace();
+    name.trim().eq_ignore_ascii_case("rel") && relations.any(|rel| rel.eq_ignore_ascii_case("next"))
 }
 
 /// The URL in `Link: <…>; rel="next"` (RFC 8288). It must belong to the same list.
@@ -135,26 +151,20 @@ fn find_next_page(
         asked: request_line.clone(),
         why: "the Link header is malformed".to_owned(),
     };
+
     let values =
         response.headers.get_all(LINK).iter().map(|value| value.to_str().ok().and_then(parse_link_header));
     for (target, parameters) in values.collect::<Option<Vec<_>>>().ok_or_else(malformed)?.concat() {
-        let is_next = parameters.iter().any(|parameter| {
-            let (name, value) = parameter.split_once('=').unwrap_or((*parameter, ""));
-            name.trim().eq_ignore_ascii_case("rel")
-                && value
-                    .trim()
-                    .trim_matches('"')
-                    .split_ascii_whitespace()
-                    .any(|rel| rel.eq_ignore_ascii_case("next"))
-        });
-        if !is_next {
+        if !parameters.into_iter().any(is_next_relation) {
             continue;
         }
+
         let next = first_url.join(target).map_err(|_| RegistryError::Malformed {
             asked: request_line.clone(),
             why: "the link to the next page is not a valid URL".to_owned(),
         })?;
         let mut next = restore_https(next, first_url);
+
         // A redirected list links to its own address. Each page is still requested from the registry.
         if next.path() == response.url.path()
             && [first_url, &response.url].iter().any(|url| url.origin() == next.origin())
@@ -162,6 +172,7 @@ fn find_next_page(
             let linked = std::mem::replace(&mut next, first_url.clone());
             next.set_query(linked.query());
         }
+
         if next.origin() != first_url.origin()
             || next.path() != first_url.path()
             || !next.username().is_empty()

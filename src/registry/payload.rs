@@ -43,7 +43,8 @@ impl RequestPayload {
     pub(super) fn slice(&self, part: Range<u64>) -> Option<Self> {
         match self {
             Self::Bytes(bytes) => {
-                let (start, end) = (usize::try_from(part.start).ok()?, usize::try_from(part.end).ok()?);
+                let start = usize::try_from(part.start).ok()?;
+                let end = usize::try_from(part.end).ok()?;
                 (start <= end && end <= bytes.len()).then(|| Self::Bytes(bytes.slice(start..end)))
             }
             Self::File(file, whole) => {
@@ -85,6 +86,7 @@ async fn read_piece(file: Arc<Mutex<File>>, part: Range<u64>) -> io::Result<Vec<
         let length = READ_SIZE.min(part.end - part.start);
         let mut piece = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
         let mut file = lock(&file);
+
         file.seek(SeekFrom::Start(part.start))?;
         file.by_ref().take(length).read_to_end(&mut piece)?;
         Ok(piece)

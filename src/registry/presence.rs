@@ -104,6 +104,7 @@ impl Registry {
         let head = host.new_request(Method::HEAD, path, &format!("blobs/{digest}"), access)?;
         let get = RegistryRequest { method: Method::GET, max_response_bytes: 0, ..head.clone() };
         let mut request_line = head.request_line(&host);
+
         let mut response = self.send(&host, head).await?;
         // Only the response to a GET request shows whether a 403 is a rate limit.
         if response.status == StatusCode::FORBIDDEN {
@@ -114,6 +115,7 @@ impl Registry {
                 response => response?,
             };
         }
+
         match response.status.as_u16() {
             // A redirect to a storage server means that the blob exists.
             200 | 301 | 302 | 303 | 307 | 308 => Ok(true),

@@ -20,7 +20,9 @@ impl Registry {
         let host = self.host_for(repository)?;
         host.announce_access(repository.path(), Access::Push);
         let begin = host.new_request(Method::POST, repository.path(), "blobs/uploads/", Access::Push)?;
-        let (authorization, asked) = (begin.authorization.clone(), begin.request_line(&host));
+        let authorization = begin.authorization.clone();
+        let asked = begin.request_line(&host);
+
         let answer = match self.send(&host, begin).await {
             Ok(answer) if answer.status.is_success() => answer,
             Ok(answer) if answer.status.is_server_error() => {
@@ -36,12 +38,14 @@ impl Registry {
             }
             Err(error) => return Err(error),
         };
-        if let Some(upload) =
-            parse_upload_location(&answer, &host, &asked)?.filter(|url| url.origin() == host.api_url.origin())
+
+        if let Some(upload) = parse_upload_location(&answer, &host, &asked)?
+            && upload.origin() == host.api_url.origin()
         {
             // If this fails, the registry removes the empty upload later.
             let _ = self.send(&host, RegistryRequest::new(Method::DELETE, upload, authorization)).await;
         }
+
         Ok(matches!(host.authentication(), Some(Authentication::Required(_))))
     }
 }

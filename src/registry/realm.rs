@@ -90,6 +90,7 @@ pub(super) fn check_realm(
     let (Some(api_host), Some(realm_host)) = (api.host(), realm.host()) else {
         return Err("its URL has no host");
     };
+
     let same_host = api_host == realm_host;
     let same_port = api.port_or_known_default() == realm.port_or_known_default();
     // A registry without TLS exposes all credentials anyway.
@@ -98,9 +99,11 @@ pub(super) fn check_realm(
             "it does not use https, but the registry does; correct the URL in the configuration of the registry",
         );
     }
+
     if same_host && (same_port || is_loopback_host(host)) {
         return Ok(());
     }
+
     let realm_authority = match realm.port() {
         Some(port) => format!("{realm_host}:{port}"),
         None => realm_host.to_string(),
@@ -108,15 +111,18 @@ pub(super) fn check_realm(
     if trusted_realms.iter().any(|n| n.eq_ignore_ascii_case(&realm_authority)) {
         return Ok(());
     }
+
     if api.scheme() == "http" || realm.port().is_some() {
         return Err("its host or port differs from the registry");
     }
+
     let is_known_service = TOKEN_SERVICES
         .iter()
         .any(|(registry, service)| matches_host_pattern(host, registry) && realm_authority == *service);
     if is_known_service || is_alibaba_token_service(host, &realm_authority) {
         return Ok(());
     }
+
     match (api_host, realm_host) {
         _ if same_host || is_anonymous => Ok(()),
         (Host::Domain(api), Host::Domain(realm)) if is_same_site(api, realm) => Ok(()),
@@ -126,7 +132,8 @@ pub(super) fn check_realm(
 
 /// Whether a host name matches a pattern, in which `*` stands for one label.
 fn matches_host_pattern(host: &str, pattern: &str) -> bool {
-    let (host, pattern) = (host.split('.'), pattern.split('.'));
+    let host = host.split('.');
+    let pattern = pattern.split('.');
     host.clone().count() == pattern.clone().count() && host.zip(pattern).all(|(h, p)| p == "*" || h == p)
 }
 
@@ -139,18 +146,22 @@ fn is_alibaba_token_service(registry: &str, service: &str) -> bool {
     let (Some(registry), Some(service)) = (labels(registry), labels(service)) else {
         return false;
     };
+
     // The registries are `registry.REGION`, `NAME-registry.REGION.cr` and `NAME.REGION.personal.cr`.
     let Some(region) = registry.get(1) else {
         return false;
     };
     // `oss-REGION` has buckets, whose names customers choose.
     let is_region = region.find('-') == Some(2);
-    is_region
-        && match &service[..] {
-            [kind, place] => place == region && (kind == "dockerauth" || kind.starts_with("dockerauth-")),
-            [one] => one.strip_prefix("dockerauth-") == Some(region),
-            _ => false,
-        }
+    if !is_region {
+        return false;
+    }
+
+    match &service[..] {
+        [kind, place] => place == region && (kind == "dockerauth" || kind.starts_with("dockerauth-")),
+        [one] => one.strip_prefix("dockerauth-") == Some(region),
+        _ => false,
+    }
 }
 
 /// Whether `realm` is in the parent domain of `registry`, and that domain has a single owner.
@@ -158,6 +169,7 @@ fn is_same_site(registry: &str, realm: &str) -> bool {
     let Some((_, site)) = registry.split_once('.') else {
         return false;
     };
+
     let is_in_domain = |name: &str, domain: &str| {
         name == domain || name.strip_suffix(domain).is_some_and(|front| front.ends_with('.'))
     };

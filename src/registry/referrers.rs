@@ -36,6 +36,7 @@ impl Registry {
         if host.lacks_referrers_api(path) {
             return Ok(Referrers::Unsupported);
         }
+
         let list_name = format!("referrers of {repository}@{digest}");
         let request = new_referrers_request(&host, path, digest)?;
         let mut pages = Pagination::new(request, list_name.clone());
@@ -50,16 +51,17 @@ impl Registry {
             if response.status != StatusCode::OK {
                 return Err(self.error_for_response(&host, path, request_line, &response).await);
             }
+
             pages.follow_next_link(&response, &request_line)?;
             self.count_held_bytes(&response.body)?;
-            listed.extend(
-                parse_index_entries(&response.body)
-                    .map_err(|why| RegistryError::Malformed { asked: request_line, why })?,
-            );
+            let entries = parse_index_entries(&response.body)
+                .map_err(|why| RegistryError::Malformed { asked: request_line, why })?;
+            listed.extend(entries);
             if listed.len() > MAX_REFERRERS {
                 return Err(RegistryError::TooMany { what: list_name, limit: MAX_REFERRERS });
             }
         }
+
         Ok(Referrers::Listed(listed))
     }
 
@@ -126,6 +128,7 @@ fn parse_index_entry(entry: &Value) -> Option<Descriptor> {
     let text = |key: &str| entry.get(key).and_then(Value::as_str);
     let annotations = entry.get("annotations").and_then(Value::as_object);
     let annotations = annotations.into_iter().flatten();
+
     Some(Descriptor {
         media_type: text("mediaType").unwrap_or(media_type::MANIFEST).to_owned(),
         digest: text("digest")?.parse().ok()?,

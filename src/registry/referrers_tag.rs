@@ -47,6 +47,7 @@ impl Registry {
         else {
             return Ok(Vec::new());
         };
+
         match parse_index_entries(&found.bytes) {
             // The entries of an aliased index are its images.
             _ if found.digest == subject => Ok(Vec::new()),
@@ -77,13 +78,7 @@ impl Registry {
         let mut index = parse_strict(&found.bytes, &JsonShape::Any).unwrap_or_default();
         let Some(entries) = index.get_mut("manifests").and_then(Value::as_array_mut) else { return Ok(0) };
 
-        let deleted_votes = entries.extract_if(.., |entry| {
-            let entry = &*entry;
-            let digest = entry["digest"].as_str().and_then(|digest| digest.parse().ok());
-            entry["annotations"][PREDICATE_TYPE_ANNOTATION] == BUILD_V1
-                && digest.is_some_and(|digest| deleted.contains(&digest))
-        });
-        let removed = deleted_votes.count();
+        let removed = entries.extract_if(.., |entry| is_deleted_vote(entry, deleted)).count();
 
         if removed > 0 {
             let bytes = index.to_string().into_bytes();
@@ -113,10 +108,13 @@ impl Registry {
                 index => Ok(index),
             }
         };
-        let (mut index, mut delays) = (read_index().await?, RetryPolicy::REGISTRY.delays());
+
+        let mut index = read_index().await?;
+        let mut delays = RetryPolicy::REGISTRY.delays();
         while let Some(bytes) = add_missing_entries(index.as_ref(), manifests)? {
             let delay = delays.next().ok_or("other clients write to it at the same time")?;
             self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(to_message)?;
+
             // A concurrent writer that read the old index may overwrite this entry. The read after the wait detects
             // that.
             tokio::time::sleep(delay).await;
@@ -131,6 +129,13 @@ impl Registry {
     }
 }
 
+/// Whether an entry of the referrers tag names a build statement whose manifest is in `deleted`.
+fn is_deleted_vote(entry: &Value, deleted: &BTreeSet<Digest>) -> bool {
+    let digest = entry["digest"].as_str().and_then(|digest| digest.parse::<Digest>().ok());
+    entry["annotations"][PREDICATE_TYPE_ANNOTATION] == BUILD_V1
+        && digest.is_some_and(|digest| deleted.contains(&digest))
+}
+
 /// The index with `manifests` added; `None` if it contains all of them already.
 fn add_missing_entries(
     current: Option<&RawManifest>,
@@ -143,6 +148,7 @@ fn add_missing_entries(
         }
         Some(raw) => return Err(format!("it is a {}, not an index", raw.media_type)),
     };
+
     if let Some(list @ Value::Null) = index.get_mut("manifests") {
         *list = json!([]);
     }
@@ -150,6 +156,7 @@ fn add_missing_entries(
         .get_mut("manifests")
         .and_then(Value::as_array_mut)
         .ok_or_else(|| "it contains no `manifests`".to_owned())?;
+
     let count_before = entries.len();
     for new in manifests.iter().map(|manifest| to_referrer_descriptor(manifest)) {
         if entries.iter().all(|entry| entry.get("digest") != Some(&json!(new.digest))) {
@@ -162,12 +169,14 @@ fn add_missing_entries(
             }));
         }
     }
+
     if entries.len() == count_before {
         return Ok(None);
     }
     if entries.len() > MAX_REFERRERS {
         return Err(format!("it is full: {MAX_REFERRERS} entries"));
     }
+
     let bytes = serde_json::to_vec(&index).map_err(|error| error.to_string())?;
     if bytes.len() as u64 > MAX_MANIFEST_BYTES {
         return Err("it would be larger than 4 MiB".to_owned());

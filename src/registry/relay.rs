@@ -4,11 +4,11 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use futures_util::future::try_join;
-use quorate_types::oci::{Descriptor, Repository};
+use quorate_types::oci::{Descriptor, Digest, Repository};
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
-use super::error::RegistryError;
+use super::error::{RegistryError, RequestLine};
 use super::host::Access;
 use super::relayed_blob::RelayedBlob;
 use super::transport::{BodyReceiver, FollowRedirects, RegistryRequest, RequestPayload};
@@ -29,10 +29,12 @@ impl Registry {
         to: &Repository,
         blob: &Descriptor,
     ) -> Result<bool, RegistryError> {
-        let (source, destination) = (self.host_for(from)?, self.host_for(to)?);
+        let source = self.host_for(from)?;
+        let destination = self.host_for(to)?;
         let request =
             source.new_request(Method::GET, from.path(), &format!("blobs/{}", blob.digest), Access::Pull)?;
         let request_line = request.request_line(&source);
+
         let mismatch = Arc::new(OnceLock::new());
         let (pieces, relay) = RelayedBlob::new(blob, mismatch.clone());
         let outlet = Some(BodyReceiver::Pipe(pieces.clone()));
@@ -43,6 +45,7 @@ impl Registry {
             may_retry: false,
             ..request
         };
+
         let download = async {
             let response = self.send(&source, request).await?;
             match response.status {
@@ -56,24 +59,16 @@ impl Registry {
                 }
             }
         };
+
         let payload = RequestPayload::Relay(Arc::new(Mutex::new(Some(relay))), blob.size);
         let upload = async {
-            self.upload_once(&destination, to.path(), payload, blob.digest).await.map_err(|error| {
-                match mismatch.get() {
-                    Some((found, _)) if *found != blob.digest => RegistryError::DigestMismatch {
-                        asked: request_line.clone(),
-                        expected: blob.digest,
-                        found: *found,
-                    },
-                    Some((_, found)) => RegistryError::SizeMismatch {
-                        asked: request_line.clone(),
-                        expected: blob.size,
-                        found: *found,
-                    },
-                    None => error,
-                }
+            let uploaded = self.upload_once(&destination, to.path(), payload, blob.digest).await;
+            uploaded.map_err(|error| match mismatch.get() {
+                Some(&(digest, size)) => mismatch_error(request_line.clone(), blob, digest, size),
+                None => error,
             })
         };
+
         match try_join(download, upload).await {
             Ok(_) => Ok(true),
             Err(
@@ -86,5 +81,14 @@ impl Registry {
                 Ok(false)
             }
         }
+    }
+}
+
+/// The error for received bytes whose `digest` or `size` differs from `blob`.
+fn mismatch_error(asked: RequestLine, blob: &Descriptor, digest: Digest, size: u64) -> RegistryError {
+    if digest == blob.digest {
+        RegistryError::SizeMismatch { asked, expected: blob.size, found: size }
+    } else {
+        RegistryError::DigestMismatch { asked, expected: blob.digest, found: digest }
     }
 }

@@ -32,7 +32,8 @@ impl RelayedBlob {
         mismatch: Arc<OnceLock<DigestAndLength>>,
     ) -> (mpsc::Sender<Bytes>, Self) {
         let (sender, pieces) = mpsc::channel(MAX_QUEUED_PIECES);
-        let (last_piece, hash) = (Bytes::new(), HashingWriter::default());
+        let last_piece = Bytes::new();
+        let hash = HashingWriter::default();
         let expected = (blob.digest, blob.size);
         (sender, Self { pieces, last_piece, hash, expected, has_ended: false, mismatch })
     }
@@ -48,23 +49,27 @@ impl RelayedBlob {
         if self.has_ended {
             return Ok(None);
         }
+
         loop {
             let piece = self.pieces.recv().await;
             let piece = piece.ok_or_else(|| io::Error::other("the blob was not read completely"))?;
             if piece.is_empty() {
                 break;
             }
+
             self.hash.update(&piece);
             let previous_piece = std::mem::replace(&mut self.last_piece, piece);
             if !previous_piece.is_empty() {
                 return Ok(Some(previous_piece));
             }
         }
+
         let found = (self.hash.digest(), self.hash.length());
         if found != self.expected {
             let _ = self.mismatch.set(found);
             return Err(io::Error::other("the received bytes are not the blob"));
         }
+
         self.has_ended = true;
         Ok(Some(std::mem::take(&mut self.last_piece)).filter(|last| !last.is_empty()))
     }

@@ -21,12 +21,14 @@ impl Registry {
         bytes: &[u8],
     ) -> Result<(), RegistryError> {
         let Err(error) = self.push_manifest(repository, media_type, bytes).await else { return Ok(()) };
+
         // A registry that takes no manifest twice stores manifests by digest.
         let is_duplicate = match &error {
             RegistryError::Refused { reply, .. } => !reply.text.contains("_UNKNOWN"),
             RegistryError::Denied { reply, .. } => reply.is_immutable_tag(),
             _ => false,
         };
+
         if is_duplicate && self.has_manifest(&repository.at_digest(Digest::of(bytes))).await? {
             Ok(())
         } else {

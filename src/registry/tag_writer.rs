@@ -48,6 +48,7 @@ impl CandidateTag {
     pub fn new<'a>(tag: Tag, rules: impl IntoIterator<Item = &'a ImageRule>) -> Result<Self, Error> {
         let mut rules = rules.into_iter().peekable();
         let is_version = rules.peek().is_none() && tag::is_version_tag(&tag);
+
         let refusal = if rules.any(|rule| rule.find_tag_kind(&tag).is_some()) {
             Some("the policy governs it")
         } else if tag.as_str() == "latest" {
@@ -63,6 +64,7 @@ impl CandidateTag {
             ))
             .hint("write a candidate tag such as `git-<commit>`, then `quorate promote` the index"));
         }
+
         Ok(Self { tag, is_version })
     }
 
@@ -117,20 +119,31 @@ async fn fetch_unused_version_tags(
     tags: &[CandidateTag],
     digest: Digest,
 ) -> Result<Vec<Tag>, Error> {
-    let versions = tags.iter().filter(|tag| tag.is_version).map(|CandidateTag { tag, .. }| async move {
-        match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
-            Ok(None) => Ok(Some(tag.clone())),
-            Ok(Some(current)) if current == digest => Ok(None),
-            Ok(Some(current)) => Err(Error::refusal(format!("`{tag}` names {current}, and is not moved: it may be a release"))
-                .hint(
-                    "choose a new version; or write a candidate tag such as `git-<commit>`, and `quorate promote` it",
-                )),
-            Err(error) => {
-                Err(Error::undecided(format!("cannot find out whether `{tag}` names a release")).caused_by(error))
-            }
+    let versions = tags.iter().filter(|tag| tag.is_version);
+    let reads = versions.map(|version| fetch_unused_version_tag(registry, repository, &version.tag, digest));
+    Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+}
+
+/// Returns `tag` if it does not exist yet, and `None` if it names `digest`.
+async fn fetch_unused_version_tag(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &Tag,
+    digest: Digest,
+) -> Result<Option<Tag>, Error> {
+    match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
+        Ok(None) => Ok(Some(tag.clone())),
+        Ok(Some(current)) if current == digest => Ok(None),
+        Ok(Some(current)) => {
+            let message = format!("`{tag}` names {current}, and is not moved: it may be a release");
+            Err(Error::refusal(message).hint(
+                "choose a new version; or write a candidate tag such as `git-<commit>`, and `quorate promote` it",
+            ))
         }
-    });
-    Ok(try_join_all(versions).await?.into_iter().flatten().collect())
+        Err(error) => {
+            Err(Error::undecided(format!("cannot find out whether `{tag}` names a release")).caused_by(error))
+        }
+    }
 }
 
 async fn write_all_tags(
@@ -148,18 +161,12 @@ async fn write_all_tags(
             registry.push_manifest_with_tags(repository, several, media_type, bytes).await.unwrap_or_default()
         }
     };
+
     let results = join_all(names.iter().copied().map(|tag| async {
         if written.contains(tag) {
             return Ok(());
         }
-        let refused = match registry.put_tag(repository, tag, media_type, bytes).await {
-            Err(error @ (RegistryError::Refused { .. } | RegistryError::Denied { .. })) => error,
-            written => return Ok(written?),
-        };
-        match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
-            Ok(Some(current)) if current == Digest::of(bytes) => Ok(()),
-            _ => Err(refused.into()),
-        }
+        write_tag(registry, repository, tag, media_type, bytes).await
     }))
     .await;
 
@@ -171,6 +178,25 @@ async fn write_all_tags(
         registry.record_new_image(&repository.at_digest(digest), digest);
     }
     results
+}
+
+/// Writes one tag. If the registry refuses the write, a tag that already names the image counts as written.
+async fn write_tag(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &Tag,
+    media_type: &str,
+    bytes: &[u8],
+) -> Result<(), Error> {
+    let refused = match registry.put_tag(repository, tag, media_type, bytes).await {
+        Err(error @ (RegistryError::Refused { .. } | RegistryError::Denied { .. })) => error,
+        written => return Ok(written?),
+    };
+
+    match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
+        Ok(Some(current)) if current == Digest::of(bytes) => Ok(()),
+        _ => Err(refused.into()),
+    }
 }
 
 /// Removes a candidate tag if it names `digest`. The manifest stays.
@@ -200,7 +226,9 @@ pub async fn write_approved_tag(
             approval.digest()
         )));
     }
-    let (repository, media_type) = (approval.repository(), image.media_type());
+
+    let repository = approval.repository();
+    let media_type = image.media_type();
     let write = TagPutRequest { repository, tag, media_type, bytes: image.bytes() };
     registry.move_tag(before, write, interrupt).await?;
     Ok(())
@@ -224,12 +252,18 @@ impl TagRollback {
         if current != Some(self.written) {
             return Ok(RollbackResult::Elsewhere(current));
         }
+
         // The result of the write does not matter, because the tag is read again. Restoring ignores
         // interrupts.
-        let (previous, never_interrupted) = (&self.previous, Interrupt::default());
-        let (media_type, bytes) = (&previous.media_type, &previous.bytes);
-        let write = TagPutRequest { repository: &self.repository, tag: &self.tag, media_type, bytes };
+        let never_interrupted = Interrupt::default();
+        let write = TagPutRequest {
+            repository: &self.repository,
+            tag: &self.tag,
+            media_type: &self.previous.media_type,
+            bytes: &self.previous.bytes,
+        };
         let _ = registry.move_tag(current, write, &never_interrupted).await;
+
         let current = registry.fetch_current_digest(&reference).await?;
         Ok(if current == Some(self.previous.digest) {
             RollbackResult::Back

@@ -85,9 +85,11 @@ impl Registry {
         parts: Vec<Vec<u8>>,
     ) -> Result<(), RegistryError> {
         self.announce_access(repository, Access::Push)?;
+
         // Registries require all blobs of a manifest, even if their data is inlined.
         let parts = parts.into_iter().chain([b"{}".to_vec()]);
         try_join_all(parts.map(|bytes| self.push_blob(repository, bytes))).await?;
+
         self.put_tag(repository, tag, &manifest.media_type, manifest.bytes()).await
     }
 
@@ -99,16 +101,16 @@ impl Registry {
     ) -> Result<Tag, RegistryError> {
         let parts = manifest.layers.iter().filter_map(|part| part.data.clone());
         self.push_tagged_artifact(repository, &tag, manifest, parts.collect()).await?;
-        let (reference, mut delays) = (repository.at_tag(tag.clone()), RetryPolicy::REGISTRY.delays());
+
+        let reference = repository.at_tag(tag.clone());
+        let mut delays = RetryPolicy::REGISTRY.delays();
         loop {
             // A new tag that the registry has confirmed may appear late.
-            if self
-                .wait_for_tag(&reference, manifest.digest())
-                .await?
-                .is_none_or(|now| now == manifest.digest())
-            {
+            let current = self.wait_for_tag(&reference, manifest.digest()).await?;
+            if current.is_none_or(|current| current == manifest.digest()) {
                 return Ok(tag);
             }
+
             let Some(delay) = delays.next() else {
                 let url = format!("{repository}:{tag}");
                 let request_line =

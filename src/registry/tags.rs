@@ -56,6 +56,7 @@ impl Registry {
             bypass_caches: true,
             ..host.new_request(Method::GET, path, &format!("tags/list?n={TAGS_PER_PAGE}"), Access::Pull)?
         };
+
         let mut pages = Pagination::new(first_request, list_name.clone()).with_max_pages(MAX_TAG_PAGES);
         let mut listed = BTreeSet::new();
         while let Some(request) = pages.next_request()? {
@@ -66,21 +67,25 @@ impl Registry {
                 StatusCode::NOT_FOUND if pages.is_first_page() => return Ok(None),
                 _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
             }
+
             pages.follow_next_link(&response, &request_line)?;
             let malformed = |why: String| RegistryError::Malformed { asked: request_line.clone(), why };
             let page: RawTagPage = serde_json::from_slice(&response.body)
                 .map_err(|error| malformed(format!("not a list of tags: {error}")))?;
+
             let count_before = listed.len();
             // Names that are not valid tags are skipped, because they cannot be requested.
             listed.extend(page.tags.into_iter().flatten().filter_map(|tag| tag.parse::<Tag>().ok()));
             if listed.len() > MAX_LISTED_TAGS {
                 return Err(RegistryError::TooMany { what: list_name, limit: MAX_LISTED_TAGS });
             }
+
             // Some registries link to a next page after the last one. It is empty, or repeats the first.
             if listed.len() == count_before {
                 break;
             }
         }
+
         Ok(Some(listed))
     }
 
@@ -111,6 +116,7 @@ impl Registry {
         let host = self.host_for(repository)?;
         let path = repository.path();
         host.announce_access(path, Access::Delete);
+
         match send(Access::Delete).await {
             // Quay's token service does not know `delete`. There, push access is enough to remove a tag.
             Err(RegistryError::Refused { asked: request_line, .. })
@@ -138,6 +144,7 @@ impl Registry {
             Some(now) if now.digest != digest => return Ok(UntagResult::Elsewhere(now.digest)),
             Some(held) => held.into_manifest()?,
         };
+
         // Gitea stores a copy of the manifest for each name, and deletes it with the name. Pushing it by
         // digest makes sure that one copy stays.
         let (_, attached) = try_join(
@@ -145,6 +152,7 @@ impl Registry {
             self.fetch_referrer_manifests(repository, digest),
         )
         .await?;
+
         let request = host.new_request(Method::DELETE, path, &format!("manifests/{tag}"), access)?;
         let request_line = request.request_line(&host);
         let response = self.send(&host, request).await?;
@@ -154,16 +162,19 @@ impl Registry {
             400 | 404 | 405 | 501 => return Ok(UntagResult::Cannot(parse_error_response(&host, &response))),
             _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
+
         let malformed = |why: String| RegistryError::Malformed { asked: request_line.clone(), why };
         if self.has_manifest(&reference).await? {
             return Err(malformed(
                 "the registry reported that the tag is removed, but it still exists".to_owned(),
             ));
         }
+
         let by_digest = repository.at_digest(digest);
         if self.has_manifest(&by_digest).await? {
             return Ok(UntagResult::Done);
         }
+
         let manifest_lost = |why: &dyn Display| {
             malformed(format!(
                 "the registry removed the manifest with its tag, and does not accept it again: {why}"
@@ -175,6 +186,7 @@ impl Registry {
         let pushes =
             attached.iter().map(|(media_type, bytes)| self.push_manifest(repository, media_type, bytes));
         try_join_all(pushes).await.map_err(|error| manifest_lost(&error))?;
+
         if self.has_manifest(&by_digest).await? {
             Ok(UntagResult::Done)
         } else {
@@ -191,6 +203,7 @@ impl Registry {
         let Referrers::Listed(listed) = self.fetch_referrers(repository, subject).await? else {
             return Ok(Vec::new());
         };
+
         let read = try_join_all(listed.into_iter().map(async |entry| {
             let found = self
                 .fetch_manifest_up_to(&repository.at_digest(entry.digest), MAX_MANIFEST_BYTES, false)

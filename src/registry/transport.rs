@@ -118,6 +118,18 @@ impl RegistryRequest {
         self.method == Method::HEAD || matches!(self.receiver, Some(BodyReceiver::Sink(_)))
     }
 
+    /// Whether `status` is a redirect that this request follows.
+    fn follows_redirect(&self, status: StatusCode) -> bool {
+        match status.as_u16() {
+            // These two statuses keep the method and body of the request.
+            307 | 308 => self.redirects != FollowRedirects::Nowhere,
+            301 | 302 => self.redirects != FollowRedirects::Nowhere && self.body.is_none(),
+            // 303 leads to another resource, so it is not the requested list.
+            303 => self.redirects == FollowRedirects::Anywhere,
+            _ => false,
+        }
+    }
+
     /// The request, as it is shown in errors and logs.
     pub(super) fn request_line(&self, host: &RegistryHost) -> RequestLine {
         to_request_line(host, &self.method, &self.url)
@@ -138,6 +150,7 @@ impl RegistryHost {
             .api_url
             .join(&format!("v2/{path}/{endpoint}"))
             .map_err(|error| RegistryError::Setup(format!("{}/{path}: {error}", self.name)))?;
+
         Ok(RegistryRequest::new(
             method,
             url,
@@ -228,15 +241,18 @@ impl Registry {
                 Box::pin(self.send_authorized(host, request, path, *access)).await
             }
         };
+
         let (retry, error) = match outcome {
             Ok(response) if retry::is_transient_status(response.status) || response.is_rate_limit() => {
                 if response.is_rate_limit() {
                     host.reads.throttle();
                     self.shared.transfers.throttle();
                 }
+
                 let pause = retry::parse_retry_after(&response.headers, SystemTime::now());
                 let error =
                     transient_status_error(request.request_line(host), host, &response, attempts, pause);
+
                 let pause = pause.or(response.is_rate_limit().then_some(Duration::ZERO));
                 if let Some(pause) = pause {
                     self.announce_busy_registry(host, &error, pause);
@@ -247,7 +263,8 @@ impl Registry {
             Err(AttemptError::Final(error)) => (RetryAdvice::Never, error),
             Err(AttemptError::ConnectionBroken { source }) => {
                 let retry = if is_permanent_error(&source) { RetryAdvice::Never } else { RetryAdvice::Soon };
-                let (tls, source) = (tls::find_tls_problem(&source), Box::new(source.without_url()));
+                let tls = tls::find_tls_problem(&source);
+                let source = Box::new(source.without_url());
                 (
                     retry,
                     RegistryError::Unreachable { asked: request.request_line(host), attempts, tls, source },
@@ -265,7 +282,8 @@ impl Registry {
         path: &str,
         access: Access,
     ) -> Result<RegistryResponse, AttemptError> {
-        let (mut was_challenged, mut has_renewed_token) = (false, false);
+        let mut was_challenged = false;
+        let mut has_renewed_token = false;
         loop {
             // The first request goes alone, so that many requests at the start cause a single 401.
             let mut first_request = None;
@@ -276,6 +294,7 @@ impl Registry {
                     first_request = None;
                 }
             }
+
             // The token comes after the turn, because it may expire during the wait.
             let _turn = if request.is_limited_read() {
                 Some(host.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
@@ -285,6 +304,7 @@ impl Registry {
             let authorization = self.authorization_header(host, path, access).await?;
             let response =
                 self.send_following_redirects(host, request, authorization.header.as_ref()).await?;
+
             if response.status == StatusCode::UNAUTHORIZED && !response.is_from_other_host {
                 let has_challenge = host.remember_challenge(&response.headers);
                 drop(first_request);
@@ -321,71 +341,41 @@ impl Registry {
             host.route
         };
         let mut is_on_other_host = false;
+
         for _ in 0..=MAX_REDIRECTS {
-            let header = authorization.filter(|_| !is_on_other_host);
+            let header = if is_on_other_host { None } else { authorization };
             let outcome = self.send_single_request(&request_line, request, &url, route, header).await;
+
             // A query, and the path at another host, can contain a signature that grants access.
             let path = if is_on_other_host { "/…" } else { url.path() };
             let status = outcome.as_ref().map_or("failed", |response| response.status.as_str());
             tracing::debug!("{} {}{path} {status}", request.method, format_origin(&url));
+
             let mut response = outcome?;
             response.is_from_other_host = is_on_other_host;
             response.is_for_other_resource = !is_same_resource(&request.url, &url);
             if url.origin() == host.api_url.origin() {
                 host.uses_http2.store(response.version == Version::HTTP_2, Ordering::Relaxed);
             }
-            let is_followed = match response.status.as_u16() {
-                // These two statuses keep the method and body of the request.
-                307 | 308 => request.redirects != FollowRedirects::Nowhere,
-                301 | 302 => request.redirects != FollowRedirects::Nowhere && request.body.is_none(),
-                // 303 leads to another resource, so it is not the requested list.
-                303 => request.redirects == FollowRedirects::Anywhere,
-                _ => false,
-            };
-            if !is_followed {
+
+            if !request.follows_redirect(response.status) {
                 return Ok(response);
             }
-            let location = response
-                .headers
-                .get(LOCATION)
-                .and_then(|value| value.to_str().ok())
-                .and_then(|value| url.join(value).ok())
-                .map(|location| restore_https(location, &url))
-                .ok_or_else(|| RegistryError::Malformed {
-                    asked: request_line.clone(),
-                    why: "a redirect without a valid Location".to_owned(),
-                })?;
-            let refuse = |why| RegistryError::Redirect {
-                asked: request_line.clone(),
-                to: format_origin(&location),
-                why,
-            };
-            if !matches!(location.scheme(), "http" | "https") || !location.has_host() {
-                return Err(refuse("it is not a web address").into());
-            }
-            if url.scheme() == "https" && location.scheme() == "http" {
-                return Err(refuse("it leaves https").into());
-            }
-            if !location.username().is_empty() || location.password().is_some() {
-                return Err(refuse("it contains a user or password").into());
-            }
+
+            let location = parse_redirect_location(&response, &url, &request_line)?;
             if location.origin() != url.origin() || is_on_other_host {
                 if request.redirects != FollowRedirects::Anywhere
                     && !is_same_resource(&request.url, &location)
                 {
-                    return Err(refuse(LEADS_TO_ANOTHER_HOST).into());
+                    return Err(redirect_error(&request_line, &location, LEADS_TO_ANOTHER_HOST).into());
                 }
                 is_on_other_host = true;
                 route = self.route_for_redirect(host, &location, &request_line).await?;
             }
             url = location;
         }
-        Err(RegistryError::Redirect {
-            asked: request_line,
-            to: format_origin(&url),
-            why: "it is the fourth redirect",
-        }
-        .into())
+
+        Err(redirect_error(&request_line, &url, "it is the fourth redirect").into())
     }
 
     /// Checks whether the registry may redirect to this server, and selects the HTTP client for it.
@@ -395,19 +385,19 @@ impl Registry {
         target: &Url,
         request_line: &RequestLine,
     ) -> Result<ConnectionRoute, RegistryError> {
-        let (api, to) = (host.api_url.clone(), target.clone());
+        let api = host.api_url.clone();
+        let to = target.clone();
         let (from, to) = tokio::task::spawn_blocking(move || {
             (NetworkScope::resolve_host(&api), NetworkScope::resolve_host(&to))
         })
         .await
         .unwrap_or((NetworkScope::Global, NetworkScope::LinkLocalOrReserved));
+
         if !from.can_redirect_to(to) {
-            return Err(RegistryError::Redirect {
-                asked: request_line.clone(),
-                to: format_origin(target),
-                why: "a registry may not redirect to an internal address",
-            });
+            let why = "a registry may not redirect to an internal address";
+            return Err(redirect_error(request_line, target, why));
         }
+
         Ok(match (from, to) {
             (_, NetworkScope::Loopback) => ConnectionRoute::Loopback,
             // A public registry may only lead to public addresses. This client checks them again when it
@@ -427,6 +417,7 @@ impl Registry {
         authorization: Option<&HeaderValue>,
     ) -> Result<RegistryResponse, AttemptError> {
         let client = self.http.client_for(route, url).await.map_err(RegistryError::from)?;
+
         let mut builder = client.request(request.method.clone(), url.clone());
         if let Some(accept) = request.accept {
             builder = builder.header(ACCEPT, accept);
@@ -441,6 +432,7 @@ impl Registry {
             builder =
                 builder.header(CONTENT_RANGE, format!("{}-{}", range.start, range.end.saturating_sub(1)));
         }
+
         if let Some((content_type, body)) = &request.body {
             builder = body
                 .attach_to(builder.header(CONTENT_TYPE, content_type))
@@ -449,6 +441,7 @@ impl Registry {
             // Some registries require a length for every POST.
             builder = builder.header(CONTENT_LENGTH, "0");
         }
+
         let time_limit = match (&request.receiver, &request.body) {
             (Some(_), _) | (_, Some((_, RequestPayload::File(..) | RequestPayload::Relay(..)))) => {
                 self.time_left()
@@ -470,8 +463,11 @@ impl Registry {
     ) -> Result<RegistryResponse, AttemptError> {
         let broken = |source| AttemptError::ConnectionBroken { source };
         let mut incoming = builder.send().await.map_err(broken)?;
-        let (status, url, version) = (incoming.status(), incoming.url().clone(), incoming.version());
+        let status = incoming.status();
+        let url = incoming.url().clone();
+        let version = incoming.version();
         let headers = incoming.headers().clone();
+
         let is_encoded =
             headers.get_all(CONTENT_ENCODING).iter().any(|value| value.as_bytes() != b"identity");
         if is_encoded && status.is_success() {
@@ -481,6 +477,7 @@ impl Registry {
             }
             .into());
         }
+
         let (limit, may_truncate) = if status.is_success() {
             (request.max_response_bytes, false)
         } else {
@@ -492,17 +489,20 @@ impl Registry {
         if content_length > limit && !may_truncate && &*request_line.method != "HEAD" {
             return Err(too_large());
         }
+
         // Takes the whole share at once. Otherwise two bodies could wait for each other.
         let permits = u32::try_from(limit.div_ceil(MIB).clamp(1, BODY_MEMORY_MIB as u64)).unwrap_or(1);
         let mut memory = None;
         let mut body = Vec::new();
-        let receiver = request.receiver.as_ref().filter(|_| status.is_success());
+
+        let receiver = if status.is_success() { request.receiver.as_ref() } else { None };
         let feed = |sink: &BodySink, piece: Option<&[u8]>| {
             (sink.lock().unwrap_or_else(PoisonError::into_inner))(piece);
         };
         if let Some(BodyReceiver::Sink(sink)) = receiver {
             feed(sink, None);
         }
+
         let mut length = 0;
         while let Some(chunk) = incoming.chunk().await.map_err(broken)? {
             length += chunk.len() as u64;
@@ -513,6 +513,7 @@ impl Registry {
                 }
                 return Err(too_large());
             }
+
             match receiver {
                 Some(BodyReceiver::Sink(sink)) => {
                     feed(sink, Some(&chunk));
@@ -524,12 +525,14 @@ impl Registry {
                 Some(BodyReceiver::Pipe(_)) => continue,
                 None => {}
             }
+
             if memory.is_none() && length.max(content_length.min(limit)) > SMALL_BODY_BYTES {
                 memory = Some(self.shared.body_memory.acquire_many(permits).await);
                 body.reserve(usize::try_from(content_length.min(limit)).unwrap_or(0));
             }
             body.extend_from_slice(&chunk);
         }
+
         Ok(RegistryResponse {
             status,
             headers,
@@ -540,6 +543,39 @@ impl Registry {
             version,
         })
     }
+}
+
+/// The target of a redirect from `url`. It must be a web address without credentials, and must not leave https.
+fn parse_redirect_location(
+    response: &RegistryResponse,
+    url: &Url,
+    request_line: &RequestLine,
+) -> Result<Url, RegistryError> {
+    let location = response
+        .headers
+        .get(LOCATION)
+        .and_then(|value| value.to_str().ok())
+        .and_then(|value| url.join(value).ok())
+        .map(|location| restore_https(location, url))
+        .ok_or_else(|| RegistryError::Malformed {
+            asked: request_line.clone(),
+            why: "a redirect without a valid Location".to_owned(),
+        })?;
+
+    if !matches!(location.scheme(), "http" | "https") || !location.has_host() {
+        return Err(redirect_error(request_line, &location, "it is not a web address"));
+    }
+    if url.scheme() == "https" && location.scheme() == "http" {
+        return Err(redirect_error(request_line, &location, "it leaves https"));
+    }
+    if !location.username().is_empty() || location.password().is_some() {
+        return Err(redirect_error(request_line, &location, "it contains a user or password"));
+    }
+    Ok(location)
+}
+
+fn redirect_error(request_line: &RequestLine, target: &Url, why: &'static str) -> RegistryError {
+    RegistryError::Redirect { asked: request_line.clone(), to: format_origin(target), why }
 }
 
 fn to_request_line(host: &RegistryHost, method: &Method, url: &Url) -> RequestLine {
@@ -575,42 +611,43 @@ pub(super) fn format_origin(url: &Url) -> String {
     }
 }
 
+#[derive(serde::Deserialize)]
+struct RawErrorList {
+    errors: Vec<RawErrorEntry>,
+}
+
+#[derive(serde::Deserialize)]
+struct RawErrorEntry {
+    #[serde(default)]
+    code: String,
+    #[serde(default)]
+    message: String,
+    #[serde(default)]
+    detail: Value,
+}
+
+impl RawErrorEntry {
+    /// The code, the message and the detail in one text. A detail that the message contains is left out.
+    fn describe(&self) -> String {
+        // `detail` can be a text, an object with a message, or any other JSON.
+        let detail = match self.detail.get("message").unwrap_or(&self.detail) {
+            Value::String(text) => text.trim().to_owned(),
+            Value::Null => String::new(),
+            Value::Array(items) if items.is_empty() => String::new(),
+            Value::Object(fields) if fields.is_empty() => String::new(),
+            other => other.to_string(),
+        };
+        let detail = if self.message.contains(&detail) { "" } else { &detail };
+
+        let parts = [self.code.as_str(), &self.message, detail];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
+    }
+}
+
 /// The error message in a response, prepared for display.
 pub(super) fn parse_error_response(host: &RegistryHost, response: &RegistryResponse) -> ErrorResponse {
-    #[derive(serde::Deserialize)]
-    struct RawErrorList {
-        errors: Vec<RawErrorEntry>,
-    }
-    #[derive(serde::Deserialize)]
-    struct RawErrorEntry {
-        #[serde(default)]
-        code: String,
-        #[serde(default)]
-        message: String,
-        #[serde(default)]
-        detail: Value,
-    }
-    // `detail` can be a text, an object with a message, or any other JSON.
-    let detail = |detail: &Value| match detail.get("message").unwrap_or(detail) {
-        Value::String(text) => text.trim().to_owned(),
-        Value::Null => String::new(),
-        Value::Array(items) if items.is_empty() => String::new(),
-        Value::Object(fields) if fields.is_empty() => String::new(),
-        other => other.to_string(),
-    };
     let text = match serde_json::from_slice::<RawErrorList>(&response.body) {
-        Ok(errors) => errors
-            .errors
-            .iter()
-            .take(3)
-            .map(|e| {
-                let detail = detail(&e.detail);
-                let detail = if e.message.contains(&detail) { "" } else { &detail };
-                let parts = [e.code.as_str(), &e.message, detail];
-                parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
-            })
-            .collect::<Vec<_>>()
-            .join("; "),
+        Ok(list) => list.errors.iter().take(3).map(RawErrorEntry::describe).collect::<Vec<_>>().join("; "),
         // An HTML page is not shown.
         Err(_) if response.body.trim_ascii_start().starts_with(b"<") => String::new(),
         Err(_) => String::from_utf8_lossy(&response.body).into_owned(),

@@ -95,6 +95,7 @@ impl Registry {
             .new_request(Method::POST, repository.path(), "blobs/uploads/", Access::Push)?
             .request_line(&host);
         let explain = |error| blame_upload_redirect(error, &host, &first_request_line);
+
         let mut backoff = self.new_backoff();
         let mut last_failure = None;
         loop {
@@ -122,6 +123,7 @@ impl Registry {
                 }
                 Err(error) => return Err(explain(error.or_earlier_failure(last_failure))),
             };
+
             if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
                 return Err(explain(error));
             }
@@ -146,13 +148,16 @@ impl Registry {
         if into.host() != from.host() {
             return Ok(false);
         }
+
         let host = self.host_for(into)?;
         // The token must cover both repositories.
         host.announce_access(into.path(), Access::Push);
         host.announce_access(from.path(), Access::Pull);
+
         let endpoint = format!("blobs/uploads/?mount={digest}&from={}", from.path());
         let request = host.new_request(Method::POST, into.path(), &endpoint, Access::Push)?;
         let request_line = request.request_line(&host);
+
         let _turn = self.wait_for_transfer_turn(0).await;
         match self.send(&host, request).await {
             Ok(response) if response.status == StatusCode::CREATED => {
@@ -190,35 +195,23 @@ impl Registry {
         digest: Digest,
     ) -> Result<(), RegistryError> {
         let begin = RegistryRequest { redirects: FollowRedirects::Anywhere, ..begin };
-        let (own_authorization, first_request_line) = (begin.authorization.clone(), begin.request_line(host));
+        let own_authorization = begin.authorization.clone();
+        let first_request_line = begin.request_line(host);
+
         let response = self.send(host, begin).await?;
         match response.status.as_u16() {
             201 => return Ok(()),
             202 => {}
             _ => return Err(self.error_for_response(host, path, first_request_line, &response).await),
         }
+
         let mut url = parse_upload_location(&response, host, &first_request_line)?.ok_or_else(|| {
             RegistryError::Malformed {
                 asked: first_request_line.clone(),
                 why: "the upload has no Location".to_owned(),
             }
         })?;
-        let upload_call = |method: Method, url: Url, payload: RequestPayload| {
-            // Another host may receive the blob, but no credentials.
-            let is_named_by_registry = url.origin() != host.api_url.origin();
-            let authorization = if is_named_by_registry {
-                RequestAuthorization::Header(None)
-            } else {
-                own_authorization.clone()
-            };
-            let body = Some((BLOB_CONTENT_TYPE.to_owned(), payload));
-            RegistryRequest {
-                body,
-                is_named_by_registry,
-                redirects: FollowRedirects::Anywhere,
-                ..RegistryRequest::new(method, url, authorization)
-            }
-        };
+
         let mut final_payload = payload.clone();
         for range in chunk_ranges(payload.length(), chunk_length(&response, host)) {
             let Some(chunk) = payload.slice(range.clone()) else {
@@ -226,24 +219,50 @@ impl Registry {
                     "a blob that is copied between registries cannot be sent in chunks".to_owned(),
                 ));
             };
-            let request =
-                RegistryRequest { range: Some(range), ..upload_call(Method::PATCH, url.clone(), chunk) };
+
+            let request = RegistryRequest {
+                range: Some(range),
+                ..new_upload_request(host, &own_authorization, Method::PATCH, url.clone(), chunk)
+            };
             let request_line = request.request_line(host);
             let response = self.send(host, request).await?;
             if !response.status.is_success() {
                 return Err(self.error_for_response(host, path, request_line, &response).await);
             }
+
             url = parse_upload_location(&response, host, &request_line)?.unwrap_or(url);
             final_payload = RequestPayload::Bytes(Bytes::new());
         }
+
         url.query_pairs_mut().append_pair("digest", &digest.to_string());
-        let request = upload_call(Method::PUT, url, final_payload);
+        let request = new_upload_request(host, &own_authorization, Method::PUT, url, final_payload);
         let request_line = request.request_line(host);
         let response = self.send(host, request).await?;
         match response.status.as_u16() {
             200 | 201 | 202 | 204 => Ok(()),
             _ => Err(self.error_for_response(host, path, request_line, &response).await),
         }
+    }
+}
+
+/// A request that sends a blob, or a chunk of it, to the location of an upload.
+fn new_upload_request(
+    host: &RegistryHost,
+    own_authorization: &RequestAuthorization,
+    method: Method,
+    url: Url,
+    payload: RequestPayload,
+) -> RegistryRequest {
+    // Another host may receive the blob, but no credentials.
+    let is_named_by_registry = url.origin() != host.api_url.origin();
+    let authorization =
+        if is_named_by_registry { RequestAuthorization::Header(None) } else { own_authorization.clone() };
+
+    RegistryRequest {
+        body: Some((BLOB_CONTENT_TYPE.to_owned(), payload)),
+        is_named_by_registry,
+        redirects: FollowRedirects::Anywhere,
+        ..RegistryRequest::new(method, url, authorization)
     }
 }
 
@@ -260,6 +279,7 @@ fn blame_upload_redirect(
             .filter(|url| url.origin() != host.api_url.origin())
             .map(|url| format_origin(&url))
     };
+
     match error {
         // TLS errors have their own hint.
         RegistryError::Unreachable { asked: ref request_line, tls: None, .. } => {
@@ -315,6 +335,7 @@ pub(super) fn parse_upload_location(
             asked: request_line.clone(),
             why: "the upload's Location is not a valid URL".to_owned(),
         })?;
+
     if url.origin() != host.api_url.origin() {
         check_upload_location(&url, host, request_line)?;
     }

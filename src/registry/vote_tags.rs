@@ -51,15 +51,18 @@ impl SlotTags<'_> {
         self,
         first_batch_size: usize,
     ) -> Result<Vec<TaggedManifest>, RegistryError> {
-        let (mut found, seen) = (Vec::new(), Mutex::default());
+        let mut found = Vec::new();
+        let seen = Mutex::default();
         while found.iter().all(Option::is_some) {
             let next = found.len();
             if next == MAX_SLOT_TAGS {
                 return Err(self.slot_full_error());
             }
+
             let end = MAX_SLOT_TAGS.min(next + (next / 2).clamp(first_batch_size, MAX_CONCURRENT_TAGS));
             found.extend(try_join_all((next..end).map(|number| self.fetch_tag(number, &seen))).await?);
         }
+
         Ok(found.into_iter().flatten().collect())
     }
 
@@ -81,15 +84,18 @@ impl SlotTags<'_> {
             let tag = self.numbered_tag(number)?;
             let reference = repository.at_tag(tag.clone());
             let mut current = registry.fetch_tag_or_late_write(&reference).await?.map(|found| found.digest);
+
             if current.is_none() {
                 registry.put_tag(repository, &tag, media_type::MANIFEST, manifest.bytes()).await?;
                 current = registry.wait_for_tag(&reference, manifest.digest()).await?;
             }
+
             if current.is_none_or(|current| current == manifest.digest()) {
                 return Ok(VoteTag { tag, is_late: current.is_none() });
             }
             taken.extend(current);
         }
+
         Err(self.slot_full_error())
     }
 
@@ -106,10 +112,12 @@ impl SlotTags<'_> {
         if !lock(seen).insert(fetched.digest) {
             return Ok(Some(TaggedManifest::Repeated));
         }
+
         self.registry.count_held_bytes(&fetched.bytes)?;
         if fetched.bytes.len() as u64 > MAX_BUNDLE_MANIFEST_BYTES {
             return Ok(Some(TaggedManifest::TooLarge(fetched.digest)));
         }
+
         // If this is not a manifest at all, a proxy or a login page has answered.
         let content_type = fetched.content_type.as_deref();
         if !content_type.is_some_and(|kind| media_type::is_manifest(kind) || media_type::is_index(kind)) {
