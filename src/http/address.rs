@@ -48,6 +48,7 @@ impl NetworkScope {
         if let Some(v4) = address.to_ipv4_mapped() {
             return Self::from_ipv4(v4);
         }
+
         let segments = address.segments();
         if address.is_loopback() {
             Self::Loopback

@@ -49,6 +49,7 @@ impl TlsCertificates {
         if certificates.is_empty() {
             return Err("it contains no certificate".to_owned());
         }
+
         let authorities: Vec<_> =
             certificates.iter().filter(|one| !is_server_certificate(one)).cloned().collect();
         for authority in &authorities {
@@ -62,9 +63,11 @@ impl TlsCertificates {
     pub(super) fn with_certs_folder(mut self, folder: &Path) -> Result<Self, String> {
         let describe_failure =
             |path: &Path, why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
+
         let entries = std::fs::read_dir(folder).map_err(|error| describe_failure(folder, &error))?;
         let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         files.sort();
+
         for file in files {
             match file.extension().and_then(|end| end.to_str()) {
                 Some("crt" | "cert") if !is_readable_or_missing(&file) => {}
@@ -95,6 +98,7 @@ impl TlsCertificates {
             system: self.system_verifier(&provider)?,
             provider: provider.clone(),
         };
+
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?
@@ -125,12 +129,14 @@ impl TlsCertificates {
                 Ok(verifier) => return Ok(Some(Arc::new(verifier))),
                 Err(error) => error,
             };
+
         if ["SSL_CERT_FILE", "SSL_CERT_DIR"].iter().any(|name| std::env::var_os(name).is_some()) {
             if !self.all.is_empty() {
                 return Ok(None);
             }
             return Err(format!("{why}; SSL_CERT_FILE or SSL_CERT_DIR is set, but contains no certificates"));
         }
+
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
         roots.add_parsable_certificates(self.authorities.iter().cloned());
@@ -210,6 +216,7 @@ impl CaFileVerifier {
         let Ok(refused) = Certificate::from_der(refused).map(|parsed| parsed.tbs_certificate) else {
             return error;
         };
+
         let is_issuer = |given: &CertificateDer<'_>| {
             Certificate::from_der(given).is_ok_and(|given| given.tbs_certificate.subject == refused.issuer)
         };
@@ -248,9 +255,11 @@ impl ServerCertVerifier for CaFileVerifier {
                 let kind = if matches!(server_name, ServerName::IpAddress(_)) { "IP" } else { "DNS" };
                 return Err(CertificateProblem::NoHost(format!("{kind}:{}", server_name.to_str())).into());
             }
+
             verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
             return check_validity_period(&parsed, now);
         }
+
         let Some(system) = &self.system else {
             return Err(CertificateError::UnknownIssuer.into());
         };
@@ -264,8 +273,9 @@ impl ServerCertVerifier for CaFileVerifier {
 
 fn check_validity_period(certificate: &Certificate, now: UnixTime) -> Result<ServerCertVerified, Error> {
     let validity = certificate.tbs_certificate.validity;
-    let [not_before, not_after] = [validity.not_before, validity.not_after]
-        .map(|time| UnixTime::since_unix_epoch(time.to_unix_duration()));
+    let not_before = UnixTime::since_unix_epoch(validity.not_before.to_unix_duration());
+    let not_after = UnixTime::since_unix_epoch(validity.not_after.to_unix_duration());
+
     if now < not_before {
         return Err(CertificateError::NotValidYetContext { time: now, not_before }.into());
     }

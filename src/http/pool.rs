@@ -79,12 +79,14 @@ pub(super) struct ClientPool {
 impl ClientPool {
     /// Reads the CA file, if one is given.
     pub(super) fn new(ca_file: Option<&Path>, connect_timeout: Duration) -> Result<Self, ClientSetupError> {
-        let certificates = ca_file.map(|path| {
-            TlsCertificates::read_ca_file(path)
-                .map_err(|why| ClientSetupError(format!("{}: {why}", path.display())))
-        });
+        let certificates = match ca_file {
+            Some(path) => TlsCertificates::read_ca_file(path)
+                .map_err(|why| ClientSetupError(format!("{}: {why}", path.display())))?,
+            None => TlsCertificates::default(),
+        };
+
         Ok(Self {
-            certificates: certificates.transpose()?.unwrap_or_default(),
+            certificates,
             connect_timeout,
             plain_loopback: OnceCell::new(),
             loopback: OnceCell::new(),
@@ -105,6 +107,7 @@ impl ClientPool {
         {
             return Ok(client);
         }
+
         let cell = match route {
             ConnectionRoute::Loopback if url.scheme() == "http" => {
                 let build = || async { self.build_client(route, config_without_roots()) };
@@ -131,14 +134,18 @@ impl ClientPool {
         if let Some(known) = self.clients_by_host.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
             return Ok(known.clone());
         }
+
         let folder = find_certs_folder(&key.1)
             .or_else(|| find_certs_folder(&format!("{host}:{}", url.port_or_known_default()?)));
-        let client = folder.map(|folder| {
-            let certificates =
-                self.certificates.clone().with_certs_folder(&folder).map_err(ClientSetupError)?;
-            self.build_client(route, certificates.to_client_config())
-        });
-        let client = client.transpose()?;
+        let client = match folder {
+            Some(folder) => {
+                let certificates =
+                    self.certificates.clone().with_certs_folder(&folder).map_err(ClientSetupError)?;
+                Some(self.build_client(route, certificates.to_client_config())?)
+            }
+            None => None,
+        };
+
         self.clients_by_host.lock().unwrap_or_else(PoisonError::into_inner).insert(key, client.clone());
         Ok(client)
     }
@@ -160,6 +167,10 @@ impl ClientPool {
 
 /// The folder in which docker and podman look for the certificates of a host (`host` or `host:port`).
 pub(super) fn find_certs_folder(host: &str) -> Option<PathBuf> {
+    if host.starts_with('.') {
+        return None;
+    }
+
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let home = files::home_folder();
     let config_home = variable("XDG_CONFIG_HOME").or_else(|| Some(home.as_ref()?.join(".config")));
@@ -168,12 +179,13 @@ pub(super) fn find_certs_folder(host: &str) -> Option<PathBuf> {
     let docker_desktop = home.map(|home| home.join(".docker"));
     let config_folders =
         user_folders.chain(docker_desktop).chain(["/etc/containers".into(), "/etc/docker".into()]);
-    let mut folders = config_folders.map(|place| place.join("certs.d").join(host));
-    let has_certificates = |folder: &PathBuf| {
-        let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
-        files.any(|file| file.path().extension().is_some_and(|end| end == "crt" || end == "cert"))
-    };
-    folders.find(|folder| !host.starts_with('.') && has_certificates(folder))
+
+    config_folders.map(|place| place.join("certs.d").join(host)).find(|folder| has_certificates(folder))
+}
+
+fn has_certificates(folder: &Path) -> bool {
+    let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    files.any(|file| file.path().extension().is_some_and(|end| end == "crt" || end == "cert"))
 }
 
 /// The messages of an error and all its causes.
@@ -201,16 +213,19 @@ impl PublicResolver {
             .iter()
             .flat_map(|name| [(*name).to_owned(), name.to_uppercase()])
             .filter_map(|name| std::env::var(name).ok())
-            .filter_map(|value| {
-                let url = Url::parse(&value)
-                    .ok()
-                    .filter(Url::has_host)
-                    .or_else(|| Url::parse(&format!("http://{value}")).ok())?;
-                url.host_str().map(str::to_owned)
-            })
+            .filter_map(|value| parse_proxy_host(&value))
             .collect();
         Self { proxies }
     }
+}
+
+/// The host in the value of a proxy variable, which may lack a scheme.
+fn parse_proxy_host(value: &str) -> Option<String> {
+    let url = Url::parse(value)
+        .ok()
+        .filter(Url::has_host)
+        .or_else(|| Url::parse(&format!("http://{value}")).ok())?;
+    url.host_str().map(str::to_owned)
 }
 
 impl Resolve for PublicResolver {
@@ -221,6 +236,7 @@ impl Resolve for PublicResolver {
             let addresses =
                 tokio::task::spawn_blocking(move || (host.as_str(), 0).to_socket_addrs().map(Vec::from_iter))
                     .await??;
+
             let allowed: Vec<SocketAddr> = addresses
                 .into_iter()
                 .filter(|address| {

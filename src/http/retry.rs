@@ -132,6 +132,7 @@ impl Backoff {
         let delay = self.delays.next().unwrap_or(self.policy.max_delay);
         let pause = self.policy.pause_before_retry(retry, self.failed_attempts, delay, self.start.elapsed());
         let Some(pause) = pause.filter(|pause| self.deadline.allows_pause(*pause)) else { return false };
+
         tracing::debug!("next attempt in {} ms", pause.as_millis());
         tokio::time::sleep(pause).await;
         true
@@ -156,6 +157,7 @@ pub(crate) async fn send_with_retries<T, E, F: Future<Output = Result<T, FailedA
                 Some(Err(failed)) => failed,
                 None => return Err(last_error.unwrap_or_else(timeout_error)),
             };
+
         if !backoff.wait_for_retry(retry).await {
             return Err(error);
         }
@@ -185,6 +187,7 @@ pub(crate) fn parse_retry_after(headers: &HeaderMap, now: SystemTime) -> Option<
         // An excessive number of seconds still means that a retry in this run is useless.
         return Some(Duration::from_secs(text.parse().unwrap_or(u32::MAX).into()));
     }
+
     let date: Timestamp = DateTimeParser::new().parse_timestamp(text).ok()?;
     Some(SystemTime::from(date).duration_since(now).unwrap_or(Duration::ZERO))
 }

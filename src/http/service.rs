@@ -148,18 +148,8 @@ impl ServiceClient {
     /// # Errors
     /// As [`post`](Self::post).
     pub async fn get_json(&self, url: &Url, bearer: Option<&Secret>) -> Result<ServiceResponse, Error> {
-        let authorization = bearer
-            .map(|token| {
-                let mut value =
-                    HeaderValue::try_from(format!("Bearer {}", token.expose())).map_err(|_| {
-                        Error::invalid_request(
-                            "the bearer token has characters that are invalid in an HTTP header",
-                        )
-                    })?;
-                value.set_sensitive(true);
-                Ok::<_, Error>(value)
-            })
-            .transpose()?;
+        let authorization = bearer.map(bearer_header).transpose()?;
+
         let request = |client: &Client| {
             let request = client.get(url.clone()).header("Accept", "application/json");
             match &authorization {
@@ -185,10 +175,12 @@ impl ServiceClient {
         json: Option<&serde_json::Value>,
     ) -> Result<ServiceResponse, Error> {
         self.require_https(url)?;
+
         let mut login = HeaderValue::try_from(authorization.expose()).map_err(|_| {
             Error::invalid_request("the login has characters that are invalid in an HTTP header")
         })?;
         login.set_sensitive(true);
+
         let request = |client: &Client| {
             let request = client.request(method.clone(), url.clone()).header(AUTHORIZATION, login.clone());
             match json {
@@ -196,6 +188,7 @@ impl ServiceClient {
                 None => request,
             }
         };
+
         // The response could repeat the login.
         let no_answer =
             |failure: ServiceFailure| failure.kind.to_error(format!("no answer from {}", redact_url(url)));
@@ -206,6 +199,7 @@ impl ServiceClient {
         if url.scheme() == "https" || self.http.allows_plain_http_service(url) {
             return Ok(());
         }
+
         let host = url.host_str().unwrap_or_default();
         Err(Error::invalid_request(format!("an address at `{host}` is not https"))
             .hint(format!("`--plain-http {host}` allows plain http to that host")))
@@ -221,6 +215,7 @@ impl ServiceClient {
         let client = self.http.client_for(route, url).await;
         let client = client
             .map_err(|error| ServiceFailure { kind: ServiceFailureKind::Unreachable, error: error.into() })?;
+
         // Boxed to keep the futures of all callers small.
         let attempt = |_| Box::pin(send_once(request(&client), url, max_body_bytes));
         let timeout = || {
@@ -230,6 +225,7 @@ impl ServiceClient {
                 error: ServiceFailureKind::Timeout.to_error(message),
             }
         };
+
         let deadline = *lock(&self.deadline);
         retry::send_with_retries(self.retry_policy, deadline, attempt, timeout).await
     }
@@ -241,6 +237,14 @@ struct ServiceFailure {
     error: Error,
 }
 
+fn bearer_header(token: &Secret) -> Result<HeaderValue, Error> {
+    let mut value = HeaderValue::try_from(format!("Bearer {}", token.expose())).map_err(|_| {
+        Error::invalid_request("the bearer token has characters that are invalid in an HTTP header")
+    })?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
 async fn send_once(
     request: RequestBuilder,
     url: &Url,
@@ -250,6 +254,7 @@ async fn send_once(
     let sent = request.timeout(SERVICE_REQUEST_TIMEOUT).send().await;
     let mut response =
         sent.map_err(|error| connection_failure(format!("no answer from {redacted_url}"), error))?;
+
     let status = response.status();
     let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
     let location = header(LOCATION.as_str()).map(str::to_owned);
@@ -257,6 +262,7 @@ async fn send_once(
     // A tiled log may use gzip even if the request does not accept it (C2SP `tlog-tiles`).
     let is_gzip = header(CONTENT_ENCODING.as_str()) == Some("gzip");
     let pause = retry::parse_retry_after(response.headers(), SystemTime::now());
+
     let too_large = || {
         let error = ServiceFailureKind::TooLarge
             .to_error(format!("the answer from {redacted_url} is larger than {limit} bytes"));
@@ -268,6 +274,7 @@ async fn send_once(
             connection_failure(format!("the answer from {redacted_url} broke off"), error)
         }
     })?;
+
     if is_gzip {
         let mut decompressed = Vec::new();
         if let Err(cause) = GzDecoder::new(&*bytes).take(limit as u64 + 1).read_to_end(&mut decompressed) {
@@ -284,6 +291,7 @@ async fn send_once(
         }
         bytes = decompressed;
     }
+
     if matches!(ServiceFailureKind::from_status(status.as_u16()), ServiceFailureKind::Server) {
         return Err(server_failure(status, pause, unexpected_response_error(url, status.as_u16(), &bytes)));
     }
@@ -311,6 +319,7 @@ fn server_failure(
         None if matches!(status.as_u16(), 429 | 502..=504) => RetryAdvice::After(Duration::ZERO),
         None => RetryAdvice::Soon,
     };
+
     if let Some(seconds) = pause.map(|pause| pause.as_secs()) {
         error = error.hint(format!("run the same command again after {seconds} s, as the service requires"));
     }
@@ -380,6 +389,7 @@ impl ServiceFailureKind {
             }
             Self::TooLarge => (ServiceCode::TooLarge, "a proxy or a portal may have answered; check the URL"),
         };
+
         let is_outage = matches!(self, Self::Unreachable | Self::Timeout | Self::Server);
         let new_error = if is_outage { Error::outage } else { Error::undecided };
         new_error(format!("{message} ({code})")).hint(hint)
@@ -401,6 +411,7 @@ fn redact_url(url: &Url) -> Url {
     let mut url = url.clone();
     url.set_query(None);
     // These calls only fail for URLs without a host, which have no login.
-    let _ = (url.set_username(""), url.set_password(None));
+    let _ = url.set_username("");
+    let _ = url.set_password(None);
     url
 }

@@ -22,6 +22,7 @@ pub(crate) fn find_tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -
         if let Some(found) = inner.downcast_ref::<rustls::Error>() {
             return Some(found);
         }
+
         // `source` of an I/O error skips the error it wraps.
         if let Some(found) = inner
             .downcast_ref::<std::io::Error>()
@@ -30,6 +31,7 @@ pub(crate) fn find_tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -
         {
             return Some(found);
         }
+
         cause = inner.source();
     }
     None
