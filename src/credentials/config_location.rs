@@ -46,11 +46,15 @@ impl AuthConfigLocation {
     ) -> Vec<Self> {
         let folder = |name: &str| variable(name).map(PathBuf::from);
         let mut locations = Vec::new();
+
         if let Some(file) = folder("REGISTRY_AUTH_FILE") {
             locations.push(Self::NamedFile(file));
         } else {
             let docker = folder("DOCKER_CONFIG").or_else(|| home.as_ref().map(|home| home.join(".docker")));
-            locations.extend(docker.map(|folder| Self::DefaultFile(folder.join("config.json"))));
+            if let Some(docker) = docker {
+                locations.push(Self::DefaultFile(docker.join("config.json")));
+            }
+
             // Without a login session, podman uses the second path for root in a container, and the third
             // for other users.
             let podman = [
@@ -61,18 +65,17 @@ impl AuthConfigLocation {
             ];
             for folder in podman.into_iter().flatten() {
                 let is_podman_folder = folder.starts_with("/run/containers");
-                let location = Self::DefaultFile(folder.join(if is_podman_folder {
-                    "auth.json"
-                } else {
-                    "containers/auth.json"
-                }));
+                let file = if is_podman_folder { "auth.json" } else { "containers/auth.json" };
+                let location = Self::DefaultFile(folder.join(file));
                 if !locations.contains(&location) {
                     locations.push(location);
                 }
             }
         }
-        let value = variable("DOCKER_AUTH_CONFIG").and_then(|value| value.into_string().ok());
-        locations.extend(value.map(|value| Self::Variable(Secret::new(value))));
+
+        if let Some(value) = variable("DOCKER_AUTH_CONFIG").and_then(|value| value.into_string().ok()) {
+            locations.push(Self::Variable(Secret::new(value)));
+        }
         locations
     }
 

@@ -44,11 +44,14 @@ pub(super) async fn find_login_in_config(
     if bytes.trim_ascii().is_empty() {
         return Ok(None);
     }
+
     // The parser's message could contain a secret from the file.
     let config: RawDockerConfig = serde_json::from_slice(bytes).map_err(|error| {
-        let (line, column) = (error.line(), error.column());
+        let line = error.line();
+        let column = error.column();
         format!("it is not a docker or podman configuration file (line {line}, column {column})")
     })?;
+
     let helpers: Vec<(String, String)> = config
         .cred_helpers
         .into_iter()
@@ -56,6 +59,7 @@ pub(super) async fn find_login_in_config(
         .filter_map(|(key, helper)| Some((key, helper.filter(|helper| !helper.is_empty())?)))
         .collect();
     let auths = config.auths.unwrap_or_default();
+
     let mut problems = Vec::new();
     // A credential store knows a login by the key of its empty entry.
     let mut store_key = None;
@@ -66,6 +70,7 @@ pub(super) async fn find_login_in_config(
                 Err(why) => problems.push(why),
             }
         }
+
         for (key, entry) in auths.iter().filter(|(key, _)| normalize_auth_key(key) == name) {
             match parse_auth_entry(entry) {
                 Ok(Some(login)) => return Ok(Some((key.clone(), login))),
@@ -74,6 +79,7 @@ pub(super) async fn find_login_in_config(
             }
         }
     }
+
     if let Some(store) = config.creds_store.filter(|store| !store.is_empty()) {
         let key = store_key.unwrap_or_else(|| match repository.host() {
             "docker.io" => "https://index.docker.io/v1/".to_owned(),
@@ -84,6 +90,7 @@ pub(super) async fn find_login_in_config(
             Err(why) => problems.push(why),
         }
     }
+
     if problems.is_empty() { Ok(None) } else { Err(problems.join("; ")) }
 }
 
@@ -98,7 +105,11 @@ fn parse_entries(bytes: &[u8]) -> BTreeMap<String, Value> {
 pub(super) fn extract_logins(bytes: &[u8]) -> Option<Secret> {
     let mut entries = parse_entries(bytes);
     entries.retain(|_, entry| matches!(parse_auth_entry(entry), Ok(Some(_))));
-    (!entries.is_empty()).then(|| Secret::new(serde_json::json!({ "auths": entries }).to_string()))
+    if entries.is_empty() {
+        return None;
+    }
+
+    Some(Secret::new(serde_json::json!({ "auths": entries }).to_string()))
 }
 
 /// The passwords and tokens of a configuration.
@@ -113,16 +124,19 @@ fn parse_auth_entry(entry: &Value) -> Result<Option<Login>, ()> {
     let Some(entry) = Option::<RawAuthEntry>::deserialize(entry).map_err(drop)? else {
         return Ok(None);
     };
+
     let non_empty = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
     if let Some(token) = non_empty(entry.identitytoken) {
         return Ok(Some(Login::identity(Secret::new(token))));
     }
+
     if let Some(auth) = non_empty(entry.auth) {
         let (user, password) = decode_auth_field(&auth).ok_or(())?;
         if !user.is_empty() || !password.is_empty() {
             return Ok(Some(Login::password(&user, Secret::new(password))));
         }
     }
+
     let both = non_empty(entry.username).zip(non_empty(entry.password));
     Ok(both.map(|(user, password)| Login::password(&user, Secret::new(password))))
 }
@@ -146,6 +160,7 @@ fn normalize_auth_key(key: &str) -> String {
     let key = key.strip_prefix("https://").or_else(|| key.strip_prefix("http://")).unwrap_or(key);
     let key = key.trim_end_matches('/');
     let key = key.strip_suffix("/v1").or_else(|| key.strip_suffix("/v2")).unwrap_or(key);
+
     let (host, path) = key.split_once('/').unwrap_or((key, ""));
     let host = host.to_ascii_lowercase();
     let host = match host.as_str() {

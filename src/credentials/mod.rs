@@ -60,6 +60,7 @@ impl Credentials {
     pub fn from_environment() -> Self {
         let mut credentials =
             Self { config_locations: AuthConfigLocation::for_this_process(), ..Self::default() };
+
         if let Ok(token) = std::env::var("GITHUB_TOKEN")
             && !token.is_empty()
         {
@@ -105,11 +106,9 @@ impl Credentials {
     /// other registry.
     pub(crate) async fn find_login(&self, repository: &Repository, is_only_registry: bool) -> FoundLogin {
         let host = repository.host();
-        if let Some(source) = self
-            .named_sources
-            .iter()
-            .max_by_key(|source| source.match_host(host))
-            .filter(|s| s.match_host(host).is_some())
+        let best_source = self.named_sources.iter().max_by_key(|source| source.match_host(host));
+        if let Some(source) = best_source
+            && source.match_host(host).is_some()
         {
             let key = format!("the login that was named for {host}");
             return match source.obtain_login(is_only_registry).await {
@@ -117,6 +116,7 @@ impl Credentials {
                 Err(why) => FoundLogin { key, login: Login::Anonymous, problem: Some(why) },
             };
         }
+
         let mut problems = Vec::new();
         for location in &self.config_locations {
             let found = match location.read().await {
@@ -136,6 +136,7 @@ impl Credentials {
                 Err(why) => problems.push(format!("{location}: {why}")),
             }
         }
+
         FoundLogin {
             key: format!("the token of the environment for {host}"),
             login: self.fallback_logins.get(host).cloned().unwrap_or(Login::Anonymous),

@@ -23,21 +23,25 @@ pub(super) async fn run_credential_helper(helper: &str, server: &str) -> Result<
         username: String,
         secret: String,
     }
+
     let program = format!("docker-credential-{helper}");
     let describe_problem =
         |what: &str| format!("`{program}` {what}; to see why, run it by hand: echo {server} | {program} get");
     let no_login = || describe_problem(&format!("has no login for {server}"));
+
     let output = run_login_program(&program, &["get"], server).await?;
     if !output.status.success() {
         // Helpers print this text if they have no login. Some also exit with an error then.
         let is_other_failure = !output.stdout.windows(21).any(|words| words == b"credentials not found");
         return Err(if is_other_failure { describe_problem("failed") } else { no_login() });
     }
+
     let stored: RawHelperLogin =
         serde_json::from_slice(&output.stdout).map_err(|_| describe_problem("gave a malformed answer"))?;
     if stored.secret.is_empty() {
         return Err(no_login());
     }
+
     let secret = Secret::new(stored.secret);
     Ok(match stored.username.as_str() {
         "<token>" => Login::identity(secret),
@@ -52,6 +56,7 @@ pub(crate) async fn read_secret_from_program(program: &str, arguments: &[&str]) 
     if !output.status.success() {
         return Err(format!("`{command_line}` failed; run it by hand to see why"));
     }
+
     match std::str::from_utf8(&output.stdout).map(str::trim_end) {
         Ok(line) if !line.is_empty() && !line.contains('\n') => Ok(Secret::new(line)),
         _ => Err(format!("`{command_line}` did not print one line")),

@@ -24,6 +24,7 @@ impl PullLogin {
                  writes DIR/config.json",
             )
         };
+
         let file = if path.is_dir() { path.join("config.json") } else { path.to_owned() };
         let bytes = AuthConfigLocation::NamedFile(file.clone()).read().await.map_err(unusable)?;
         let config = file::extract_logins(&bytes.unwrap_or_default());

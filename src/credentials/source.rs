@@ -84,6 +84,7 @@ impl CredentialSource {
                     .to_owned(),
             );
         }
+
         Ok(match &self.kind {
             CredentialSourceKind::Given(login) => login.clone(),
             CredentialSourceKind::Gcloud => Login::Password {
@@ -106,25 +107,27 @@ impl FromStr for CredentialSource {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (host, mode) = split_host_prefix(text)?;
-        let is_reference = |text: &str, parts: &[usize]| {
-            text.strip_prefix("op://").is_some_and(|rest| {
-                let names: Vec<&str> = rest.split('/').collect();
-                parts.contains(&names.len()) && names.iter().all(|name| !name.is_empty())
-            })
-        };
+
         let kind = match mode.split_once(',') {
             None if mode == "gcp" => CredentialSourceKind::Gcloud,
-            None if is_reference(mode, &[2]) => CredentialSourceKind::OnePassword {
+            None if is_op_reference(mode, &[2]) => CredentialSourceKind::OnePassword {
                 user: format!("{mode}/username"),
                 password: format!("{mode}/password"),
             },
-            Some((user, password)) if [user, password].iter().all(|one| is_reference(one, &[3, 4])) => {
+            Some((user, password)) if [user, password].iter().all(|one| is_op_reference(one, &[3, 4])) => {
                 CredentialSourceKind::OnePassword { user: user.to_owned(), password: password.to_owned() }
             }
             _ => return Err("it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`".to_owned()),
         };
         Ok(Self { host, kind })
     }
+}
+
+/// Whether `text` is a secret reference of 1Password with one of these numbers of path segments.
+fn is_op_reference(text: &str, segment_counts: &[usize]) -> bool {
+    let Some(path) = text.strip_prefix("op://") else { return false };
+    let names: Vec<&str> = path.split('/').collect();
+    segment_counts.contains(&names.len()) && names.iter().all(|name| !name.is_empty())
 }
 
 /// Splits at the `=`, and normalises the host before it.
