@@ -16,6 +16,7 @@ pub(super) fn read_log_tail(log: &Path, bytes: u64) -> io::Result<String> {
     let start = log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(bytes)))?;
     let mut end = Vec::new();
     log.take(bytes).read_to_end(&mut end)?;
+
     let end = String::from_utf8_lossy(&end);
     Ok(if start == 0 { &end } else { end.split_once('\n').map_or("", |(_, whole)| whole) }.to_owned())
 }

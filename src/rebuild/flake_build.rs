@@ -51,19 +51,17 @@ impl FlakeBuild<'_> {
     pub(super) async fn delete_outputs_and_build(&self) -> Result<PathBuf, Error> {
         let derivations =
             self.list_derivations(&[]).await.map_err(|error| self.hint_at_missing_flake(error))?;
+
         for derivation in derivations {
-            for output in DerivationClosure::query(&derivation)
-                .await?
-                .locally_built_outputs(self.nix)
-                .await?
-                .iter()
-                .rev()
-            {
+            let closure = DerivationClosure::query(&derivation).await?;
+            let outputs = closure.locally_built_outputs(self.nix).await?;
+            for output in outputs.iter().rev() {
                 let _ =
                     run_logged(nix_store_command(None).args(["--delete", output]), &self.folder.log_path())
                         .await;
             }
         }
+
         self.build().await
     }
 
@@ -75,6 +73,7 @@ impl FlakeBuild<'_> {
         if self.list_derivations(&without_imports).await.is_err() {
             return Ok(SecondBuildResult::Impossible);
         }
+
         for last in &derivations {
             if !has_input_addressed_outputs(last).await {
                 return Ok(SecondBuildResult::Impossible);
@@ -86,6 +85,7 @@ impl FlakeBuild<'_> {
             }
             self.realise(last, &[]).await?;
         }
+
         // `--rebuild` only repeats the last derivation. `--keep-failed` keeps a different output as `PATH.check`.
         let built = self
             .build_with_out_link(&[&["--rebuild", "--keep-failed"][..], &NO_REMOTE_BUILDERS].concat())
@@ -98,6 +98,7 @@ impl FlakeBuild<'_> {
             });
         }
         built?;
+
         self.check_store_path_origins().await?;
         Ok(SecondBuildResult::Output(self.linked_output()))
     }

@@ -56,6 +56,7 @@ pub(super) async fn read_committed_git_config(
     if run_for_text(isolated_git_command_in(folder).args(["ls-files", "--", file])).await?.is_empty() {
         return Ok(Vec::new());
     }
+
     let list = ["config", "--no-includes", "--null", "--list", "--blob", &format!("HEAD:{file}")];
     let entries = read_nul_separated_output(isolated_git_command_in(folder).args(list), |_| true).await?;
     let pairs = entries.iter().filter_map(|entry| entry.split_once('\n'));

@@ -50,14 +50,8 @@ impl IdMapping {
             .await
             .map_or_else(|_| id.clone(), |name| name.trim().to_owned());
         let files = ID_FILES.map(|path| fs::read_to_string(path).unwrap_or_default());
-        let [users, groups] = files.each_ref().map(|file| {
-            let mut ranges = find_own_ranges(file, [&name, &id]);
-            if is_root() {
-                ranges.retain(|range| !range.contains(&NOBODY));
-                ranges.extend(ranges.is_empty().then_some(DEFAULT_IDS_OF_ROOT));
-            }
-            ranges
-        });
+        let [users, groups] = files.each_ref().map(|file| find_build_ranges(file, [&name, &id]));
+
         let install = describe_missing_programs();
         if users.is_empty() || groups.is_empty() {
             let line = format!("{name}:{}:{USUAL_ID_COUNT}", find_first_free_id(&files));
@@ -69,6 +63,7 @@ impl IdMapping {
         if let Some(fix) = install {
             return Self::Unusable { fix };
         }
+
         let ids = SubordinateIds { users, groups };
         match run_for_text(ids.command_as_owner("sh").args(ids.enter_build()).arg("true")).await {
             Ok(_) => Self::Subordinate(ids),
@@ -100,6 +95,7 @@ impl SubordinateIds {
         if is_root() {
             return command_with_umask(program);
         }
+
         let maps =
             [format_id_map(geteuid().as_raw(), &self.users), format_id_map(getegid().as_raw(), &self.groups)];
         let mut owner = command_with_umask("sh");
@@ -143,6 +139,18 @@ fn find_own_ranges(file: &str, names: [&str; 2]) -> Vec<Range<u32>> {
     ranges
 }
 
+/// The ranges for the builds of this user. Root gets a default range if it has no usable one.
+fn find_build_ranges(file: &str, names: [&str; 2]) -> Vec<Range<u32>> {
+    let mut ranges = find_own_ranges(file, names);
+    if is_root() {
+        ranges.retain(|range| !range.contains(&NOBODY));
+        if ranges.is_empty() {
+            ranges.push(DEFAULT_IDS_OF_ROOT);
+        }
+    }
+    ranges
+}
+
 fn find_first_free_id(files: &[String]) -> u32 {
     let ends = files.iter().flat_map(|file| parse_subordinate_ranges(file)).map(|(_, range)| range.end);
     ends.fold(FIRST_SUBORDINATE_ID, u32::max)
@@ -168,9 +176,13 @@ fn format_id_map(root: u32, ranges: &[Range<u32>]) -> String {
 }
 
 fn describe_missing_programs() -> Option<String> {
-    let helpers = [("newuidmap", "uidmap"), ("newgidmap", "uidmap")].into_iter().filter(|_| !is_root());
-    let mut programs = helpers.chain([("nsenter", "util-linux"), ("mount", "mount")]);
-    let (program, package) = programs.find(|(program, _)| find_program(program).is_none())?;
+    let mut programs: Vec<(&str, &str)> = Vec::new();
+    if !is_root() {
+        programs.extend([("newuidmap", "uidmap"), ("newgidmap", "uidmap")]);
+    }
+    programs.extend([("nsenter", "util-linux"), ("mount", "mount")]);
+
+    let (program, package) = programs.into_iter().find(|(program, _)| find_program(program).is_none())?;
     Some(format!("install `{program}` (`apt-get install {package}`)"))
 }
 

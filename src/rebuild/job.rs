@@ -53,6 +53,7 @@ impl RebuildJob {
             self.manifest,
             git_ref
         ]);
+
         format!(
             "{:.12}-{}-{:.32}",
             self.commit.as_str(),

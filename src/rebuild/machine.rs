@@ -92,6 +92,7 @@ impl BuildMachine {
                 format!("Command({script:?}) {has_ids} {hosts:?} {}", self.pull_login.is_some())
             }
         };
+
         let sandbox =
             self.sandbox.as_ref().map(|sandbox| (sandbox.network, &sandbox.mounts, &sandbox.variables));
         Digest::of(format!("{recipe} {sandbox:?} {:?}", self.timeout).as_bytes())
@@ -149,7 +150,9 @@ impl BuildMachine {
         let store = matches!(self.recipe, BuildRecipe::Flake(..)).then_some(Path::new("/nix/store"));
         for folder in store.into_iter().chain([builds]) {
             let free = rustix::fs::statvfs(folder).map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-            if let Some(free) = free.ok().filter(|free| *free < bytes) {
+            if let Ok(free) = free
+                && free < bytes
+            {
                 return Err(Error::undecided(format!(
                     "only {} MB are free in `{}`",
                     free / MB,
@@ -161,6 +164,16 @@ impl BuildMachine {
         Ok(())
     }
 
+    /// Returns an error as soon as fewer than `bytes` are free.
+    async fn wait_for_full_disk(&self, builds: &Path, bytes: u64) -> Error {
+        loop {
+            tokio::time::sleep(DISK_CHECK_INTERVAL).await;
+            if let Err(error) = self.require_free_bytes(builds, bytes) {
+                return error;
+            }
+        }
+    }
+
     /// Builds a commit in a fresh checkout. After a failure, only the log is left in the folder.
     pub(crate) async fn build(
         &self,
@@ -170,15 +183,9 @@ impl BuildMachine {
     ) -> Result<MissingSubmodules, Error> {
         self.remove_folder(folder.path()).await?;
         fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
+
         let least_space = self.min_free_gb.saturating_mul(GB / 10).max(MB);
-        let disk_is_full = async {
-            loop {
-                tokio::time::sleep(DISK_CHECK_INTERVAL).await;
-                if let Err(error) = self.require_free_bytes(folder.path(), least_space) {
-                    return error;
-                }
-            }
-        };
+        let disk_is_full = self.wait_for_full_disk(folder.path(), least_space);
         let built = tokio::select! {
             built = Box::pin(self.run_recipe(order, folder, progress)) => built,
             error = disk_is_full => Err(error),
@@ -187,13 +194,17 @@ impl BuildMachine {
                 Err(Error::undecided(format!("the build took longer than {limit:#}")).hint("raise `--build-timeout`"))
             }
         };
+
         // On a full disk, the build cannot write the cause to its log.
         let built =
             built.or_else(|error| self.require_free_bytes(folder.path(), least_space).and(Err(error)));
         let cleaned = self.remove_folder(&folder.scratch_folder()).await;
         let Err(error) = built else { return cleaned.and(built) };
+
         // The next build removes what is left.
-        let _ = (self.remove_folder(&folder.out_folder()).await, fs::remove_file(folder.store_link()));
+        let _ = self.remove_folder(&folder.out_folder()).await;
+        let _ = fs::remove_file(folder.store_link());
+
         Err(match folder.last_log_lines().into_iter().rfind(|line| !line.starts_with("hint: ")) {
             Some(last) if error.causes().is_empty() => error.caused_by(last),
             _ => error,
@@ -235,6 +246,7 @@ impl BuildMachine {
     ) -> Result<(), Error> {
         let attribute = &flake_attribute(package, order)?;
         let flake = FlakeBuild { nix, folder, attribute, sandbox: self.sandbox.as_ref() };
+
         let stored = match order.attempt {
             BuildAttempt::First => flake.build().await?,
             BuildAttempt::Retry => flake.delete_outputs_and_build().await?,
@@ -246,6 +258,7 @@ impl BuildMachine {
                 SecondBuildResult::Impossible => return folder.mark_not_repeatable(),
             },
         };
+
         let is_program = BuildOutput::Path(stored.clone()).is_image_script();
         let copy = if is_program { folder.program_path() } else { folder.image_path() };
         run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
@@ -261,6 +274,7 @@ impl BuildMachine {
         if let Some(login) = &self.pull_login {
             folder.write_login(login)?;
         }
+
         let mut shell = checkout_shell(self.sandbox.as_ref(), folder, order.conditions).await?;
         shell
             .env("SYSTEM", order.system.as_str())
@@ -275,6 +289,7 @@ impl BuildMachine {
                 .unwrap_or_else(|| format!("read the log `{}`", folder.log_path().display()));
             return Err(error.hint(hint));
         }
+
         self.take_ownership(&folder.out_folder()).await
     }
 
@@ -283,6 +298,7 @@ impl BuildMachine {
         if let Some(sandbox) = &self.sandbox {
             sandbox.check_isolation().await?;
         }
+
         // The result of a flake is used for all refs of the commit, so the program must not find the ref.
         force_remove_folder(&folder.source_folder().join(".git"))?;
         let mut shell = checkout_shell(self.sandbox.as_ref(), folder, BuildConditions::Usual).await?;
@@ -306,6 +322,7 @@ async fn checkout_shell(
     if let Some(sandbox) = sandbox {
         return sandbox.shell_command(folder, conditions).await;
     }
+
     let mut shell = command_with_umask("sh");
     shell
         .arg("-euc")
@@ -321,6 +338,7 @@ fn flake_attribute(package: Option<&str>, order: &BuildOrder<'_>) -> Result<Stri
         Error::invalid_request("the votes name no target, so the package to build is not known")
             .hint("add `--package NAME` for a flake, or `--build COMMAND`")
     })?;
+
     let name = name.replace("SYSTEM", order.system.as_str());
     Ok(if name.contains(order.system.as_str()) || name.starts_with("packages.") {
         name

@@ -67,10 +67,12 @@ impl GitMirror {
     /// Fetches a repository into the locked state folder. Git uses the logins and settings of the user.
     pub(crate) async fn fetch(state: &Path, url: &str, source_uri: Option<&str>) -> Result<Self, Error> {
         require_program("git", "git")?;
+
         let folder = state.join("git").join(Digest::of(url.as_bytes()).to_hex());
         remove_lock_files(&folder);
         create_bare_repository(&folder).await?;
         let previous_refs = list_refs(&folder).await?;
+
         let fetch = ["fetch", "--quiet", "--prune", "--no-tags", "--", url];
         run_fetch(git_command_with_user_settings(&folder).args(fetch).args(FETCHED_REFS)).await.map_err(
             |error| {
@@ -80,10 +82,14 @@ impl GitMirror {
                     .hint("check that `git clone` works for this user; `--source URL` names another address")
             },
         )?;
+
         let refs = list_refs(&folder).await?;
-        let new_tags =
-            refs.difference(&previous_refs).filter(|new| new.is_tag() && !previous_refs.is_empty());
-        let new_tags = new_tags.map(|new| new.name.clone()).collect();
+        let new_tags = if previous_refs.is_empty() {
+            Vec::new()
+        } else {
+            refs.difference(&previous_refs).filter(|new| new.is_tag()).map(|new| new.name.clone()).collect()
+        };
+
         let named_host = source_uri.and_then(|uri| uri.trim_start_matches("git+").parse().ok());
         Ok(Self { folder, origin: parse_source(url), named_host, own_copy: None, refs, new_tags })
     }
@@ -91,6 +97,7 @@ impl GitMirror {
     /// The repository of a working tree, and its `HEAD`: as its newest tag, or else as `HEAD`.
     pub(crate) async fn of_checkout(checkout: &Path) -> Result<(Self, GitRef), Error> {
         require_program("git", "git")?;
+
         let read = async |arguments: &[&str]| {
             let line = run_for_text(command_with_umask("git").current_dir(checkout).args(arguments)).await?;
             Ok::<_, Error>(line.trim_end_matches('\n').to_owned())
@@ -100,17 +107,22 @@ impl GitMirror {
                 .caused_by(error)
                 .hint("run the command in the project, after `git commit`")
         };
+
         let top = read(&["rev-parse", "--show-toplevel"]).await.map_err(no_commit)?;
         let head = read(&["log", "-1", "--no-show-signature", "--format=HEAD %ct %H %ct"])
             .await
             .map_err(no_commit)?;
         let head =
             GitRef::parse(&head).ok_or_else(|| no_commit(Error::invalid_request("git names no commit")))?;
+
         let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
         let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top.clone());
+
         let refs = list_refs(&folder).await?;
         let tag = refs.iter().rfind(|one| one.is_tag() && one.commit == head.commit).cloned();
-        let (origin, own_copy) = (parse_source(&url), Some(top.into()));
+
+        let origin = parse_source(&url);
+        let own_copy = Some(top.into());
         Ok((
             Self { folder, origin, named_host: None, own_copy, refs, new_tags: Vec::new() },
             tag.unwrap_or(head),
@@ -125,9 +137,11 @@ impl GitMirror {
         folder: &Path,
     ) -> Result<(), Error> {
         run_for_text(isolated_git_command().args(["init", "--quiet", "--template="]).arg(folder)).await?;
+
         let fetch = ["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok", "--"];
         let refspec = if git_ref == "HEAD" { git_ref.to_owned() } else { format!("+{git_ref}:{git_ref}") };
         run_for_text(isolated_git_command_in(folder).args(fetch).arg(&self.folder).arg(refspec)).await?;
+
         let checkout = ["checkout", "--quiet", "--force", "--detach", commit.as_str()];
         run_for_text(isolated_git_command_in(folder).args(checkout)).await.map(drop)
     }
@@ -150,14 +164,10 @@ impl GitMirror {
             origin: self.origin.clone(),
             own_copy: self.own_copy.clone(),
         };
-        CheckoutCompletion {
-            hosts,
-            staging: folder.scratch_folder().join("fetched.git"),
-            needs_all_submodules,
-            progress,
-        }
-        .complete(project)
-        .await
+
+        let staging = folder.scratch_folder().join("fetched.git");
+        let completion = CheckoutCompletion { hosts, staging, needs_all_submodules, progress };
+        completion.complete(project).await
     }
 
     /// Git in this repository, without the settings of the user.

@@ -25,12 +25,14 @@ impl NixSettings {
     pub(super) async fn check_sandbox(sandbox: &Sandbox) -> Result<(), Error> {
         let settings = run_for_text(nix_command(None).arg("show-config")).await;
         let settings = settings.map_err(|error| error.hint(NO_FLAKE_HINT))?;
+
         require_program("bwrap", "bubblewrap")?;
         run_for_text(nix_command(Some(sandbox)).arg("--version")).await.map_err(|error| {
             Error::invalid_request("this machine cannot hide the key from a flake")
                 .caused_by(error)
                 .hint(describe_namespace_fix())
         })?;
+
         match settings.lines().find(|line| line.starts_with("sandbox = ") && *line != "sandbox = true") {
             Some(line) => Err(Error::invalid_request(format!("Nix has `{line}`, so a build could read the key")).hint(
                 "set `sandbox = true` in nix.conf; or use two containers: `--build-only DIR` without the key, then \

@@ -22,6 +22,7 @@ impl DerivationClosure {
     pub(super) async fn query(derivation: &str) -> Result<Self, Error> {
         let query = ["--query", "--requisites", "--include-outputs", derivation];
         let paths = run_for_text(nix_store_command(None).args(query)).await?;
+
         let is_derivation =
             |path: &String| Path::new(path).extension().is_some_and(|extension| extension == "drv");
         let (derivations, contents) = paths.lines().map(str::to_owned).partition(is_derivation);
@@ -42,6 +43,7 @@ impl DerivationClosure {
                 }
             }
         }
+
         Ok(self.contents.iter().filter(|path| own.contains(*path)).cloned().collect())
     }
 
@@ -50,6 +52,7 @@ impl DerivationClosure {
     /// The deriver that the store has recorded for an output is not used: it can be another derivation, or be deleted.
     pub(super) async fn locally_built_derivations(&self, nix: &NixSettings) -> Result<Vec<String>, Error> {
         let own: BTreeSet<String> = self.locally_built_outputs(nix).await?.into_iter().collect();
+
         let mut pending: Vec<&[String]> = self.derivations.chunks(PATHS_PER_CALL).rev().collect();
         let mut found = Vec::new();
         // Nix prints the outputs of several derivations as one list, so a group with an own output is halved.
@@ -59,6 +62,7 @@ impl DerivationClosure {
             if !outputs.lines().any(|output| own.contains(output)) {
                 continue;
             }
+
             if let [derivation] = group {
                 found.push(derivation.clone());
             } else {
@@ -110,6 +114,7 @@ fn parse_origin(line: &str) -> (&str, StorePathOrigin) {
     let mut words = line.split_whitespace();
     let path = words.next().unwrap_or_default();
     let names: Vec<&str> = words.filter_map(|word| word.split(':').next()).collect();
+
     let origin = if names.contains(&"ca") {
         StorePathOrigin::ContentAddressed
     } else if names.contains(&"ultimate") {

@@ -155,6 +155,7 @@ impl BuildFolder {
                 .caused_by(cause)
                 .hint("a build command must write an OCI layout or an image archive to `$RESULT`")
         };
+
         let hashed =
             if files::is_absent(&self.program_path()) { self.image_path() } else { self.program_path() };
         let image = BuildOutput::Path(
@@ -162,6 +163,7 @@ impl BuildFolder {
         );
         let nar_hash = self.resolve_contained_path(&hashed).and_then(|path| tree::compute_nar_hash(&path));
         let nar_hash = nar_hash.map_err(|error| unusable(error.into()))?;
+
         let digest = image
             .config_digest(registry, system)
             .await
@@ -172,29 +174,34 @@ impl BuildFolder {
     /// Resolves a path. Fails if a link at or below it leaves this folder, if it contains a pipe or a device, or if it
     /// is too large.
     fn resolve_contained_path(&self, path: &Path) -> io::Result<PathBuf> {
-        let resolve = |path: &Path| {
-            let resolved = path.canonicalize()?;
-            if resolved.starts_with(&self.0) {
-                return Ok(resolved);
-            }
-            Err(io::Error::other(format!("the link `{}` leaves the folder of the build", path.display())))
-        };
-        let root = resolve(path)?;
-        let (mut pending, mut bytes) = (vec![root.clone()], 0_u64);
+        let root = self.resolve_links(path)?;
+
+        let mut pending = vec![root.clone()];
+        let mut bytes = 0_u64;
         while let Some(path) = pending.pop() {
             if path.symlink_metadata()?.is_dir() {
                 for entry in fs::read_dir(&path)? {
                     pending.push(entry?.path());
                 }
-            } else if !resolve(&path)?.is_file() {
+            } else if !self.resolve_links(&path)?.is_file() {
                 return Err(io::Error::other(format!("`{}` is not a regular file", path.display())));
             }
+
             bytes = bytes.saturating_add(path.metadata()?.len());
             if bytes > MAX_RESULT_GIB << 30 {
                 return Err(io::Error::other(format!("the result is larger than {MAX_RESULT_GIB} GiB")));
             }
         }
         Ok(root)
+    }
+
+    /// Resolves the links in one path. Fails if the result is outside of this folder.
+    fn resolve_links(&self, path: &Path) -> io::Result<PathBuf> {
+        let resolved = path.canonicalize()?;
+        if resolved.starts_with(&self.0) {
+            return Ok(resolved);
+        }
+        Err(io::Error::other(format!("the link `{}` leaves the folder of the build", path.display())))
     }
 }
 
@@ -203,6 +210,7 @@ pub(crate) fn force_remove_folder(folder: &Path) -> Result<(), Error> {
     if files::is_absent(folder) || fs::remove_dir_all(folder).is_ok() {
         return Ok(());
     }
+
     let mut pending = vec![folder.to_owned()];
     while let Some(path) = pending.pop() {
         if path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
@@ -210,5 +218,6 @@ pub(crate) fn force_remove_folder(folder: &Path) -> Result<(), Error> {
             pending.extend(fs::read_dir(&path).into_iter().flatten().flatten().map(|entry| entry.path()));
         }
     }
+
     fs::remove_dir_all(folder).map_err(unwritable_path_error(folder))
 }

@@ -62,7 +62,10 @@ pub(super) async fn read_nul_separated_output(
     command: &mut Command,
     keep_record: impl Fn(&str) -> bool,
 ) -> Result<Vec<String>, Error> {
-    let (mut records, mut record, mut room) = (Vec::new(), Vec::new(), MAX_TEXT_BYTES);
+    let mut records = Vec::new();
+    let mut record = Vec::new();
+    let mut room = MAX_TEXT_BYTES;
+
     stream_output(command, |chunk| {
         for part in chunk.split_inclusive(|byte| *byte == 0) {
             append_up_to(room, &mut record, part)?;
@@ -107,9 +110,11 @@ async fn stream_output(
 ) -> Result<(), Error> {
     let program = command.as_std().get_args().nth(2).unwrap_or_default().display().to_string();
     let failed = || Error::undecided(format!("`{program}` failed"));
+
     let run = ProgramRun::until_dropped(command.stderr(Stdio::piped())).in_own_group();
     let output =
         run.stream_output(consume).await.map_err(|error| failed().caused_by(format!("it {error}")))?;
+
     match output.status.code() {
         Some(0) => Ok(()),
         Some(EXIT_CODE_NOT_FOUND) => {

@@ -33,12 +33,13 @@ pub(super) fn require_program(program: &str, package: &str) -> Result<(), Error>
 pub(super) fn describe_noexec_fix(folder: &Path) -> Option<String> {
     let program = tempfile::NamedTempFile::new_in(folder).ok()?;
     fs::set_permissions(&program, Permissions::from_mode(0o700)).ok()?;
+    if access(program.path(), Access::EXEC_OK).is_ok() {
+        return None;
+    }
 
-    access(program.path(), Access::EXEC_OK).is_err().then(|| {
-        "a build cannot start programs in its folder, which is mounted `noexec`: choose a folder on another file system \
-         with `--state DIR` or `--build-only DIR`; in a systemd unit, replace `DynamicUser=yes` with a fixed `User=`"
-            .to_owned()
-    })
+    let fix = "a build cannot start programs in its folder, which is mounted `noexec`: choose a folder on another file system \
+        with `--state DIR` or `--build-only DIR`; in a systemd unit, replace `DynamicUser=yes` with a fixed `User=`";
+    Some(fix.to_owned())
 }
 
 /// The hint for a machine on which bubblewrap does not work.
@@ -50,6 +51,7 @@ pub(super) fn describe_namespace_fix() -> String {
              {TWO_CONTAINERS}"
         );
     }
+
     // Ubuntu's profile for bubblewrap also applies if the restriction is turned off.
     if read_kernel_setting("kernel.apparmor_restrict_unprivileged_userns").as_deref() == Some("1")
         || Path::new("/etc/apparmor.d/bwrap-userns-restrict").exists()
@@ -63,6 +65,7 @@ pub(super) fn describe_namespace_fix() -> String {
              sudo apparmor_parser --replace /etc/apparmor.d/quorate"
         );
     }
+
     format!("install bubblewrap and allow user namespaces; or {TWO_CONTAINERS}")
 }
 

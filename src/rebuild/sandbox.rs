@@ -111,6 +111,7 @@ impl Sandbox {
         let system = SYSTEM_PATHS.iter().map(PathBuf::from).chain(java.map(|entry| entry.path()));
         let mut paths: Vec<PathBuf> =
             system.filter(|path| path.exists()).chain(self.mounts.clone()).collect();
+
         for program in BUILDKIT_PROGRAMS.into_iter().filter_map(find_program) {
             // The program on `PATH` can be a link to another folder.
             for file in program.canonicalize().into_iter().chain([program.clone()]) {
@@ -129,13 +130,15 @@ impl Sandbox {
             let contains_secret =
                 |path: &&PathBuf| path.canonicalize().is_ok_and(|path| secret.starts_with(path));
             if let Some(readable) = readable.iter().find(contains_secret) {
-                let (secret, readable) = (secret.display(), readable.display());
+                let secret = secret.display();
+                let readable = readable.display();
                 return Err(Error::invalid_request(format!(
                     "a build could read `{secret}`, because it is in `{readable}`"
                 ))
                 .hint("keep keys, logins and the state folder outside of /usr and of each `--mount`"));
             }
         }
+
         require_program("bwrap", "bubblewrap")?;
         require_program("unshare", "util-linux")?;
         run_for_text(self.bubblewrap_command(&[], "localhost").arg("true")).await.map(drop).map_err(|error| {
@@ -147,23 +150,27 @@ impl Sandbox {
 
     /// The hint for a command that failed with these last lines.
     pub(super) fn describe_limits(&self, log: &[String]) -> Option<String> {
-        let readable = self.readable_paths();
-        let hidden = find_missing_program(log).and_then(find_program).and_then(|program| {
-            let files = [program.canonicalize().ok()?, program];
-            files.into_iter().find(|file| !readable.iter().any(|path| file.starts_with(path)))
-        });
-        let mount = hidden.as_deref().and_then(|program| {
-            let (folder, program) = (program.parent()?.display(), program.display());
-            Some(format!(
-                "the build cannot see `{program}`: add `--mount {folder}`, or the folder of its toolchain"
-            ))
-        });
+        let mount = self.describe_missing_mount(log);
         let ids = self.ids.as_ref().and_then(IdMapping::fix);
         let ids =
             ids.map(|fix| format!("base images, `RUN`, `USER` and `chown` need subordinate IDs: {fix}"));
 
         let option = mount.or_else(|| find_sandbox_hint(log, self.network).map(str::to_owned));
         option.into_iter().chain(ids).reduce(|first, second| format!("{first}; {second}"))
+    }
+
+    /// The hint for a program that this machine has, but that a failed build could not see.
+    fn describe_missing_mount(&self, log: &[String]) -> Option<String> {
+        let readable = self.readable_paths();
+        let program = find_missing_program(log).and_then(find_program)?;
+        let files = [program.canonicalize().ok()?, program];
+        let hidden = files.into_iter().find(|file| !readable.iter().any(|path| file.starts_with(path)))?;
+
+        let folder = hidden.parent()?.display();
+        let program = hidden.display();
+        Some(format!(
+            "the build cannot see `{program}`: add `--mount {folder}`, or the folder of its toolchain"
+        ))
     }
 
     /// A program that sees this machine, except for the secret files and other processes.
@@ -177,10 +184,12 @@ impl Sandbox {
                 hidden.args(["--ro-bind", "/dev/null"]).arg(secret);
             }
         }
+
         if is_root() {
             // bubblewrap covers parts of `/proc` for root. Then the sandbox of Nix cannot mount its own.
             hidden.args(["unshare", "--pid", "--fork", "--mount-proc"]);
         }
+
         hidden.arg(program);
         hidden
     }
@@ -195,6 +204,7 @@ impl Sandbox {
             BuildConditions::Usual => ["/build/source", "/build/home", "localhost"],
             BuildConditions::Varied => ["/build/other-checkout", "/build/other-user", "other.localhost"],
         };
+
         let scratch = |name: &str| folder.scratch_folder().join(name);
         let writable = [
             (scratch("home"), home),
@@ -209,6 +219,7 @@ impl Sandbox {
         for (path, _) in &writable {
             fs::create_dir_all(path).map_err(unwritable_path_error(path))?;
         }
+
         if is_root() {
             let owner = format!("{NOBODY}:{NOBODY}");
             run_for_text(
@@ -218,11 +229,14 @@ impl Sandbox {
             )
             .await?;
         }
+
         let mut shell = self.bubblewrap_command(&writable, host_name);
         let result = to_result_variable(Path::new(source), Path::new("/build/out/result"));
         shell.env("HOME", home).env("RESULT", result).envs(NAMESPACE_SETTINGS);
         shell.envs(folder.login_variables(Path::new(LOGIN_FOLDER)));
-        shell.envs((conditions == BuildConditions::Varied).then_some(("TZ", "UTC-13")));
+        if conditions == BuildConditions::Varied {
+            shell.env("TZ", "UTC-13");
+        }
         shell.args(["sh", "-c", &format!("cd {source} && exec sh -euc \"$0\"")]);
         Ok(shell)
     }
@@ -242,13 +256,17 @@ impl Sandbox {
             self.variables.iter().any(|kept| kept == name)
                 || self.network && NETWORK_VARIABLES.contains(&name)
         });
+
         sandbox.args(["--unshare-ipc", "--unshare-pid", "--unshare-uts", "--unshare-cgroup-try"]);
-        sandbox.args((!self.network).then_some("--unshare-net"));
+        if !self.network {
+            sandbox.arg("--unshare-net");
+        }
         sandbox.args(["--die-with-parent", "--new-session", "--hostname", host_name, "--chdir", "/"]);
         sandbox.args(["--proc", "/proc", "--dev", "/dev", "--chmod", "1777", "/dev/shm", "--dir", "/build"]);
         for (path, inside) in writable {
             sandbox.arg("--bind").arg(path).arg(inside);
         }
+
         let readable = self.readable_paths();
         // Without `--dir`, only their owner could enter these folders.
         for parent in readable.iter().flat_map(|path| path.ancestors().skip(1)).collect::<BTreeSet<_>>() {
@@ -257,12 +275,14 @@ impl Sandbox {
         for path in &readable {
             sandbox.arg("--ro-bind").args([path, path]);
         }
+
         if let Some(IdMapping::Subordinate(ids)) = &self.ids {
             // bubblewrap covers parts of `/proc`. Then a container runtime cannot mount its own.
             sandbox.args(["--dir", "/tmp", "unshare", "--mount-proc", "sh", "-c", RELAX_MOUNTS, "sh"]);
             sandbox.args(ids.enter_build()).args(["unshare", "--mount"]);
             return sandbox;
         }
+
         if is_root() {
             let nobody = NOBODY.to_string();
             sandbox.args([

@@ -96,6 +96,7 @@ fn list_current_signers(text: &str, now: Timestamp) -> Result<Vec<String>, Strin
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
+
         // Each SSH key in base64 begins with these letters, and follows its type.
         match line.split_whitespace().position(|word| word.starts_with("AAAA")) {
             None | Some(0) => return Err(format!("line {number} has no public key")),

@@ -74,11 +74,13 @@ async fn find_signature_problem(
         else {
             return Ok(Some("the git tag is not a signed tag of the commit".to_owned()));
         };
+
         // Anyone who can push a tag can push an old signed tag under a new name.
         let signed_name = after_commit.split('\n').next().unwrap_or_default();
         if signed_name != name {
             return Ok(Some(format!("the git tag was created as {signed_name:.100}, and renamed")));
         }
+
         verify.args(["verify-tag", &job.git_ref]);
         "git tag"
     } else {

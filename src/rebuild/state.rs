@@ -77,6 +77,7 @@ impl BuildRecord {
             2 => 6,
             _ => 24,
         });
+
         self.failure = Some(BuildFailure {
             count,
             retry_at: now.saturating_add(pause).unwrap_or(now),
@@ -98,6 +99,7 @@ impl StateFolder {
     pub(crate) fn open(path: &Path) -> Result<Self, Error> {
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unwritable_path_error(path))?;
         let path = path.canonicalize().map_err(unwritable_path_error(path))?;
+
         let lock = File::create(path.join("lock")).map_err(unwritable_path_error(&path))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
@@ -106,6 +108,7 @@ impl StateFolder {
             }
             TryLockError::Error(error) => unwritable_path_error(&path)(error),
         })?;
+
         let file = path.join(STATE_FILE_NAME);
         let state = match std::fs::read(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => {

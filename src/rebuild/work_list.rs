@@ -25,20 +25,25 @@ impl RebuildWorkList {
     /// Writes the list. A build may have replaced the file, or anything in the folder `builds`, with a link to a file of
     /// the signing half. Such links are not followed.
     pub(crate) fn write(&self, path: &Path, builds: &Path) -> Result<(), Error> {
-        let write = || {
-            let (path, bytes) = (absolute(path)?, serde_json::to_vec(self)?);
-            if path.starts_with("/dev/fd") || path == Path::new("/dev/stdout") {
-                return files::write_file(&path, &bytes);
-            }
-            let (folder, builds) = (path.parent().unwrap_or(&path), absolute(builds)?);
-            let mut shared =
-                folder.ancestors().take_while(|above| above.starts_with(&builds) && *above != builds);
-            if let Some(link) = shared.find(|above| above.is_symlink()) {
-                return Err(io::Error::other(format!("`{}` is a link", link.display())));
-            }
-            replace_file(folder, &path, &bytes)
-        };
-        write().map_err(unwritable_path_error(path))
+        self.write_without_following_links(path, builds).map_err(unwritable_path_error(path))
+    }
+
+    fn write_without_following_links(&self, path: &Path, builds: &Path) -> io::Result<()> {
+        let path = absolute(path)?;
+        let bytes = serde_json::to_vec(self)?;
+        if path.starts_with("/dev/fd") || path == Path::new("/dev/stdout") {
+            return files::write_file(&path, &bytes);
+        }
+
+        let folder = path.parent().unwrap_or(&path);
+        let builds = absolute(builds)?;
+        let mut shared =
+            folder.ancestors().take_while(|above| above.starts_with(&builds) && *above != builds);
+        if let Some(link) = shared.find(|above| above.is_symlink()) {
+            return Err(io::Error::other(format!("`{}` is a link", link.display())));
+        }
+
+        replace_file(folder, &path, &bytes)
     }
 }
 
@@ -49,6 +54,7 @@ fn replace_file(folder: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
         part.write_all(bytes)?;
         Ok(part.persist(path).map(drop)?)
     });
+
     match replaced.as_ref().map_err(io::Error::kind) {
         // The folder may belong to another user, or only this file may be mounted into a container.
         Err(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::ResourceBusy) => {

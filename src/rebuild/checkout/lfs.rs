@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use quorate_types::error::Error;
+use tokio::process::Command;
 
 use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
 use crate::rebuild::git::{
@@ -28,12 +29,14 @@ impl CheckoutCompletion<'_> {
             read_nul_separated_output(git().args(["ls-files", "-z", "--", ":(attr:filter=lfs)"]), |_| true)
                 .await?;
         let Some(first) = tracked.first() else { return Ok(()) };
+
         let description = format!("the LFS file `{}{first}`", tree.prefix);
         require_program("git-lfs", "git-lfs").map_err(|missing| {
             Error::invalid_request(format!("cannot fetch {description}"))
                 .hint(missing.hint_text().unwrap_or_default())
                 .caused_by(missing)
         })?;
+
         let repository = run_for_text(git().args(["rev-parse", "--absolute-git-dir"])).await?;
         let repository = Path::new(repository.trim_end_matches('\n'));
         self.fetch_lfs_objects(tree, repository, &description).await?;
@@ -41,6 +44,7 @@ impl CheckoutCompletion<'_> {
 
         run_for_text(git().args(["lfs", "install", "--local"])).await?;
         run_for_text(git().args(ALL_FILES).args(["lfs", "checkout"])).await?;
+
         // A line is `OID * PATH` for a file, and `OID - PATH` for a pointer.
         let files = run_for_text(git().args(ALL_FILES).args(["lfs", "ls-files"])).await?;
         match files.lines().find_map(|line| line.split_once(' ')?.1.strip_prefix("- ")) {
@@ -61,35 +65,45 @@ impl CheckoutCompletion<'_> {
         let alternates = staging.join("objects/info/alternates");
         fs::write(&alternates, format!("{}/objects\n", repository.display()))
             .map_err(unwritable_path_error(&alternates))?;
+
         // An absolute `lfs.storage` would also apply to a source on this machine.
         let storage = repository.join("lfs");
         fs::create_dir_all(&storage)
             .and_then(|()| symlink(&storage, staging.join("lfs")))
             .map_err(unwritable_path_error(&storage))?;
-        let fetch = |origin: &str, server: Option<String>| {
-            let mut git = git_command_with_user_settings(staging);
-            git.current_dir(staging).args(ALL_FILES).args(["-c", &format!("remote.origin.url={origin}")]);
-            git.args(["-c", "lfs.fetchrecentalways=false", "-c", "lfs.storage=lfs"]);
-            git.args(server.into_iter().flat_map(|server| ["-c".to_owned(), format!("lfs.url={server}")]));
-            git.args(["lfs", "fetch", "origin", &tree.commit]);
-            git
-        };
-        if let Some(own) = &tree.own_copy
-            && run_fetch(&mut fetch(&format!("file://{}", own.display()), None)).await.is_ok()
-        {
-            return Ok(());
+
+        if let Some(own) = &tree.own_copy {
+            let url = format!("file://{}", own.display());
+            let mut fetch = lfs_fetch_command(staging, &tree.commit, &url, None);
+            if run_fetch(&mut fetch).await.is_ok() {
+                return Ok(());
+            }
         }
+
         let settings = read_committed_git_config(&tree.folder, ".lfsconfig").await?;
         let named = SERVER_KEYS.iter().find_map(|key| find_git_setting(&settings, key));
         let address = self.resolve_allowed(tree, named.unwrap_or("./"), description)?;
-        let fetched =
-            run_fetch(&mut fetch(&address.to_url_with_login(), named.map(|_| address.to_url_with_login())))
-                .await;
-        fetched.map_err(|error| {
+        let url = address.to_url_with_login();
+        let server = if named.is_some() { Some(url.as_str()) } else { None };
+
+        let mut fetch = lfs_fetch_command(staging, &tree.commit, &url, server);
+        run_fetch(&mut fetch).await.map_err(|error| {
             redacted_fetch_error("the LFS files", &address, &error)
                 .hint("check that `git lfs pull` works for this user in a clone of the project")
         })
     }
+}
+
+/// The command that fetches the LFS objects of `commit` into `staging`. `server` replaces the LFS server of `origin`.
+fn lfs_fetch_command(staging: &Path, commit: &str, origin: &str, server: Option<&str>) -> Command {
+    let mut git = git_command_with_user_settings(staging);
+    git.current_dir(staging).args(ALL_FILES).args(["-c", &format!("remote.origin.url={origin}")]);
+    git.args(["-c", "lfs.fetchrecentalways=false", "-c", "lfs.storage=lfs"]);
+    if let Some(server) = server {
+        git.args(["-c", &format!("lfs.url={server}")]);
+    }
+    git.args(["lfs", "fetch", "origin", commit]);
+    git
 }
 
 /// Replaces hard links with copies. git-lfs links the objects of a source on this machine, and a build could change them.

@@ -65,6 +65,7 @@ impl CheckoutCompletion<'_> {
             self.add_lfs_files(&tree).await?;
             trees.extend(self.add_submodules(&tree, &mut missing).await?);
         }
+
         // A default ACL or a set-group-ID folder overrides the umask.
         run_for_text(command_with_umask("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(root)).await?;
         force_remove_folder(&self.staging)?;
@@ -87,6 +88,7 @@ impl CheckoutCompletion<'_> {
                 "write a URL or `user@host:path`; a relative address needs a source in one of these forms",
             )
         })?;
+
         let is_local_tree = tree.origin.as_ref().is_ok_and(|origin| origin.host().is_none());
         match address.host() {
             Some(host) if self.hosts.iter().any(|allowed| allowed.covers(host)) => Ok(address),
@@ -114,8 +116,10 @@ impl CheckoutCompletion<'_> {
 fn redacted_fetch_error(description: &str, address: &GitAddress, error: &Error) -> Error {
     let exposed = address.to_url_with_login();
     let login = exposed.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
-    let cause = login
-        .into_iter()
-        .fold(error.to_string_with_causes(), |cause, login| cause.replace(&format!("{login}@"), ""));
+
+    let mut cause = error.to_string_with_causes();
+    if let Some(login) = login {
+        cause = cause.replace(&format!("{login}@"), "");
+    }
     Error::undecided(format!("cannot fetch {description} from `{address}`")).caused_by(cause)
 }

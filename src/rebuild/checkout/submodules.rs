@@ -41,6 +41,7 @@ impl CheckoutCompletion<'_> {
         if entries.is_empty() {
             return Ok(Vec::new());
         }
+
         let settings = read_committed_git_config(&tree.folder, ".gitmodules").await?;
         let mut added = Vec::new();
         for (fields, path) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
@@ -91,13 +92,8 @@ impl CheckoutCompletion<'_> {
             None => false,
         };
         if !is_copied {
-            fetch_from_address(
-                staging,
-                &self.resolve_allowed(parent, url, description)?,
-                commit,
-                description,
-            )
-            .await?;
+            let address = self.resolve_allowed(parent, url, description)?;
+            fetch_from_address(staging, &address, commit, description).await?;
         }
         Ok(submodule)
     }
@@ -113,6 +109,7 @@ impl CheckoutCompletion<'_> {
             .check_out(&parent.folder, &self.staging)
             .await
             .map_err(|error| Error::undecided(format!("cannot check out {description}")).caused_by(error))?;
+
         Ok(WorkingTree {
             folder: parent.folder.join(path),
             prefix: format!("{}{path}/", parent.prefix),
@@ -142,6 +139,7 @@ impl<'a> Submodule<'a> {
         // Git ignores the depth for a plain path.
         let url = format!("file://{}", staging.to_string_lossy().replace('%', "%25"));
         run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, &url])).await?;
+
         let mut update = isolated_git_command_in(parent);
         update
             .env("GIT_ALLOW_PROTOCOL", "file")
@@ -158,6 +156,7 @@ impl<'a> Submodule<'a> {
         ]))
         .await?;
         run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, self.url])).await?;
+
         // Git skips a submodule that it cannot match with its settings.
         let repository = parent.join(self.path).join(".git");
         let head =
@@ -191,10 +190,12 @@ async fn fetch_commit(staging: &Path, url: &OsStr, commit: &str, is_checked: boo
         git.args(["fetch", "--quiet", "--no-tags"]).args(options).arg("--").arg(url).args(refs);
         git
     };
+
     if run_fetch(&mut fetch(&["--depth=1"], &[commit])).await.is_err() {
         // Some servers only send the commits of refs.
         run_fetch(&mut fetch(&[], &FETCHED_REFS)).await?;
     }
+
     let set_head = ["update-ref", "--no-deref", "HEAD", commit];
     run_for_text(isolated_git_command().arg("--git-dir").arg(staging).args(set_head)).await.map(drop)
 }
