@@ -63,6 +63,7 @@ impl CheckoutCheck<'_> {
         self.build(&folders[0], BuildAttempt::First, BuildConditions::Usual).await?;
         interval.await;
         let second = self.build(&folders[1], BuildAttempt::Second, BuildConditions::Varied).await?;
+
         let registry = self.registry.with_deadline(self.timeout);
         let open = async |folder: &BuildFolder| {
             open_built_image(&registry, &BuildOutput::Path(folder.image_path())).await
@@ -76,28 +77,28 @@ impl CheckoutCheck<'_> {
                 (first.config.digest == second.config.digest, causes)
             }
             BuildResult::UnstableStep(at) => {
-                let [ours, theirs] = ["one output", "another output"].map(str::to_owned);
-                (
-                    false,
-                    CauseGroup::of_unexplained(&[BuildDifference {
-                        cause: DifferenceCauseCode::Files,
-                        at,
-                        ours,
-                        theirs,
-                    }]),
-                )
+                let difference = BuildDifference {
+                    cause: DifferenceCauseCode::Files,
+                    at,
+                    ours: "one output".to_owned(),
+                    theirs: "another output".to_owned(),
+                };
+                (false, CauseGroup::of_unexplained(&[difference]))
             }
             BuildResult::NotRepeatable => {
                 return Err(Error::undecided("Nix cannot build this flake a second time")
                     .hint("remove imports from derivations, and content-addressed derivations"));
             }
         };
+
         let warnings = self.find_drift(&registry, &first, warnings).await?;
         if is_same {
             self.machine.remove_folder(&self.builds.join("last")).await?;
         }
+
         let images = folders.iter().map(BuildFolder::image_path).filter(|image| image.exists()).collect();
-        let (commit, platform) = (self.head.commit.clone(), self.system.platform());
+        let commit = self.head.commit.clone();
+        let platform = self.system.platform();
         Ok(CheckReport { commit, platform, is_same, causes, warnings, images })
     }
 
@@ -110,12 +111,14 @@ impl CheckoutCheck<'_> {
         self.machine.check_space_to_start(self.builds)?;
         let number = if attempt == BuildAttempt::First { 1 } else { 2 };
         (self.progress)(&format!("build {number} of 2; its log is {}", folder.log_path().display()));
+
         let GitRef { name: git_ref, commit, committer_time, .. } = self.head;
         // With an earlier day as the epoch, the image shows each step that writes the current day instead.
         let committer_time = self.yesterday().as_second().unsigned_abs().min(*committer_time);
         let Self { mirror, system, .. } = *self;
         let order =
             BuildOrder { mirror, git_ref, commit, committer_time, system, target: None, attempt, conditions };
+
         self.machine.build(&order, folder, self.progress).await.inspect_err(|_| {
             folder.last_log_lines().iter().for_each(|line| (self.progress)(&format!("| {line}")));
         })?;
@@ -160,8 +163,12 @@ impl CheckoutCheck<'_> {
         let late_day = layers
             .await?
             .and_then(|layers| check_shadow_day(&layers, self.yesterday().as_second().unsigned_abs()));
-        let late_day = late_day.filter(|late| warnings.iter().all(|known| known.warning.code != late.code));
-        warnings.extend(late_day.map(|warning| FileWarning { file: None, warning }));
+        if let Some(warning) = late_day
+            && warnings.iter().all(|known| known.warning.code != warning.code)
+        {
+            warnings.push(FileWarning { file: None, warning });
+        }
+
         // With `--network`, the build has just contacted the same registries.
         if self.machine.sandbox.as_ref().is_some_and(|sandbox| sandbox.network) {
             join_all(warnings.iter_mut().map(|warning| add_current_digest(registry, warning))).await;
@@ -205,6 +212,7 @@ async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
     let name_of = |path: &str| path.rsplit('/').next().unwrap_or(path).to_owned();
     let lock_files = list_tracked_files(&["package-lock.json"]).await?;
     let mut files: BTreeMap<_, _> = lock_files.iter().map(|path| (name_of(path), String::new())).collect();
+
     let mut requirements = list_tracked_files(&["*requirements*.txt", "requirements/*.txt"]).await?;
     requirements.sort_by_key(String::len);
     for path in requirements.iter().take(MAX_READ_FILES) {
@@ -219,6 +227,7 @@ async fn add_current_digest(registry: &Registry, FileWarning { warning, .. }: &m
     let Some(image) = warning.unpinned_image.as_ref().and_then(|name| name.parse::<Reference>().ok()) else {
         return;
     };
+
     let lookup = async {
         registry.announce_access(&image.repository, Access::Pull)?;
         fetch_required_manifest(registry, &image).await

@@ -45,9 +45,11 @@ impl RebuildRun<'_> {
     ) -> RebuildRow {
         let published = self.published_folder.join(self.build_id(job)).join(job.manifest.to_hex());
         let cache = published.with_extension("causes.json");
-        let cached = fs::read(&cache).ok().filter(|_| record.differences.contains_key(&job.manifest));
+        let was_compared = record.differences.contains_key(&job.manifest);
+        let cached = if was_compared { fs::read(&cache).ok() } else { None };
         let mut causes: Option<Vec<CauseGroup>> =
             cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+
         if causes.is_none() && self.download_published_image(job, &published).await.is_ok() {
             (self.progress)("comparing the build with the published image");
             let found = self.compare_images(built, &published).await;
@@ -56,6 +58,7 @@ impl RebuildRun<'_> {
             record.differences.insert(job.manifest, found.location);
             causes = Some(found.causes);
         }
+
         let location = record
             .differences
             .get(&job.manifest)
@@ -69,6 +72,7 @@ impl RebuildRun<'_> {
         let registry = &self.step_registry();
         let raw = fetch_required_manifest(registry, &job.repository.at_digest(job.manifest)).await?;
         let manifest = Manifest::parse(raw.bytes).map_err(|error| Error::undecided(error.to_string()))?;
+
         let from = ImageStore::Repository(job.repository.clone());
         images::copy_images(registry, &[(from, &manifest)], &ImageStore::Layout(layout.to_owned())).await?;
         ImageLayout::open(layout)?.add_to_index(&manifest.descriptor(), None)
@@ -77,6 +81,7 @@ impl RebuildRun<'_> {
     async fn compare_images(&self, one: &Path, other: &Path) -> ImageDifference {
         let without_causes =
             |location: &str| ImageDifference { location: location.to_owned(), causes: Vec::new() };
+
         let [one, other] = [one, other].map(|path| CompareSource::Built(BuildOutput::Path(path.to_owned())));
         // The error is not shown: an image JSON can name any file of this machine as a layer.
         let Ok(compared) = compare_images(&self.step_registry(), &one, &other).await else {
@@ -85,6 +90,7 @@ impl RebuildRun<'_> {
         let Some(split) = compared.into_iter().find(|split| split.ours != split.theirs) else {
             return without_causes("the narHash only; `agree = \"image\"` in the policy accepts that");
         };
+
         let location = split.causes.first().and_then(|group| {
             let path = &group.entries.first()?.path;
             Some(group.layer.map_or_else(|| path.clone(), |layer| format!("{layer}: {path}")))

@@ -41,14 +41,17 @@ impl RebuildRun<'_> {
             Some(candidate) => self.refs_of_candidate(project, mirror, candidate).await?,
             None => self.recent_refs(project, mirror, new_tags),
         };
+
         let mut commits: BTreeMap<_, Vec<&GitRef>> = BTreeMap::new();
         for git_ref in refs {
             commits.entry((Reverse(git_ref.committer_time), &git_ref.commit)).or_default().push(git_ref);
         }
+
         let mut ref_names: BTreeMap<&CommitHash, Vec<&str>> = BTreeMap::new();
         for git_ref in &mirror.refs {
             ref_names.entry(&git_ref.commit).or_default().push(&git_ref.name);
         }
+
         let searches = commits.iter().map(async |((_, commit), refs)| {
             let names = ref_names.get(commit).map_or(&[][..], Vec::as_slice);
             // One candidate that cannot be read must not hide the others.
@@ -92,6 +95,7 @@ impl RebuildRun<'_> {
                 "warning: no branch or tag matches both `--ref` and `refs` of the policy{read_as}"
             ));
         }
+
         let tag_time =
             |git_ref: &GitRef| new_tags.get(&git_ref.name).map_or(git_ref.created, |seen| seen.as_second());
         let oldest = clock::now().as_second().saturating_sub(self.scope.max_tag_age.as_secs());
@@ -100,6 +104,7 @@ impl RebuildRun<'_> {
             |commit: &CommitHash| Digest::of(commit.as_str().as_bytes()).as_bytes()[0] % parts + 1 == part;
         refs.retain(|git_ref| is_ours(&git_ref.commit) && (!git_ref.is_tag() || tag_time(git_ref) >= oldest));
         refs.sort_by_key(|git_ref| Reverse((tag_time(git_ref), git_ref.created)));
+
         let (tags, branches): (Vec<_>, Vec<_>) = refs.into_iter().partition(|git_ref| git_ref.is_tag());
         let limit = self.scope.max_refs;
         if tags.len().max(branches.len()) > limit {
@@ -127,6 +132,7 @@ impl RebuildRun<'_> {
                 .evidence
                 .attestations;
         }
+
         let mut refs = self.allowed_refs(project, mirror);
         refs.retain(|GitRef { commit, .. }| {
             votes.iter().any(|vote| vote.statement().build.commit == *commit)
@@ -223,6 +229,7 @@ impl RebuildRun<'_> {
             };
             return Ok(tags.map(|tag| RebuildTask::Report(waiting(tag))).collect());
         };
+
         let votes = match &self.context {
             Some(context) => Some((
                 context.policy,
@@ -235,7 +242,9 @@ impl RebuildRun<'_> {
         };
 
         let mut images_of_refs = BTreeMap::new();
-        if let Some((_, shared)) = votes.as_ref().filter(|_| project.candidate.is_none()) {
+        if project.candidate.is_none()
+            && let Some((_, shared)) = &votes
+        {
             for git_ref in refs {
                 if let Some(own) =
                     Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, shared)).await?
@@ -275,10 +284,10 @@ impl RebuildRun<'_> {
             } else {
                 // Without a policy, no vote can be verified: every candidate is work.
                 let (_, manifest) = fetch_platform_manifest(&registry, &candidate, &image, system).await?;
-                let (manifest, config_digest) = (manifest.digest(), manifest.config.digest);
+                let config_digest = manifest.config.digest;
                 vec![RebuildAction::Build(Box::new(RebuildOrder {
                     target,
-                    manifest,
+                    manifest: manifest.digest(),
                     config_digest,
                     other_results: [].into(),
                     is_build_of_ref: false,
@@ -308,7 +317,11 @@ impl RebuildRun<'_> {
                 )),
             ),
             RebuildAction::Build(order) => {
-                let must_equal = self.agreement(&project.repository) == AgreementLevel::Build;
+                let nar_hashes = if self.agreement(&project.repository) == AgreementLevel::Build {
+                    order.other_results.iter().map(|result| result.nar_hash).collect()
+                } else {
+                    Vec::new()
+                };
                 return RebuildTask::Run(RebuildJob {
                     repository: project.repository.clone(),
                     source_uri: project.source_uri.clone(),
@@ -319,7 +332,7 @@ impl RebuildRun<'_> {
                     target: order.target,
                     manifest: order.manifest,
                     config_digest: order.config_digest,
-                    nar_hashes: order.other_results.iter().filter(|_| must_equal).map(|result| result.nar_hash).collect(),
+                    nar_hashes,
                     may_dissent: order.is_build_of_ref,
                 });
             }

@@ -121,6 +121,7 @@ impl RebuildRun<'_> {
             .filter(|system| builder.is_some_and(|builder| builder.can_vote_for(**system)))
             .map(NixSystem::as_str)
             .collect();
+
         if !others.is_empty() {
             let others = Vec::from_iter(others).join(",");
             (self.progress)(&format!(
@@ -139,7 +140,10 @@ impl RebuildRun<'_> {
         }
         self.forget_old_builds(folder).await?;
         self.note_unbuilt_systems();
-        let (mut mirrors, mut tasks, mut rows) = (BTreeMap::new(), Vec::new(), Vec::new());
+
+        let mut mirrors = BTreeMap::new();
+        let mut tasks = Vec::new();
+        let mut rows = Vec::new();
         // All votes are read before the first build, while the git refs are still current.
         for project in &self.scope.projects {
             match self.find_project_tasks(project, &mut mirrors, folder).await {
@@ -148,21 +152,23 @@ impl RebuildRun<'_> {
             }
         }
         folder.save()?;
+
         let mut unbuilt = Vec::new();
         for (project, task) in tasks {
             match (task, mirrors.get(&project.url)) {
                 (RebuildTask::Report(row), _) => rows.push(row),
                 (RebuildTask::Run(job), Some(mirror)) => {
                     let row = Box::pin(self.run_job(&job, mirror, folder)).await;
-                    unbuilt.extend(
-                        matches!(row.status, RebuildStatus::Unbuilt | RebuildStatus::Failed).then_some(job),
-                    );
+                    if matches!(row.status, RebuildStatus::Unbuilt | RebuildStatus::Failed) {
+                        unbuilt.push(job);
+                    }
                     rows.push(row);
                     folder.save()?;
                 }
                 (RebuildTask::Run(_), None) => {}
             }
         }
+
         Ok((RebuildReport::new(rows, folder.state.identical, clock::now()), unbuilt))
     }
 
@@ -186,6 +192,7 @@ impl RebuildRun<'_> {
             }
             None => Box::pin(self.find_tasks(project, mirror, &folder.state.new_tags)).await?,
         };
+
         for task in &mut tasks {
             if let RebuildTask::Run(job) = task
                 && let Some(refusal) = self.refuse_source(job, mirror).await
@@ -210,10 +217,12 @@ impl RebuildRun<'_> {
     }
 
     async fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {
-        let (now, state) = (clock::now(), &mut folder.state);
+        let now = clock::now();
+        let state = &mut folder.state;
         state.new_tags.retain(|_, seen| {
             now.duration_since(*seen) < self.scope.max_tag_age.max(REMOVE_UNUSED_BUILD_AFTER)
         });
+
         let is_old =
             |used| !self.dry_run && (self.retry || now.duration_since(used) > REMOVE_UNUSED_BUILD_AFTER);
         for (id, _) in state.builds.iter().filter(|(_, record)| is_old(record.used)) {

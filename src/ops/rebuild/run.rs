@@ -26,19 +26,29 @@ impl RebuildRun<'_> {
         let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
         let record = folder.state.builds.entry(self.build_id(job)).or_default();
         record.used = clock::now();
-        let row =
-            self.build_compare_and_vote(job, mirror, record, row.clone()).await.unwrap_or_else(|error| {
-                let last = [2, 1]
-                    .map(|number| self.build_folder(job, number))
-                    .into_iter()
-                    .find(|last| last.log_path().exists());
-                // The building half could have made its log a link to the key.
-                let failed = last.as_ref().filter(|last| self.machine.is_some() && !last.is_complete());
-                let lines = failed.map(BuildFolder::last_log_lines).unwrap_or_default();
-                row.with_error(&error).with_log(lines).with_files(last.map(|last| last.log_path()))
-            });
-        folder.state.identical += u64::from(row.status == RebuildStatus::Voted);
+
+        let row = match self.build_compare_and_vote(job, mirror, record, row.clone()).await {
+            Ok(row) => row,
+            Err(error) => self.report_failure(job, &error, row),
+        };
+
+        if row.status == RebuildStatus::Voted {
+            folder.state.identical += 1;
+        }
         row
+    }
+
+    /// Adds the error of a job, and the log of its last build, to its row.
+    fn report_failure(&self, job: &RebuildJob, error: &Error, row: RebuildRow) -> RebuildRow {
+        let folders = [2, 1].map(|number| self.build_folder(job, number));
+        let last = folders.into_iter().find(|last| last.log_path().exists());
+
+        // The building half could have made its log a link to the key.
+        let lines = match &last {
+            Some(last) if self.machine.is_some() && !last.is_complete() => last.last_log_lines(),
+            _ => Vec::new(),
+        };
+        row.with_error(error).with_log(lines).with_files(last.map(|last| last.log_path()))
     }
 
     async fn build_compare_and_vote(
@@ -52,19 +62,23 @@ impl RebuildRun<'_> {
         if self.dry_run {
             return Ok(row.with_status(RebuildStatus::Unbuilt, "would be built"));
         }
+
         let settings = self.machine.as_ref().map(BuildMachine::fingerprint);
         if settings.is_some() && record.settings != settings {
             self.remove_builds(&self.build_id(job)).await?;
             let used = record.used;
             *record = BuildRecord::default();
-            (record.used, record.settings) = (used, settings);
+            record.used = used;
+            record.settings = settings;
         }
+
         let first = match self.ensure_build_result(job, 1, mirror, record).await? {
             Some(BuildResult::Image(first)) => first,
             Some(_) => return Err(Error::undecided("the first build left no image")),
             None => return Ok(row.with_status(RebuildStatus::Unbuilt, "waiting for `--build-only`")),
         };
         statement.content = first;
+
         let agreement = self.agreement(&job.repository);
         let is_unstable =
             |second: BuildContent| agreement.compared_part(second) != agreement.compared_part(first);
@@ -75,6 +89,7 @@ impl RebuildRun<'_> {
             }
             return Ok(row);
         }
+
         let Some(second) = self.ensure_build_result(job, 2, mirror, record).await? else {
             return Ok(
                 row.with_status(RebuildStatus::Unbuilt, "waiting for a second build by `--build-only`")
@@ -83,6 +98,7 @@ impl RebuildRun<'_> {
         if self.sign.is_none() {
             return Ok(row.with_status(RebuildStatus::Built, "built twice, because the first result differs"));
         }
+
         let images = [1, 2].map(|number| self.build_folder(job, number).image_path());
         match second {
             BuildResult::UnstableStep(derivation) => Ok(row
@@ -107,8 +123,11 @@ impl RebuildRun<'_> {
     /// The name of a job's folder and stored results. Two halves always build each ref, because the signing half does not
     /// know the recipe.
     pub(super) fn build_id(&self, job: &RebuildJob) -> String {
-        let machine = self.machine.as_ref().filter(|_| self.sign.is_some());
-        job.folder_name(machine.map_or(ResultRefScope::OneRef, BuildMachine::result_scope))
+        let scope = match &self.machine {
+            Some(machine) if self.sign.is_some() => machine.result_scope(),
+            _ => ResultRefScope::OneRef,
+        };
+        job.folder_name(scope)
     }
 
     fn build_folder(&self, job: &RebuildJob, build_number: usize) -> BuildFolder {
@@ -131,14 +150,18 @@ impl RebuildRun<'_> {
             let failed = Error::undecided("the build failed").hint("see the output of `--build-only`");
             return if folder.log_path().exists() { Err(failed) } else { Ok(None) };
         };
+
         if let Some(result) = record.result(build_number) {
             return Ok(Some(BuildResult::Image(result)));
         }
-        if let Some(failure) = record.failure.as_ref().filter(|failure| clock::now() < failure.retry_at) {
+        if let Some(failure) = &record.failure
+            && clock::now() < failure.retry_at
+        {
             let retry = format!("the next attempt is at {:.0}, or now with `--retry`", failure.retry_at);
             let hint = failure.hint.as_ref().map_or(retry.clone(), |hint| format!("{hint}; {retry}"));
             return Err(Error::undecided(&*failure.detail).hint(hint));
         }
+
         let must_build = !folder.is_complete();
         if must_build {
             machine.check_space_to_start(&self.builds_folder)?;
@@ -148,6 +171,7 @@ impl RebuildRun<'_> {
                 job.system.platform()
             ));
         }
+
         let attempt = match build_number {
             1 if self.retry => BuildAttempt::Retry,
             1 => BuildAttempt::First,
@@ -163,6 +187,7 @@ impl RebuildRun<'_> {
             attempt,
             conditions: BuildConditions::Usual,
         };
+
         let built = async {
             let missing =
                 if must_build { Some(machine.build(&order, &folder, self.progress).await?) } else { None };
@@ -183,11 +208,14 @@ impl RebuildRun<'_> {
                 record.add_failure(error, clock::now());
             }
         })?;
+
         if must_build {
             record.failure = None;
         }
         // The building half must hand over the image itself, in every run.
-        if let (Some(_), BuildResult::Image(content)) = (self.sign, &result) {
+        if self.sign.is_some()
+            && let BuildResult::Image(content) = &result
+        {
             record.add_result(*content);
         }
         Ok(Some(result))

@@ -104,6 +104,7 @@ impl RebuildRun<'_> {
             let detail = format!("{}; no dissent is signed, because no statement names this ref", row.detail);
             return Ok(row.with_status(RebuildStatus::Differs, detail));
         }
+
         let detail = format!("{}; the dissent is signed", row.detail);
         Ok(match self.attest_if_signing(job, build).await? {
             Some(AttestOutcome::Attested(_) | AttestOutcome::Already(_)) => {
@@ -119,7 +120,11 @@ impl RebuildRun<'_> {
         job: &RebuildJob,
         build: BuildPredicate,
     ) -> Result<Option<AttestOutcome>, Error> {
-        let Some(sign) = self.sign.filter(|_| !self.dry_run) else { return Ok(None) };
+        if self.dry_run {
+            return Ok(None);
+        }
+        let Some(sign) = self.sign else { return Ok(None) };
+
         let policy = self.context.as_ref().map(|context| context.policy);
         let request = AttestRequest {
             image: job.repository.at_digest(job.manifest),
@@ -134,6 +139,7 @@ impl RebuildRun<'_> {
             bundle_out: None,
             reuse_from: Some(Vec::new()),
         };
+
         // A registry can cause these by withholding or cutting a blob, so they are no finding.
         let incomplete = [
             BuildMismatchCode::ConfigAbsent,
@@ -155,6 +161,7 @@ impl RebuildRun<'_> {
         if self.voter.attach_to.is_some() || !is_denied(&error) {
             return error;
         }
+
         let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
         error.hint(format!(
             "{next}without write access to the project's registry, store the votes in a repository of your own with \
