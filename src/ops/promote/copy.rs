@@ -29,6 +29,7 @@ pub(super) async fn find_present_manifests(
 ) -> Result<BTreeSet<Digest>, RegistryError> {
     // The verdict refuses an index that is malformed or too long.
     let children = ImageIndex::parse(image.bytes.clone()).map(|index| index.manifests).unwrap_or_default();
+
     let mut checks = Vec::new();
     for digest in
         children.into_iter().take(MAX_INDEX_MANIFESTS).map(|child| child.digest).chain([image.digest])
@@ -90,6 +91,7 @@ pub(super) async fn copy_release(
         crate::ops::contract_votes::copy_release_records(&context.registry, source, destination, &image)
             .await?;
     }
+
     Ok(CopySummary {
         from: source.clone(),
         images: children.iter().filter(|(target, _)| target.state != TargetImageState::Existing).count(),

@@ -68,6 +68,7 @@ impl PromotionRun<'_> {
             Some(tags) => tags?,
             None => self.fetch_tag_targets_and_tag_list(image.manifest(), &self.release_tags(image)).await?,
         };
+
         let options = self.request.tag_options();
         Box::pin(self.check_logs_of_kept_releases(image, &mut tags, &options)).await?;
         self.find_higher_version_tags(image, &mut tags, &options).await?;
@@ -85,6 +86,7 @@ impl PromotionRun<'_> {
     ) -> Result<(), Error> {
         let context = &self.step_context();
         let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+
         for tagged in &mut tags.tags {
             if !stays_on_newer_release(&image.approval, &tagged.current, options) {
                 continue;
@@ -92,6 +94,7 @@ impl PromotionRun<'_> {
             let Some(verdict) = tagged.verdict.take_if(|verdict| verdict.approval().is_some()) else {
                 continue;
             };
+
             let verdict = check_release_logs(&source, context.policy, None, verdict).await?.verdict;
             if verdict.approval().is_none() {
                 tagged.current.target = tagged.current.target.clone().into_former();
@@ -106,6 +109,7 @@ impl PromotionRun<'_> {
         if !self.named_tags.is_empty() {
             return self.named_tags.clone();
         }
+
         approval
             .release_tags()
             .into_iter()
@@ -131,9 +135,11 @@ impl PromotionRun<'_> {
         promoted: RawManifest,
         tags: &[(Tag, TagKind)],
     ) -> Result<Vec<ImageUnderTag>, Error> {
-        let (context, repository) = (&self.step_context(), self.request.destination());
+        let context = &self.step_context();
+        let repository = self.request.destination();
         let promoted_digest = promoted.digest;
         let known_manifests = &HeldManifests::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
+
         let mut reads = Vec::new();
         for (tag, _) in tags {
             let reference = repository.at_tag(tag.clone());
@@ -143,49 +149,43 @@ impl PromotionRun<'_> {
         }
         let manifests = try_join_all(reads).await?;
 
-        let (mut seen, mut reads) = (BTreeSet::from([promoted_digest]), Vec::new());
+        let mut seen = BTreeSet::from([promoted_digest]);
+        let mut reads = Vec::new();
         for ((tag, kind), manifest) in tags.iter().zip(&manifests) {
-            let may_move = *kind != TagKind::Immutable;
-            let Some(manifest) = manifest.as_deref().filter(|old| may_move && seen.insert(old.digest)) else {
+            let Some(manifest) = manifest.as_deref() else { continue };
+            if *kind == TagKind::Immutable || !seen.insert(manifest.digest) {
                 continue;
-            };
+            }
             reads.push(async move {
                 Ok::<_, Error>((manifest.digest, self.fetch_image_under_tag(tag, manifest).await?))
             });
         }
         let old_images: BTreeMap<Digest, GatheredImage> = try_join_all(reads).await?.into_iter().collect();
 
-        let judge_tag = |((tag, kind), manifest): (&(Tag, TagKind), Option<Arc<RawManifest>>)| {
-            let digest = manifest.as_ref().map(|manifest| manifest.digest);
-            let old =
-                digest.and_then(|digest| old_images.get(&digest)).filter(|_| *kind != TagKind::Immutable);
-            let (before, verdict) = match (digest, old) {
-                (None, _) => (CurrentTagTarget::Absent, None),
-                (Some(digest), _) if digest == promoted_digest => (CurrentTagTarget::Same, None),
-                (Some(digest), None) => (CurrentTagTarget::Other { digest }, None),
-                (Some(_), Some(GatheredImage { candidate, evidence, .. })) => {
-                    let (before, verdict) = CurrentTagTarget::judge_tagged_image(
-                        context.policy,
-                        candidate,
-                        evidence,
-                        clock::now(),
-                        tag,
-                    );
-                    (before, Some(verdict))
-                }
-            };
-            ImageUnderTag {
-                current: CurrentTag {
-                    tag: tag.clone(),
-                    kind: *kind,
-                    target: before,
-                    higher_version_tag: None,
+        let mut images = Vec::new();
+        for ((tag, kind), manifest) in tags.iter().zip(manifests) {
+            let (target, verdict) = match manifest.as_ref().map(|manifest| manifest.digest) {
+                None => (CurrentTagTarget::Absent, None),
+                Some(digest) if digest == promoted_digest => (CurrentTagTarget::Same, None),
+                Some(digest) => match old_images.get(&digest) {
+                    Some(GatheredImage { candidate, evidence, .. }) if *kind != TagKind::Immutable => {
+                        let (target, verdict) = CurrentTagTarget::judge_tagged_image(
+                            context.policy,
+                            candidate,
+                            evidence,
+                            clock::now(),
+                            tag,
+                        );
+                        (target, Some(verdict))
+                    }
+                    _ => (CurrentTagTarget::Other { digest }, None),
                 },
-                manifest,
-                verdict,
-            }
-        };
-        Ok(tags.iter().zip(manifests).map(judge_tag).collect())
+            };
+
+            let current = CurrentTag { tag: tag.clone(), kind: *kind, target, higher_version_tag: None };
+            images.push(ImageUnderTag { current, manifest, verdict });
+        }
+        Ok(images)
     }
 
     /// Fetches the votes that show the position of the image under a tag.
@@ -217,6 +217,7 @@ impl PromotionRun<'_> {
             if !needs_higher_version_tag(&image.approval, current, options) {
                 continue;
             }
+
             let list = match &tags.tag_list {
                 Some(list) => list,
                 None => tags.tag_list.insert(self.list_tags().await),
@@ -246,10 +247,12 @@ impl PromotionRun<'_> {
     ) {
         let current = tags.to_plan_input();
         let approval = &image.approval;
+
         // A tag that the release can take names no newer release.
         let steps = plan_tags(approval, &current, &BTreeMap::new(), options).steps;
         let movable = current.iter().zip(steps).filter(|(_, step)| !matches!(step, TagStep::Skip(_)));
         let ignored_tags = &movable.map(|(current, _)| current.tag.clone()).collect();
+
         for (CurrentTag { tag, target: before, .. }, scope) in
             list_needed_searches(approval, &current, options)
         {
@@ -273,7 +276,8 @@ impl PromotionRun<'_> {
 impl ApprovedImage {
     pub(super) fn manifest(&self) -> RawManifest {
         let Self { candidate, .. } = self;
-        let (bytes, media_type) = (candidate.bytes().to_vec(), candidate.media_type().to_owned());
+        let bytes = candidate.bytes().to_vec();
+        let media_type = candidate.media_type().to_owned();
         RawManifest { bytes, digest: candidate.digest(), media_type }
     }
 }

@@ -151,8 +151,10 @@ impl PromotionRun<'_> {
         let Judgement { judged, remarks, copied, attachments, .. } = judgement;
         let source = &self.request.image.repository;
         let destination = self.request.destination();
+
         refuse_quorum_below_policy(self.context.policy, destination, &self.expected, &judged.verdict)?;
         journal.append_step("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
+
         let JudgedImage { gathered, verdict, .. } = judged;
         let are_tags_named = !self.request.tags.is_empty();
         let report = PromoteReport {
@@ -163,6 +165,7 @@ impl PromotionRun<'_> {
             remarks,
             ..PromoteReport::new(verdict, self.request.dry_run)
         };
+
         let Some(approval) = report.verdict.approval().cloned() else {
             return Err(PromotionEarlyEnd::Reported(Box::new(report)));
         };
@@ -188,6 +191,7 @@ impl PromotionRun<'_> {
             Ok(false) | Err(RegistryError::Denied { .. }) => return Ok(judged),
             Err(error) => return Err(error.into()),
         }
+
         let repositories = [context.evidence_from, std::slice::from_ref(destination)].concat();
         context.evidence_from = &repositories;
         Box::pin(context.fetch_and_judge(location, image.clone(), &self.expected)).await
@@ -223,7 +227,8 @@ impl PromotionRun<'_> {
         commit: &CommitHash,
         tags: Vec<Tag>,
     ) -> Verdict {
-        let (commit, purpose) = (Some(commit.clone()), VerdictPurpose::Promote(tags));
+        let commit = Some(commit.clone());
+        let purpose = VerdictPurpose::Promote(tags);
         let expected = ReleaseExpectations { commit, purpose, ..self.expected.clone() };
         decide(self.context.policy, &release.image.candidate, &release.evidence, clock::now(), &expected)
     }

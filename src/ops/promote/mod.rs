@@ -112,9 +112,11 @@ pub(crate) async fn promote_release(
     let image = promotion.wait_for_image(&mut wait).await?;
     let mut journal = promotion.open_journal(&image)?;
     let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
+
     if report.verdict.approval().is_none() {
         report.unmoved_tags = Box::pin(promotion.read_unmoved_tags()).await;
     }
+
     if let Err(error) = journal.append_step("end", json!({ "outcome": report.outcome().as_str() })) {
         report.unfinished.get_or_insert(error);
     }
@@ -182,10 +184,13 @@ impl PromotionRun<'_> {
     }
 
     fn open_journal(&self, image: &RawManifest) -> Result<Journal, Error> {
-        let Some(path) = self.request.journal.as_ref().filter(|_| !self.request.dry_run) else {
+        let Some(path) = &self.request.journal else { return Ok(Journal::default()) };
+        if self.request.dry_run {
             return Ok(Journal::default());
-        };
-        let (repository, policy) = (self.request.destination(), self.context.policy.digest());
+        }
+
+        let repository = self.request.destination();
+        let policy = self.context.policy.digest();
         let (journal, earlier) =
             Journal::open(path, JournalSubject { repository, digest: image.digest, policy })?;
         if !earlier.is_empty() {

@@ -101,6 +101,7 @@ impl NewerReleaseSearch<'_> {
                      `--tag {tag} --allow-rollback` moves the tag without the list"
             ))
         };
+
         match list {
             RepositoryTagList::Read(listed) => {
                 let newest = Box::pin(self.find_newest(listed)).await?;
@@ -117,17 +118,23 @@ impl NewerReleaseSearch<'_> {
     async fn find_newest(&self, listed: &BTreeSet<Tag>) -> Result<Option<(Tag, Box<RivalRelease>)>, Error> {
         let Self { approval, tag, scope, .. } = *self;
         let context = &self.promotion.step_context();
+
         // Whether each image that was read is unapproved.
-        let mut is_unapproved_by_digest: BTreeMap<Digest, bool> = self
-            .current_digest
-            .into_iter()
-            .chain(approval.other_versions().is_empty().then(|| approval.digest()))
-            .map(|digest| (digest, false))
-            .collect();
-        let (mut best, mut newest) = (approval.clone(), None);
-        let (mut release_count, mut unapproved) = (0, Vec::new());
+        let mut is_unapproved_by_digest: BTreeMap<Digest, bool> = BTreeMap::new();
+        if let Some(digest) = self.current_digest {
+            is_unapproved_by_digest.insert(digest, false);
+        }
+        if approval.other_versions().is_empty() {
+            is_unapproved_by_digest.insert(approval.digest(), false);
+        }
+
+        let mut best = approval.clone();
+        let mut newest = None;
+        let mut release_count = 0;
+        let mut unapproved = Vec::new();
         let mut rivals = VecDeque::from(approval.possibly_newer_tags(tag, listed, scope));
         rivals.retain(|rival| !is_attachment_tag(rival) && !self.ignored_tags.contains(rival));
+
         while let Some(rival) = rivals.pop_front() {
             match Box::pin(self.read_rival(context, &rival, &mut is_unapproved_by_digest)).await? {
                 RivalImage::Irrelevant => continue,
@@ -144,6 +151,7 @@ impl NewerReleaseSearch<'_> {
                     }
                 }
             }
+
             if release_count + unapproved.len() >= MAX_RIVAL_TAGS && !rivals.is_empty() {
                 if release_count == 0
                     || best.release_order_for(tag).is_some_and(|(version, _)| version.is_some())
@@ -155,6 +163,7 @@ impl NewerReleaseSearch<'_> {
                 break;
             }
         }
+
         Ok(newest)
     }
 
@@ -165,9 +174,11 @@ impl NewerReleaseSearch<'_> {
         rival: &Tag,
         is_unapproved_by_digest: &mut BTreeMap<Digest, bool>,
     ) -> Result<RivalImage, Error> {
-        let (tag, repository) = (self.tag, self.approval.repository());
+        let tag = self.tag;
+        let repository = self.approval.repository();
         // It has memory of its own: anyone may have pushed a large image.
         let context = &context.with_own_memory();
+
         let read = async {
             // Some registries still list a tag whose image was deleted.
             let Some(image) = context.registry.fetch_manifest(&repository.at_tag(rival.clone())).await?
@@ -200,6 +211,7 @@ impl NewerReleaseSearch<'_> {
             is_unapproved_by_digest.insert(digest, matches!(image, RivalImage::Unapproved));
             Ok(image)
         };
+
         match Box::pin(read).await {
             // No release is that large.
             Err(error) if is_registry_limit_error(&error) => Ok(RivalImage::Unapproved),
@@ -217,6 +229,7 @@ impl NewerReleaseSearch<'_> {
     fn approve_for_tag(&self, found_by: Tag, rival: RivalRelease) -> Result<NewerRelease, Error> {
         let Self { promotion, tag, .. } = *self;
         let GatheredImage { candidate, evidence, .. } = rival.gathered;
+
         let commit = Some(rival.approval.commit().clone());
         let purpose = VerdictPurpose::Promote(vec![tag.clone()]);
         let expected = ReleaseExpectations { commit, purpose, ..promotion.expected.clone() };
@@ -225,6 +238,7 @@ impl NewerReleaseSearch<'_> {
             let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate });
             return Ok(NewerRelease { tag: found_by, image });
         }
+
         let why = Some(describe_refusal(&verdict)).filter(|why| !why.is_empty());
         Err(Error::undecided(format!("`{found_by}` is the newest valid release, and `{tag}` could not move to it"))
             .caused_by(why.unwrap_or_else(|| "too few votes state its version".to_owned()))
@@ -240,6 +254,7 @@ fn too_many_newer_tags_error(tag: &Tag, rivals: &[Tag]) -> Error {
     let shown: Vec<&str> = rivals.iter().take(MAX_TAGS_IN_MESSAGE).map(Tag::as_str).collect();
     let more = rivals.len() - shown.len();
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+
     Error::undecided(format!(
         "`{tag}` stays: {} tags look newer than this release, and the first {MAX_RIVAL_TAGS} name no newer valid release: {}{more}",
         rivals.len(),

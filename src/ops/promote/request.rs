@@ -104,12 +104,14 @@ impl PromoteRequest<'_> {
             ))
             .hint(format!("add `--tag {tag}`, or leave the expectation out")));
         }
+
         let mut kinds: Vec<(Tag, TagKind)> = Vec::new();
         // An image without a rule is refused by the decision, not here.
         let rules = policy.rules_for_repository(self.destination());
         if rules.is_empty() {
             return Ok(kinds);
         }
+
         let mut first_match = None;
         for tag in &self.tags {
             if tag_writer::is_attachment_tag(tag) {
@@ -118,6 +120,7 @@ impl PromoteRequest<'_> {
                 ))
                 .hint("name the release by a tag that does not begin with `sha256-`"));
             }
+
             let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.find_tag_kind(tag)?)));
             let (rule_index, kind) = found.ok_or_else(|| {
                 Error::invalid_request(format!(
@@ -129,6 +132,7 @@ impl PromoteRequest<'_> {
                      first such rule replaces the default rules for `latest` and versions"
                 ))
             })?;
+
             let (first_rule_index, first_tag) = first_match.get_or_insert((rule_index, tag));
             if *first_rule_index != rule_index {
                 return Err(Error::invalid_request(format!(
@@ -136,10 +140,12 @@ impl PromoteRequest<'_> {
             ))
             .hint("leave out `--tag` to use the tags that the policy gives the release"));
             }
+
             if !kinds.iter().any(|(known, _)| known == tag) {
                 kinds.push((tag.clone(), kind));
             }
         }
+
         Ok(kinds)
     }
 }

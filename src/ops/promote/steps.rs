@@ -49,10 +49,14 @@ struct TagWritePlan {
 impl TagWritePlan {
     fn new(image: &Arc<ApprovedImage>, tags: CurrentTags, options: &TagMoveOptions) -> Self {
         let current = tags.to_plan_input();
-        let (mut results, mut newer_images, mut failed_search) = (BTreeMap::new(), BTreeMap::new(), None);
+        let mut results = BTreeMap::new();
+        let mut newer_images = BTreeMap::new();
+        let mut failed_search = None;
         for (tag, search) in tags.searches {
             match search {
-                Ok(None) => results.extend([(tag, NewerReleaseResult::NoNewerRelease)]),
+                Ok(None) => {
+                    results.insert(tag, NewerReleaseResult::NoNewerRelease);
+                }
                 Ok(Some(newer)) => {
                     newer_images.insert(tag.clone(), newer.image);
                     results.insert(tag, NewerReleaseResult::NewerRelease(newer.tag));
@@ -60,6 +64,7 @@ impl TagWritePlan {
                 Err(error) => failed_search = failed_search.or(Some(error)),
             }
         }
+
         let plan = plan_tags(&image.approval, &current, &results, options);
         let writes = tags.tags.into_iter().zip(plan.steps);
         let writes = writes
@@ -68,11 +73,13 @@ impl TagWritePlan {
                 TagWrite::new(tagged, step, image, newer)
             })
             .collect();
+
         let listed_tags = if let Some(RepositoryTagList::Read(listed_tags)) = tags.tag_list {
             Some(listed_tags)
         } else {
             None
         };
+
         Self { writes, is_refused: plan.is_refused, listed_tags, failed_search }
     }
 
@@ -157,6 +164,7 @@ impl PromotionRun<'_> {
         let image = state.release.image.clone();
         let tags_on_withdrawn_release = self.find_tags_of_withdrawn_images(&state.plan).await;
         let mut report = PromoteReport { tags_on_withdrawn_release, ..state.into_report(None) };
+
         if report.outcome().is_success() {
             remove_candidate_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
                 .await;
@@ -210,18 +218,29 @@ impl PromotionRun<'_> {
         &self,
         PromotionState { release, plan }: &mut PromotionState,
     ) -> Result<(), Error> {
-        let (request, image) = (self.request, release.image.clone());
+        let request = self.request;
+        let image = release.image.clone();
         if !self.context.policy.requires_log_or_contract(request.destination()) {
             return Ok(());
         }
+
         let commits = image.approval.other_commits_for(plan.writes.iter().map(TagWrite::tag));
         let others: Vec<_> =
             commits.into_iter().map(|(commit, tags)| self.judge_commit(release, commit, tags)).collect();
+
         let subject = Descriptor::from_content(image.candidate.media_type(), image.candidate.bytes());
-        let (context, verdict, anchoring) = (self.step_context(), &release.report.verdict, request.log_keys);
-        release.report.anchored =
-            Box::pin(ensure_release_logged(&context, verdict, &others, &subject, anchoring, request.dry_run))
-                .await?;
+        let context = self.step_context();
+        let verdict = &release.report.verdict;
+        release.report.anchored = Box::pin(ensure_release_logged(
+            &context,
+            verdict,
+            &others,
+            &subject,
+            request.log_keys,
+            request.dry_run,
+        ))
+        .await?;
+
         // `--allow-rollback` applies only to the images that the tags named at the start.
         if !request.dry_run && !request.allow_rollback {
             let tags = Box::pin(self.read_tags(&image, None)).await?;
@@ -249,13 +268,14 @@ impl PromotionRun<'_> {
         plan: &mut TagWritePlan,
         journal: &mut Journal,
     ) -> Result<(), Error> {
-        let Some(listed) = plan.listed_tags.as_ref().filter(|_| !self.request.interrupt.is_interrupted())
-        else {
+        let Some(listed) = &plan.listed_tags else { return Ok(()) };
+        if self.request.interrupt.is_interrupted() {
             return Ok(());
-        };
+        }
         if self.request.allow_rollback || !plan.writes.iter().any(TagWrite::can_lose_to_higher_version) {
             return Ok(());
         }
+
         let new_tags = match self.list_tags().await {
             RepositoryTagList::Read(now) => RepositoryTagList::Read(&now - listed),
             RepositoryTagList::Unsupported => return Ok(()),
@@ -264,15 +284,15 @@ impl PromotionRun<'_> {
                 return Err(Error::undecided(why).caused_by(error).hint("run the same command again"));
             }
         };
+
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
         for write in plan.writes.iter_mut().filter(|write| write.can_lose_to_higher_version()) {
-            let (approval, tag, scope) =
-                (&write.target().approval, write.tag(), TagSearchScope::HigherVersions);
+            let tag = write.tag();
             let search = NewerReleaseSearch {
                 promotion: self,
-                approval,
+                approval: &write.target().approval,
                 tag,
-                scope,
+                scope: TagSearchScope::HigherVersions,
                 current_digest: None,
                 ignored_tags: &own_tags,
             };
@@ -314,9 +334,11 @@ impl PromotionRun<'_> {
     /// The other tags of the withdrawn images that the tags of this promotion have left.
     async fn find_tags_of_withdrawn_images(&self, plan: &TagWritePlan) -> Vec<Tag> {
         let withdrawn: BTreeSet<Digest> = plan.writes.iter().filter_map(TagWrite::withdrawn_image).collect();
-        let is_needed =
-            !withdrawn.is_empty() && !self.request.dry_run && !self.request.interrupt.is_interrupted();
-        let Some(listed) = plan.listed_tags.as_ref().filter(|_| is_needed) else { return Vec::new() };
+        if withdrawn.is_empty() || self.request.dry_run || self.request.interrupt.is_interrupted() {
+            return Vec::new();
+        }
+        let Some(listed) = &plan.listed_tags else { return Vec::new() };
+
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
         find_tags_on_withdrawn_images(
             &self.context.registry,
@@ -328,7 +350,8 @@ impl PromotionRun<'_> {
     }
 
     fn tag_writer(&self) -> TagWriter<'_> {
-        let (interrupt, dry_run) = (self.request.interrupt, self.request.dry_run);
+        let interrupt = self.request.interrupt;
+        let dry_run = self.request.dry_run;
         TagWriter { registry: self.step_context().registry, interrupt, dry_run }
     }
 }

@@ -49,6 +49,7 @@ impl TagWriter<'_> {
         if self.dry_run {
             return TagWriteOutcome::Done;
         }
+
         self.interrupt.hold();
         match self
             .interrupt
@@ -73,8 +74,10 @@ impl TagWriter<'_> {
         if self.dry_run {
             return Ok(());
         }
+
         let interrupt = self.interrupt;
         writes.iter_mut().for_each(TagWrite::cancel_if_due);
+
         let mut read_result = None;
         // After an interrupt, tags are restored even if all writes succeeded.
         if matches!(result, TagWriteOutcome::Done) && !interrupt.is_interrupted() {
@@ -88,8 +91,10 @@ impl TagWriter<'_> {
             // The error is known. This read only updates the reports.
             None => drop(self.read_written(writes, ReadBackAfter::Failure).await),
         }
+
         let registry = self.registry_for_read_back();
         join_all(writes.iter_mut().map(|write| write.restore(&registry))).await;
+
         let failure = match result {
             TagWriteOutcome::Failed(error) => Some(error),
             TagWriteOutcome::Done | TagWriteOutcome::CutOff => read_result.and_then(Result::err),
@@ -109,14 +114,17 @@ impl TagWriter<'_> {
         let images = self.images_to_retain(writes);
         let due = writes.iter_mut().filter(|write| write.is_due());
         let (mut immutable, mut mutable): (Vec<_>, Vec<_>) = due.partition(|write| write.is_immutable());
+
         self.stop_if_interrupted()?;
         let retain =
             try_join_all(images.iter().map(|(image, retention)| self.retain_manifests(image, *retention)));
         let (retained, unchanged) = join(retain, self.check_unchanged(&mut immutable)).await;
         unchanged.and(retained)?;
+
         let (written, unchanged) =
             join(self.write_together(&mut immutable, journal), self.check_unchanged(&mut mutable)).await;
         written.and(unchanged)?;
+
         self.write_together(&mut mutable, journal).await
     }
 
@@ -136,18 +144,24 @@ impl TagWriter<'_> {
                 *retention = IndexRetention::ByImmutableTag;
             }
         }
+
         let needed = images.into_values().filter(|(_, is_needed, _)| *is_needed);
         needed.map(|(image, _, retention)| (image, retention)).collect()
     }
 
     /// Stores the manifests of a release by digest, so that it does not depend on its candidate tags.
     async fn retain_manifests(&self, image: &ApprovedImage, retention: IndexRetention) -> Result<(), Error> {
-        let (candidate, repository) = (&image.candidate, image.approval.repository());
+        let candidate = &image.candidate;
+        let repository = image.approval.repository();
+
         let mut pushes = Vec::new();
-        for child in candidate.parsed_manifests().filter(|_| !candidate.is_single()) {
-            pushes.push(self.registry.retain_manifest(repository, &child.media_type, child.bytes()));
+        if !candidate.is_single() {
+            for child in candidate.parsed_manifests() {
+                pushes.push(self.registry.retain_manifest(repository, &child.media_type, child.bytes()));
+            }
         }
         try_join_all(pushes).await?;
+
         if retention == IndexRetention::ByDigest {
             self.registry.retain_manifest(repository, candidate.media_type(), candidate.bytes()).await?;
         }
@@ -168,6 +182,7 @@ impl TagWriter<'_> {
         self.stop_if_interrupted()?;
         writes.retain(|write| write.is_due());
         journal.record_tags_before_write(writes.iter().map(|write| (write.tag(), write.old_digest())))?;
+
         let results =
             join_all(writes.iter_mut().map(|write| write.write(&self.registry, self.interrupt))).await;
         results.into_iter().collect()

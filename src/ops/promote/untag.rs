@@ -27,6 +27,7 @@ pub(super) async fn remove_candidate_tags(
         dry_run: request.dry_run,
         removes_only_tags: OnceCell::new(),
     };
+
     let removals = request.untag.iter().map(|tag| remover.remove_tag(tag));
     let removals = request.interrupt.run_with_grace_period(Duration::ZERO, join_all(removals)).await;
     let interrupted =

@@ -79,6 +79,7 @@ impl PromotionRun<'_> {
             }
             None => ("to release it", by_digest),
         };
+
         let to = self.request.to.as_ref().map(|to| format!(" --to {to}")).unwrap_or_default();
         format!(
             "{version} is approved for the same image, but has no tag; {advice}:\n\

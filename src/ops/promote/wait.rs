@@ -30,7 +30,8 @@ pub(super) struct PromotionWait<'a> {
 
 impl<'a> PromotionWait<'a> {
     pub(super) fn new(request: &PromoteRequest<'a>, progress: ProgressCallback<'a>) -> Self {
-        let (limit, interrupt) = (request.wait.unwrap_or_default(), request.interrupt);
+        let limit = request.wait.unwrap_or_default();
+        let interrupt = request.interrupt;
         Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, progress }
     }
 
@@ -56,11 +57,13 @@ impl<'a> PromotionWait<'a> {
         if time_left.is_zero() || self.interrupt.is_interrupted() {
             return false;
         }
+
         if reason != self.last_reason {
             let limit = SignedDuration::try_from(self.limit).unwrap_or_default();
             (self.progress)(&format!("waiting: {reason} (up to {limit:#})"));
             self.last_reason = reason;
         }
+
         let base_pause = (self.limit / PAUSES_PER_WAIT).clamp(MIN_PAUSE, MAX_PAUSE);
         // Jitter keeps several waiting jobs from sending their requests at the same time.
         let pause =
