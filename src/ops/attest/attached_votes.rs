@@ -38,6 +38,7 @@ pub(super) async fn fetch_attached_votes(
             votes.bundles.push(bundle);
         }
     }
+
     if !votes.bundles.is_empty() || votes.others.iter().any(is_bundle) {
         warnings.clear();
     }

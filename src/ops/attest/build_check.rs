@@ -24,6 +24,7 @@ pub(in crate::ops) async fn fetch_platform_manifest(
     let malformed = |error: &dyn std::fmt::Display| {
         Error::invalid_request(format!("`{image}` cannot be attested: {error}"))
     };
+
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes.clone()).map_err(|error| malformed(&error))?;
         let child = index.child_for_platform(&system.platform()).map_err(|error| malformed(&error))?.digest;
@@ -31,6 +32,7 @@ pub(in crate::ops) async fn fetch_platform_manifest(
     } else {
         raw.clone()
     };
+
     if !media_type::is_manifest(&raw.media_type) {
         return Err(malformed(&format!("it is of type `{}`", raw.media_type)));
     }
@@ -55,12 +57,14 @@ pub(super) async fn compare_build_with_image(
             hint: mismatch.hint(),
         }))
     };
+
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return differs(
             BuildMismatchCode::NotAnImage,
             "the manifest is not of an image, but of another artifact".to_owned(),
         );
     }
+
     if manifest.config.digest != config_digest {
         let pushed_config = manifest.config.digest;
         return differs(
@@ -70,6 +74,7 @@ pub(super) async fn compare_build_with_image(
             ),
         );
     }
+
     let size = manifest.config.size;
     let Some(bytes) =
         registry.fetch_blob(repository, config_digest, Some(size), ImageConfig::MAX_BYTES).await?
@@ -88,9 +93,11 @@ pub(super) async fn compare_build_with_image(
             );
         }
     };
+
     let platform: Platform = build.system.platform();
     if !config.matches_platform(&platform) {
-        let (system, pushed_platform) = (build.system, &config.platform);
+        let system = build.system;
+        let pushed_platform = &config.platform;
         return differs(
             BuildMismatchCode::PlatformDiffers,
             format!(
@@ -98,6 +105,7 @@ pub(super) async fn compare_build_with_image(
             ),
         );
     }
+
     let store = ImageStore::Repository(repository.clone());
     let layer_check = layers::check_layers_with_cache(
         registry,

@@ -50,6 +50,7 @@ pub(super) fn find_earlier_vote(
         let Ok(bundle) = Bundle::parse(bytes) else { continue };
         let Ok(attestation) = verify_attestation(&bundle, signers.iter().copied()) else { continue };
         let earlier_statement = attestation.statement();
+
         if comparable(earlier_statement) == comparable(statement) {
             let same = to_signed_vote_report(&attestation, bundle.log_index(), None);
             return EarlierVote::Same(Box::new(same), bytes.clone());

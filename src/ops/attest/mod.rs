@@ -110,7 +110,9 @@ pub(crate) async fn attest_under_policy(
     let compared = request.builds.iter().map(|build| prepare_vote(registry, &image, request, build, &cache));
     // The search for earlier votes needs the signer.
     let (compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
-    let (mut prepared_votes, mut differences) = (Vec::new(), Vec::new());
+
+    let mut prepared_votes = Vec::new();
+    let mut differences = Vec::new();
     for compared in compared {
         match compared? {
             VotePreparation::Ready(ready) => prepared_votes.push(ready),
@@ -155,6 +157,7 @@ pub(crate) async fn attest_under_policy(
         let platforms = room::count_platforms(&image, &request.image.repository, policy);
         try_join_all(to_sign.iter().map(|vote| vote.make_room(registry, &request.store, platforms))).await?;
     }
+
     let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, signing, request, &may_sign, vote));
     // All signatures are completed, so that one error does not leave others half done.
     for report in join_all(signed).await {
@@ -178,6 +181,7 @@ async fn prepare_vote(
         Box::pin(fetch_attached_votes(registry, &request.store, subject.digest, &request.slot)),
     )
     .await;
+
     let claim = match (compared?, request.record_dissent) {
         (None, false) => StatementClaim::Build,
         (Some(difference), false) => return Ok(VotePreparation::Differs(difference)),
@@ -189,6 +193,7 @@ async fn prepare_vote(
             .hint("leave out `--record-dissent` to attest it"));
         }
     };
+
     let mut statement = Statement {
         name: repository.clone(),
         subject: match claim {
@@ -198,9 +203,11 @@ async fn prepare_vote(
         claim,
         build: build.clone(),
     };
+
     // A placeholder: the signature is added when the statement is signed.
-    statement.build.remarks.vote =
-        hash_image_leaf(&statement).filter(|_| request.votes).map(|_| String::new());
+    let has_contract_vote = request.votes && hash_image_leaf(&statement).is_some();
+    statement.build.remarks.vote = has_contract_vote.then(String::new);
+
     let (attached_votes, warnings) = attached_votes?;
     Ok(VotePreparation::Ready(PreparedVote {
         statement,
@@ -233,6 +240,7 @@ impl PreparedVote {
         let has_referrers_api = self.attached_votes.by_api;
         let target =
             BundleTarget { repository: vote_repository, subject: &self.subject, slot, has_referrers_api };
+
         let predicate_type = attestation.statement().predicate_type();
         let attach = || attach_bundle(registry, target, bundle, predicate_type, attestation.earliest_time());
         match attach().await {

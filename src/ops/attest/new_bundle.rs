@@ -32,6 +32,7 @@ pub(super) async fn sign_and_store_vote(
         let signature = signing.signing_key(None).await?.sign(&vote::contract_vote_message(&part)).await?;
         statement.build.remarks.vote = vote::encode_contract_signature(&signature);
     }
+
     let (pending, earlier_run) =
         find_unfinished_bundle(request, may_sign, prepared, signing.services.logs.len());
     let payload = match &earlier_run {
@@ -41,7 +42,9 @@ pub(super) async fn sign_and_store_vote(
             .to_payload()
             .map_err(|error| Error::undecided("cannot write the statement").caused_by(error))?,
     };
-    let digests = (Digest::of(&payload), Digest::of(&pre_auth_encoding(&payload)));
+    let payload_digest = Digest::of(&payload);
+    let message_digest = Digest::of(&pre_auth_encoding(&payload));
+
     let finish = async {
         let signed_before = earlier_run.map(|(bundle, _)| bundle);
         let signed = signing.sign_and_log(Ok(payload), &pending, signed_before, verify_new_bundle).await;
@@ -50,6 +53,7 @@ pub(super) async fn sign_and_store_vote(
             let _ = write_bundle_file(request, &unfinished);
         }
         let ((attestation, log_index), json) = signed?;
+
         let written = write_bundle_file(request, &json);
         // A vote that was logged is attached even if its file could not be written.
         let attached = if request.attach {
@@ -61,17 +65,18 @@ pub(super) async fn sign_and_store_vote(
         } else {
             None
         };
+
         if attached.is_some() || written.is_ok() {
             pending.remove();
         }
         written?;
         Ok::<_, Error>(AttestOutcome::Attested(to_signed_vote_report(&attestation, log_index, attached)))
     };
+
     let report_unfinished = |error: Error| {
-        let (payload, message) = digests;
         AttestOutcome::Unfinished(UnfinishedVote {
-            payload,
-            message,
+            payload: payload_digest,
+            message: message_digest,
             error: add_pending_vote_hint(error, &pending),
         })
     };
@@ -93,23 +98,32 @@ fn find_unfinished_bundle(
     let name = format!("{may_sign}\n{}\n{:?}\n", request.store, expected.1).into_bytes();
     let pending =
         PendingBundleFile::new(&Digest::of(&[name, expected.0.to_payload().unwrap_or_default()].concat()));
+
     let parse_if_matching = |bytes: Vec<u8>| {
         // A run that was killed may have attached it.
-        let is_new = !prepared.attached_votes.bundles.contains(&bytes);
-        Bundle::parse(&bytes)
-            .ok()
-            .filter(|bundle| is_new && strip_run_details(bundle.statement()) == expected)?;
+        if prepared.attached_votes.bundles.contains(&bytes) {
+            return None;
+        }
+        if strip_run_details(Bundle::parse(&bytes).ok()?.statement()) != expected {
+            return None;
+        }
+
         let payload = RawBundle::parse(&bytes).ok()?.payload().to_vec();
         let sigstore_bundle: sigstore_types::Bundle = serde_json::from_slice(&bytes).ok()?;
         Some((sigstore_bundle, payload))
     };
     let from_bundle_out = || {
-        let path = request.bundle_out.as_ref().filter(|_| !request.again)?;
+        if request.again {
+            return None;
+        }
+
+        let path = request.bundle_out.as_ref()?;
         let (bundle, payload) = parse_if_matching(files::read_file(path).ok()?)?;
         // With `--no-attach`, each run makes a new signature.
         let is_finished = bundle.verification_material.tlog_entries.len() >= log_count;
         (request.attach || !is_finished).then_some((bundle, payload))
     };
+
     let stored = pending.read().and_then(parse_if_matching);
     (pending, stored.or_else(from_bundle_out))
 }

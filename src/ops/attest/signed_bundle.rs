@@ -1,11 +1,11 @@
 //! Attaches a bundle that was signed elsewhere.
 
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_types::oci::{Digest, Reference, Repository, Slot};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::attestation::verify::verify_attestation;
-use quorate_verify::attestation::{AcceptedSigner, SigstoreTrust, StatementClaim};
+use quorate_verify::attestation::{AcceptedSigner, SigstoreTrust, Statement, StatementClaim};
 use quorate_verify::policy::decision::collected_votes::RECOMPRESSED_HINT;
 use quorate_verify::policy::{AgreementLevel, Policy};
 
@@ -48,44 +48,35 @@ pub async fn attach_signed_bundle(
     request: &AttachBundleRequest<'_>,
     warn: impl Fn(&str),
 ) -> Result<AttestOutcome, Error> {
-    let refused = |reason: Reason, detail: String| {
-        Error::refusal(format!("the bundle is not attached ({reason}): {detail}"))
-            .hint("fix the cause, or sign a new statement with `quorate attest`")
-    };
-    let bundle = Bundle::parse(&request.bundle).map_err(|(reason, detail)| refused(reason, detail))?;
+    let bundle =
+        Bundle::parse(&request.bundle).map_err(|(reason, detail)| bundle_refusal(reason, &detail))?;
     let attestation = verify_attestation(&bundle, request.may_sign.iter().copied())
-        .map_err(|rejection| refused(rejection.reason, rejection.detail))?;
-    let (statement, signer) = (attestation.statement(), attestation.signer());
-    let (repository, vote_repository) = (&request.image.repository, &request.store);
+        .map_err(|rejection| bundle_refusal(rejection.reason, &rejection.detail))?;
+
+    let statement = attestation.statement();
+    let signer = attestation.signer();
+    let repository = &request.image.repository;
+    let vote_repository = &request.store;
     if statement.name != *repository {
         let detail = format!("it is for `{}`, not for `{repository}`", statement.name);
-        return Err(refused(Reason::NameMismatch, detail).hint(
+        return Err(bundle_refusal(Reason::NameMismatch, &detail).hint(
             "name the image as the statement does; `--attach-to` stores the bundle in another repository",
         ));
     }
+
     let builder = request.policy.and_then(|policy| policy.find_builder(signer));
     let slot = match request.slot.as_ref().or(builder.and_then(|builder| builder.slots.first())) {
         Some(slot) => slot.clone(),
         None => slot_for_builder(&statement.build.builder)?,
     };
+
     let image = fetch_required_manifest(registry, &request.image).await?;
     let (subject, manifest) =
         fetch_platform_manifest(registry, &request.image, &image, statement.build.system).await?;
     if statement.manifest_digest() != subject.digest {
-        let (voted_manifest, system) = (statement.manifest_digest(), statement.build.system);
-        let detail = format!(
-            "it is for {voted_manifest}, and `{}` has {} for {system}",
-            request.image, subject.digest
-        );
-        let refused = refused(Reason::OtherManifest, detail);
-        return Err(if manifest.config.digest == statement.build.content.config_digest {
-            refused.hint(RECOMPRESSED_HINT)
-        } else {
-            refused.hint(format!(
-                "attach it to `{repository}@{voted_manifest}`, or attest the image that is there"
-            ))
-        });
+        return Err(other_manifest_error(statement, &request.image, subject.digest, manifest.config.digest));
     }
+
     let difference =
         compare_build_with_image(registry, repository, &statement.build, &manifest, &LayerCache::default())
             .await?;
@@ -93,11 +84,14 @@ pub async fn attach_signed_bundle(
         (None, StatementClaim::Build) | (Some(_), StatementClaim::Dissent { .. }) => {}
         (Some(difference), StatementClaim::Build) => return Ok(AttestOutcome::Differs(difference)),
         (None, StatementClaim::Dissent { .. }) => {
-            let detail = "it disputes an image that matches the build".to_owned();
-            return Err(refused(Reason::NothingDisputed, detail)
-                .hint("sign a statement that approves the image: `quorate attest`"));
+            return Err(bundle_refusal(
+                Reason::NothingDisputed,
+                "it disputes an image that matches the build",
+            )
+            .hint("sign a statement that approves the image: `quorate attest`"));
         }
     }
+
     let (attached_votes, warnings) =
         fetch_attached_votes(registry, vote_repository, subject.digest, &slot).await?;
     let same_signer = AcceptedSigner::from(signer);
@@ -110,6 +104,7 @@ pub async fn attach_signed_bundle(
         attached_votes,
         warnings,
     };
+
     let agreement =
         request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
     let own_votes = OwnVoteRules { signers: &own_signers, agreement, policy: request.policy };
@@ -127,6 +122,7 @@ pub async fn attach_signed_bundle(
             )));
         }
     }
+
     prepared.warnings.iter().for_each(|warning| warn(warning));
     prepared
         .make_room(registry, vote_repository, count_platforms(&image, repository, request.policy))
@@ -134,4 +130,28 @@ pub async fn attach_signed_bundle(
     let attached =
         prepared.attach_vote(registry, &attestation, vote_repository, &slot, &request.bundle).await?;
     Ok(AttestOutcome::Attested(to_signed_vote_report(&attestation, bundle.log_index(), Some(attached))))
+}
+
+/// The error if a statement is for another manifest than the pushed image has.
+fn other_manifest_error(
+    statement: &Statement,
+    image: &Reference,
+    pushed_manifest: Digest,
+    pushed_config: Digest,
+) -> Error {
+    let voted_manifest = statement.manifest_digest();
+    let system = statement.build.system;
+    let detail = format!("it is for {voted_manifest}, and `{image}` has {pushed_manifest} for {system}");
+    let error = bundle_refusal(Reason::OtherManifest, &detail);
+
+    if pushed_config == statement.build.content.config_digest {
+        return error.hint(RECOMPRESSED_HINT);
+    }
+    let repository = &image.repository;
+    error.hint(format!("attach it to `{repository}@{voted_manifest}`, or attest the image that is there"))
+}
+
+fn bundle_refusal(reason: Reason, detail: &str) -> Error {
+    Error::refusal(format!("the bundle is not attached ({reason}): {detail}"))
+        .hint("fix the cause, or sign a new statement with `quorate attest`")
 }
