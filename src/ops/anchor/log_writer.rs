@@ -90,6 +90,7 @@ impl<'a> ReleaseLogWriter<'a> {
         agreement: AgreementLevel,
     ) -> Result<(ReleaseLog, Option<u64>), LogWriteError> {
         let anchor = self.anchor;
+
         // Witnesses sign the log before it grows. This shows later how new the next release is.
         if !log.releases().is_empty() {
             match self.sign_and_cosign(&mut log).await {
@@ -99,9 +100,11 @@ impl<'a> ReleaseLogWriter<'a> {
                 sealed => sealed?,
             }
         }
+
         let mut index = release.and_then(|release| find_release_index(&log, release));
         if let (None, Some(release)) = (index, release) {
             index = Some(add_release(&mut log, release, anchor, agreement)?);
+
             // No content that a witness has signed may be lost, or overwritten by another run.
             let mut next = log.clone();
             next.add_checkpoint(self.sign_checkpoint(&log)?, anchor, clock::now());
@@ -111,8 +114,10 @@ impl<'a> ReleaseLogWriter<'a> {
                 Ok(_) | Err(ReleaseLogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
                 Err(ReleaseLogProblem::Unavailable(error)) => return Err(error.into()),
             }
+
             self.sign_and_cosign(&mut log).await?;
         }
+
         // Another run may have added releases in the meantime.
         match fetch_release_log(self.registry, anchor).await {
             Ok(current) if current.releases().len() > log.releases().len() && current.begins_with(&log) => {
@@ -131,15 +136,18 @@ impl<'a> ReleaseLogWriter<'a> {
         release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
     ) -> Result<ReleaseLog, LogWriteError> {
-        let (anchor, size) = (self.anchor, log.releases().len());
+        let anchor = self.anchor;
+        let size = log.releases().len();
         let conflict = Err(LogWriteError::Conflict(WitnessConflict(witnessed_size)));
         let missing = witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
         let Some(missing) = missing else { return conflict };
+
         let stored = match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await {
             Ok(stored) => stored,
             Err(ReleaseLogProblem::Refused(_)) => ReleaseLog::default(),
             Err(ReleaseLogProblem::Unavailable(_)) => return conflict,
         };
+
         let mut longer = log.clone();
         if stored.begins_with(log) && stored.releases().len() >= size + missing {
             stored.releases().iter().skip(size).take(missing).for_each(|added| longer.append(added.clone()));
@@ -151,10 +159,12 @@ impl<'a> ReleaseLogWriter<'a> {
         } else {
             return conflict;
         }
+
         match self.sign_and_cosign(&mut longer).await {
             Err(LogWriteError::Conflict(_)) => return conflict,
             sealed => sealed?,
         }
+
         let others = longer.releases().iter().skip(size).filter(|added| Some(*added) != release);
         self.notes.extend(others.map(|other| {
             format!(
@@ -190,9 +200,11 @@ impl<'a> ReleaseLogWriter<'a> {
         log: &ReleaseLog,
         signed: SignedCheckpoint,
     ) -> Result<SignedCheckpoint, LogWriteError> {
-        let (anchor, service) = (self.anchor, &self.service);
+        let anchor = self.anchor;
+        let service = &self.service;
         let ask_witness = |known: &'_ PolicyWitness| {
-            let (known, signed) = (known.clone(), signed.clone());
+            let known = known.clone();
+            let signed = signed.clone();
             async move {
                 let timeout_error = || {
                     Err(Error::undecided(format!("the witness `{}` did not answer in time", known.witness)))
@@ -203,7 +215,11 @@ impl<'a> ReleaseLogWriter<'a> {
                 (answered.unwrap_or_else(|_| timeout_error()), known)
             }
         };
-        let (mut note, mut failed, mut has_conflict) = (signed.clone(), BTreeMap::new(), false);
+
+        let mut note = signed.clone();
+        let mut failed = BTreeMap::new();
+        let mut has_conflict = false;
+
         let is_ignored = |known: &PolicyWitness| {
             let name = known.witness.to_string();
             self.failed_witnesses.contains_key(&name)
@@ -215,6 +231,7 @@ impl<'a> ReleaseLogWriter<'a> {
         let with_url = anchor.log.witnesses().iter().filter(|known| known.url.is_some());
         let witnesses: Vec<&PolicyWitness> = with_url.filter(|known| !is_ignored(known)).collect();
         let mut witnesses = witnesses.into_iter();
+
         let mut record_answer =
             |answered: Result<WitnessResponse, Error>, known: &PolicyWitness| match answered {
                 Ok(WitnessResponse::Cosigned(line)) => {
@@ -228,6 +245,7 @@ impl<'a> ReleaseLogWriter<'a> {
                     Ok(None)
                 }
             };
+
         let mut has_enough = false;
         for known in witnesses.by_ref() {
             let (answered, known) = ask_witness(known).await;
@@ -245,6 +263,7 @@ impl<'a> ReleaseLogWriter<'a> {
                 }
             }
         }
+
         let witnesses: Vec<&PolicyWitness> = witnesses.collect();
         let mut unanswered: BTreeSet<String> =
             witnesses.iter().map(|known| known.witness.to_string()).collect();
@@ -258,6 +277,7 @@ impl<'a> ReleaseLogWriter<'a> {
             let Ok(Some((answered, known))) = tokio::time::timeout(limit, pending.next()).await else {
                 break;
             };
+
             unanswered.remove(&known.witness.to_string());
             match record_answer(answered, &known) {
                 Ok(None) => {}
@@ -272,8 +292,10 @@ impl<'a> ReleaseLogWriter<'a> {
             }
         }
         drop(pending);
+
         failed.extend(unanswered.into_iter().map(|name| (name, "it did not answer in time".to_owned())));
         self.failed_witnesses.append(&mut failed);
+
         let Err(why) = verify_checkpoint_time(&note, anchor) else { return Ok(note) };
         if has_conflict {
             // Another run may be ahead. A witness that keeps reporting another history is ignored later.
@@ -286,6 +308,7 @@ impl<'a> ReleaseLogWriter<'a> {
         let error = Error::undecided(format!("the log `{}`: {why}", self.anchor.key()));
         let reasons: Vec<String> = self.failed_witnesses.values().cloned().collect();
         let error = if reasons.is_empty() { error } else { error.caused_by(reasons.join("; ")) };
+
         let hint = if self
             .conflicting_witnesses
             .values()
@@ -306,6 +329,7 @@ impl<'a> ReleaseLogWriter<'a> {
             write_error(Error::undecided(error.to_string()))
                 .hint("create a key for a new log with `quorate anchor key`")
         })?;
+
         let TagOrDigest::Tag(tag) = &location.target else { return Ok(()) };
         let stored = self.registry.push_tagged_artifact(&location.repository, tag, &manifest, parts).await;
         stored.map_err(|error| write_error(error.into()))
@@ -333,6 +357,7 @@ fn add_release(
         ))
         .hint("find out why one build has two results, before the second image is deployed"));
     }
+
     log.append(release.clone());
     Ok(index as u64)
 }

@@ -77,7 +77,10 @@ impl ReleaseLogKeys {
         let mut conflict = None;
         let written = self.add_with_retries(registry, anchor, release, agreement, &mut conflict).await;
         // If the time ends during a retry, the cause is the conflict and not the registry.
-        written.map_err(|error| conflict.filter(|_| registry.time_left().is_zero()).unwrap_or(error))
+        written.map_err(|error| match conflict {
+            Some(conflict) if registry.time_left().is_zero() => conflict,
+            _ => error,
+        })
     }
 
     /// Writes the log until the witnesses accept it. `last_conflict` gets the error of the last attempt that they refused.
@@ -96,13 +99,16 @@ impl ReleaseLogKeys {
             .without_max_times()
             .with_jitter()
             .build();
-        let (mut writer, mut previous_size, mut last_growth) = (None, 0, Instant::now());
+
+        let mut writer = None;
+        let mut previous_size = 0;
+        let mut last_growth = Instant::now();
         loop {
             let log = fetch_log_or_empty(registry, anchor).await?;
             let size = log.releases().len();
             let existing_index = release.and_then(|release| find_release_index(&log, release));
             if let Some(index) = existing_index
-                .filter(|_| is_recently_witnessed(&log, anchor) || self.find_key(anchor).is_none())
+                && (is_recently_witnessed(&log, anchor) || self.find_key(anchor).is_none())
             {
                 // Witnesses signed this log recently.
                 let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
@@ -113,6 +119,7 @@ impl ReleaseLogKeys {
                     notes,
                 });
             }
+
             if release.is_none() && size == 0 {
                 return Err(Error::invalid_request(format!(
                     "there is no log `{key}` at `{}`",
@@ -120,6 +127,7 @@ impl ReleaseLogKeys {
                 ))
                 .hint("the first release creates it: `quorate promote --anchor KEY`"));
             }
+
             let writer = match &mut writer {
                 Some(writer) => writer,
                 none => none.insert(self.create_writer(registry, anchor)?),
@@ -129,6 +137,7 @@ impl ReleaseLogKeys {
                 last_growth = Instant::now();
             }
             previous_size = size;
+
             let ahead = match writer.write_with_witnesses(log, release, agreement).await {
                 Ok((log, index)) => {
                     let is_new = index.is_some_and(|index| index >= size as u64);
@@ -143,25 +152,21 @@ impl ReleaseLogKeys {
                 Err(LogWriteError::Conflict(WitnessConflict(size))) => size,
                 Err(LogWriteError::Failed(error)) => return Err(error),
             };
+
             let pause = pauses.next().unwrap_or_default();
-            let size_text = ahead.map(|size_text| format!(" with {size_text} releases")).unwrap_or_default();
-            let error = Error::undecided(format!(
-                "a witness has seen another history{size_text} of the log `{key}`; the registry returned one with {size}"
-            ))
-            .hint(
-                "another run is writing the log, or the registry returned an old copy: run the same command again; if \
-                 the log is lost, create a key for a new one with `quorate anchor key`",
-            );
+            let error = witness_conflict_error(anchor, ahead, size);
             if pause >= registry.time_left() || last_growth.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
                 return Err(error);
             }
+
             *last_conflict = Some(error);
             tokio::time::sleep(pause).await;
         }
     }
 
     fn missing_key_error(&self, anchor: &ReleaseLogRule) -> Error {
-        let (key, key_count) = (anchor.key(), self.keys.len());
+        let key = anchor.key();
+        let key_count = self.keys.len();
         let why =
             format!("the policy requires the log `{key}`, and its key is not among the {key_count} given");
         Error::invalid_request(why)
@@ -198,6 +203,7 @@ impl ReleaseLogKeys {
             )
             .hint("let as many builders as the quorum requires attest with `quorate attest`")
         })?;
+
         let anchors = policy.release_logs_for(repository);
         // If a key is missing, no log is written.
         for anchor in anchors.iter().filter(|anchor| self.find_key(anchor).is_none()) {
@@ -205,23 +211,24 @@ impl ReleaseLogKeys {
                 return Err(self.missing_key_error(anchor));
             }
         }
+
         let mut added = Vec::new();
         for anchor in anchors {
             let written =
                 self.add_or_renew(registry, anchor, Some(&release), policy.agreement(repository)).await?;
             let WrittenReleaseLog { log, index: Some(index), action, notes } = written else { continue };
+
             let proof = log.inclusion_proof(index);
             let entry = proof.as_ref().and_then(|proof| {
-                let (log, seen) = (
-                    anchor.key().name().to_owned(),
-                    verify_checkpoint_time(proof.signed_checkpoint(), anchor).ok()?,
-                );
+                let log = anchor.key().name().to_owned();
+                let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).ok()?;
                 Some(ReleaseLogEntry { log, index, size: proof.signed_checkpoint().tree_size(), seen })
             });
             let entry = entry.ok_or_else(|| {
                 Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
                     .hint("run the same command again")
             })?;
+
             added.push(LoggedReleaseReport {
                 held: entry,
                 action,
@@ -229,6 +236,7 @@ impl ReleaseLogKeys {
                 notes,
             });
         }
+
         attach_log_proofs(registry, (policy, verdict), subject, &added).await?;
         Ok(added)
     }
@@ -249,63 +257,77 @@ pub(super) async fn ensure_release_logged(
 ) -> Result<Vec<LoggedReleaseReport>, Error> {
     let repository = &verdict.repository;
     let anchors = context.policy.release_logs_for(repository);
+
     // Contracts are checked first: the log gets a release only when its tags can move.
     #[cfg(feature = "anchor-evm")]
     if !context.policy.contracts_for(repository).is_empty() && !dry_run {
-        let source = RegistryLogSource { context, logs: &RunLogCache::default() };
-        let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
-            Ok(counted) => counted,
-            Err(error) if error.kind() == ErrorKind::Undecided => return Err(error.into_awaitable()),
-            Err(error) => return Err(error),
-        };
-        if let Some(log) = counted.unreachable_logs.first() {
-            return Err(log_unavailable_error(log));
-        }
-        if let Some(refusal) = counted.verdict.refusals.first() {
-            let why = format!("{} ({})", refusal.detail, refusal.reason);
-            let error = Error::invalid_request(why)
-                .hint("send the transaction that `quorate anchor transaction` prints");
-            return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
+        require_counted_by_contracts(context, verdict).await?;
+    }
+
+    if anchors.is_empty() {
+        return Ok(Vec::new());
+    }
+    let Some(keys) = log_keys else { return require_log_entries(context, verdict).await };
+    if dry_run {
+        return Ok(plan_log_entries(context, verdict, &anchors).await);
+    }
+
+    let mut anchored = Vec::new();
+    for verdict in other_commits.iter().chain([verdict]) {
+        anchored.extend(keys.add_to_all_logs(&context.registry, context.policy, verdict, subject).await?);
+    }
+    Ok(anchored)
+}
+
+#[cfg(feature = "anchor-evm")]
+async fn require_counted_by_contracts(context: &JudgingContext<'_>, verdict: &Verdict) -> Result<(), Error> {
+    let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+    let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
+        Ok(counted) => counted,
+        Err(error) if error.kind() == ErrorKind::Undecided => return Err(error.into_awaitable()),
+        Err(error) => return Err(error),
+    };
+
+    if let Some(log) = counted.unreachable_logs.first() {
+        return Err(log_unavailable_error(log));
+    }
+    if let Some(refusal) = counted.verdict.refusals.first() {
+        let why = format!("{} ({})", refusal.detail, refusal.reason);
+        let error =
+            Error::invalid_request(why).hint("send the transaction that `quorate anchor transaction` prints");
+        return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
+    }
+    Ok(())
+}
+
+/// For a dry run: the existing or planned entry of the release in each log.
+async fn plan_log_entries(
+    context: &JudgingContext<'_>,
+    verdict: &Verdict,
+    anchors: &[&ReleaseLogRule],
+) -> Vec<LoggedReleaseReport> {
+    let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+    let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await;
+    let existing = checked.map(|found| found.entries).unwrap_or_default();
+
+    let mut reports = Vec::new();
+    for anchor in anchors {
+        let log = anchor.key().name().to_owned();
+        if let Some(held) = existing.iter().find(|held| held.log == log) {
+            reports.push(report_without_proof(held.clone(), ReleaseLogAction::Already));
+        } else {
+            let held = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
+            reports.push(report_without_proof(held, ReleaseLogAction::Planned));
         }
     }
-    match log_keys.filter(|_| !anchors.is_empty()) {
-        Some(_) if dry_run => {
-            let source = RegistryLogSource { context, logs: &RunLogCache::default() };
-            let existing = check_release_logs(&source, context.policy, None, verdict.clone())
-                .await
-                .map(|found| found.entries);
-            let existing = existing.unwrap_or_default();
-            let plan_entry = |anchor: &&ReleaseLogRule| {
-                let log = anchor.key().name().to_owned();
-                if let Some(held) = existing.iter().find(|held| held.log == log).cloned() {
-                    return LoggedReleaseReport {
-                        held,
-                        action: ReleaseLogAction::Already,
-                        proof: None,
-                        notes: Vec::new(),
-                    };
-                }
-                let held = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
-                LoggedReleaseReport {
-                    held,
-                    action: ReleaseLogAction::Planned,
-                    proof: None,
-                    notes: Vec::new(),
-                }
-            };
-            return Ok(anchors.iter().map(plan_entry).collect());
-        }
-        Some(keys) => {
-            let mut anchored = Vec::new();
-            for verdict in other_commits.iter().chain([verdict]) {
-                anchored
-                    .extend(keys.add_to_all_logs(&context.registry, context.policy, verdict, subject).await?);
-            }
-            return Ok(anchored);
-        }
-        None if anchors.is_empty() => return Ok(Vec::new()),
-        None => {}
-    }
+    reports
+}
+
+/// The entries of a release that every log of the policy must have already.
+async fn require_log_entries(
+    context: &JudgingContext<'_>,
+    verdict: &Verdict,
+) -> Result<Vec<LoggedReleaseReport>, Error> {
     let source = RegistryLogSource { context, logs: &RunLogCache::default() };
     let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await?;
     if let Some(log) = checked.unreachable_logs.first() {
@@ -316,13 +338,29 @@ pub(super) async fn ensure_release_logged(
             "the policy requires this before tags move: add it with `--anchor KEY`, the key of the log";
         return Err(Error::invalid_request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
     }
-    let to_existing_entry = |held| LoggedReleaseReport {
-        held,
-        action: ReleaseLogAction::Already,
-        proof: None,
-        notes: Vec::new(),
-    };
-    Ok(checked.entries.into_iter().map(to_existing_entry).collect())
+
+    Ok(checked
+        .entries
+        .into_iter()
+        .map(|held| report_without_proof(held, ReleaseLogAction::Already))
+        .collect())
+}
+
+fn report_without_proof(held: ReleaseLogEntry, action: ReleaseLogAction) -> LoggedReleaseReport {
+    LoggedReleaseReport { held, action, proof: None, notes: Vec::new() }
+}
+
+fn witness_conflict_error(anchor: &ReleaseLogRule, witnessed_size: Option<u64>, size: usize) -> Error {
+    let key = anchor.key();
+    let size_text = witnessed_size.map(|count| format!(" with {count} releases")).unwrap_or_default();
+
+    Error::undecided(format!(
+        "a witness has seen another history{size_text} of the log `{key}`; the registry returned one with {size}"
+    ))
+    .hint(
+        "another run is writing the log, or the registry returned an old copy: run the same command again; if \
+         the log is lost, create a key for a new one with `quorate anchor key`",
+    )
 }
 
 fn log_unavailable_error(log: &str) -> Error {
@@ -362,14 +400,11 @@ async fn attach_log_proofs(
     let old_manifest = registry.fetch_proofs(repository, subject.digest).await?;
     let old_layers =
         old_manifest.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
-    let old_proofs: Vec<(Option<InclusionProof>, Descriptor)> = old_layers
-        .into_iter()
-        .flatten()
-        .map(|layer| {
-            (layer.data.as_deref().filter(|_| layer.media_type == LOG_PROOF).and_then(parse_log_proof), layer)
-        })
-        .collect();
-    let (names, anchors) = (collect_repository_names(policy, verdict), policy.release_logs_for(repository));
+    let old_proofs: Vec<(Option<InclusionProof>, Descriptor)> =
+        old_layers.into_iter().flatten().map(|layer| (parse_proof_layer(&layer), layer)).collect();
+
+    let names = collect_repository_names(policy, verdict);
+    let anchors = policy.release_logs_for(repository);
     let is_attached = |new: &LoggedReleaseReport| {
         let anchor = anchors.iter().find(|anchor| anchor.key().name() == new.held.log);
         let proofs = old_proofs.iter().filter_map(|(proof, _)| proof.as_ref());
@@ -381,22 +416,31 @@ async fn attach_log_proofs(
     if added.iter().all(is_attached) {
         return Ok(());
     }
+
     let is_replaced =
         |proof: &InclusionProof| added.iter().any(|new| new.held.log == proof.checkpoint().origin());
     let kept_layers = old_proofs
         .iter()
         .filter(|(proof, layer)| layer.data.is_some() && !proof.as_ref().is_some_and(is_replaced));
     let kept_layers = kept_layers.map(|(_, layer)| layer.clone());
-    let new_layers = added.iter().filter_map(|new_layers| new_layers.proof.clone()).map(|proof| {
+    let new_layers = added.iter().filter_map(|new| new.proof.clone()).map(|proof| {
         let bytes = proof.into_bytes();
         Descriptor { data: Some(bytes.clone()), ..Descriptor::from_content(LOG_PROOF, &bytes) }
     });
     let layers = kept_layers.chain(new_layers);
+
     let write_error =
         |error| Error::undecided("the proofs of the release cannot be written").caused_by(error);
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
     registry.attach_proofs(repository, subject.digest, &manifest.map_err(write_error)?).await?;
     Ok(())
+}
+
+fn parse_proof_layer(layer: &Descriptor) -> Option<InclusionProof> {
+    if layer.media_type != LOG_PROOF {
+        return None;
+    }
+    layer.data.as_deref().and_then(parse_log_proof)
 }
 
 /// Judges an image, and adds it to the logs that the policy names for it.
@@ -416,6 +460,7 @@ pub async fn submit_to_release_logs(
         .with_unlisted_votes()
         .with_commit_hints(&hints);
     let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
+
     let raw = fetch_required_manifest(registry, image).await?;
     let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
     let JudgedImage { verdict, .. } =
@@ -423,6 +468,7 @@ pub async fn submit_to_release_logs(
     if verdict.approval().is_none() {
         return Ok((verdict, AnchorReport::default()));
     }
+
     let anchored = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
     Ok((verdict, AnchorReport { anchored, ..AnchorReport::default() }))
 }
@@ -436,12 +482,14 @@ pub async fn renew_release_logs(
     policy: &Policy,
     log_keys: &ReleaseLogKeys,
 ) -> Result<AnchorReport, Error> {
-    let (mut logs, mut notes) = (Vec::new(), Vec::new());
+    let mut logs = Vec::new();
+    let mut notes = Vec::new();
     for anchor in policy.release_logs() {
         if !log_keys.has_key_for_any(&[anchor]) {
             notes.push(format!("the log `{}` was not renewed: its key was not given", anchor.key()));
             continue;
         }
+
         let mut written = log_keys.add_or_renew(registry, anchor, None, AgreementLevel::Build).await?;
         notes.append(&mut written.notes);
         logs.push(summarize_release_log(policy, anchor, &written.log));
@@ -485,6 +533,7 @@ pub async fn fetch_inclusion_proofs(
     let digest: Digest = fetch_required_manifest(registry, image).await?.digest;
     let rules = policy.rules_for_repository(&image.repository);
     let names = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&image.repository]).collect();
+
     let mut anchored = Vec::new();
     for anchor in policy.release_logs_for(&image.repository) {
         let log = match fetch_release_log(registry, anchor).await {
@@ -494,6 +543,7 @@ pub async fn fetch_inclusion_proofs(
                 return Err(Error::refusal(format!("{} ({})", refusal.detail, refusal.reason)));
             }
         };
+
         let index = log.find_index(digest, &names);
         let proof = index.and_then(|index| log.inclusion_proof(index as u64)).ok_or_else(|| {
             Error::refusal(format!(
@@ -507,7 +557,9 @@ pub async fn fetch_inclusion_proofs(
         let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).map_err(|why| {
             Error::refusal(format!("the log `{}`: {why} ({})", anchor.key(), Reason::AnchorInvalid))
         })?;
-        let (index, size) = (proof.index(), proof.signed_checkpoint().tree_size());
+
+        let index = proof.index();
+        let size = proof.signed_checkpoint().tree_size();
         let held = ReleaseLogEntry { log: anchor.key().name().to_owned(), index, size, seen };
         anchored.push(LoggedReleaseReport {
             held,
@@ -529,12 +581,14 @@ fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &Release
     let find_repository = |release: &ReleaseRecord| {
         repositories.iter().find(|(names, _)| release.has_name_in(names)).map(|(_, name)| name.clone())
     };
+
     let head = log.latest_checkpoint();
     let witnesses = anchor.log.witnesses().iter().map(|known| {
         let signed_at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
         (known.witness.to_string(), signed_at)
     });
     let seen = head.and_then(|head| verify_checkpoint_time(head, anchor).ok());
+
     ReleaseLogStatus {
         log: anchor.key().name().to_owned(),
         place: anchor.reference().clone(),
