@@ -74,6 +74,7 @@ pub async fn assemble_index(registry: &Registry, request: AssembleRequest) -> Re
         ))
         .hint("one candidate tag is enough to attest and promote an index"));
     }
+
     match build_and_write_index(registry, request).await {
         Ok(assembled) => Ok(AssembleOutcome::Assembled(assembled)),
         Err(RefusalOrError::Refused(refusal)) => Ok(AssembleOutcome::Refused(refusal)),
@@ -91,6 +92,7 @@ async fn build_and_write_index(
     if request.check_content {
         join_in_order(images.iter().map(|image| check_layer_content(registry, image))).await?;
     }
+
     if request.index_type == Some(IndexType::Docker) {
         index = index.to_docker_manifest_list().map_err(|error| {
             Error::invalid_request("the index cannot be written with Docker's media type")
@@ -98,12 +100,14 @@ async fn build_and_write_index(
                 .hint("leave out the annotations and `--commit-time`, or write an OCI index")
         })?;
     }
+
     let (at_destination, to_copy): (Vec<&SourceImage>, Vec<&SourceImage>) =
         images.iter().partition(|image| image.place.store() == request.store);
     if !request.dry_run {
         let to_copy: Vec<_> = to_copy.iter().map(|image| (image.place.store(), &image.manifest)).collect();
         images::copy_images(registry, &to_copy, &request.store).await?;
     }
+
     // A job that waits for the tag of the index finds the attachments, too.
     let attachments = Box::pin(attach_index_artifacts(
         registry,
@@ -113,6 +117,7 @@ async fn build_and_write_index(
         request.dry_run,
     ))
     .await;
+
     let mut assembled = AssembledIndex {
         tags: request.tags.iter().map(|tag| tag.tag().clone()).collect(),
         store: request.store.clone(),
@@ -125,6 +130,7 @@ async fn build_and_write_index(
         new_versions: Vec::new(),
         warnings: Vec::new(),
     };
+
     if !request.dry_run {
         assembled.warnings = store_by_digest(registry, &at_destination, &request.store).await;
         write_index_with_fallback(registry, &mut assembled, &request).await?;
@@ -168,6 +174,7 @@ async fn write_index_with_fallback(
                     .warnings
                     .push("a Docker manifest list has no creation time, so the time is left out".to_owned());
             }
+
             let list = ImageIndex::assemble(assembled.index.manifests.clone(), annotations)
                 .and_then(|index| index.to_docker_manifest_list());
             assembled.index = list.map_err(|why| {
@@ -218,17 +225,21 @@ async fn write_index_and_tags(
             return Ok(Vec::new());
         }
     };
-    let (media_type, bytes) = (&assembled.index.media_type, assembled.index.bytes());
+
+    let media_type = &assembled.index.media_type;
+    let bytes = assembled.index.bytes();
     if tags.is_empty() {
         registry.push_manifest(repository, media_type, bytes).await?;
     }
     let tag_writer::CandidateTagWrites { results: written, new_versions } =
         tag_writer::write_candidate_tags(registry, repository, tags, media_type, bytes).await;
+
     let join_tags = |is_written: bool| {
         let tags = tags.iter().zip(&written).filter(|(_, written)| written.is_ok() == is_written);
         tags.map(|(tag, _)| tag.tag().as_str()).collect::<Vec<_>>().join(", ")
     };
-    let (written_tags, failed_tags) = (join_tags(true), join_tags(false));
+    let written_tags = join_tags(true);
+    let failed_tags = join_tags(false);
     match written.into_iter().find_map(Result::err) {
         None => Ok(new_versions),
         Some(error) if written_tags.is_empty() => Err(error),

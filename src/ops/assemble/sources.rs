@@ -54,6 +54,7 @@ pub(super) async fn read_sources(
             (stop, _) => stop,
         })
     });
+
     let mut inputs = AssembleInputs::default();
     for content in join_in_order(reads).await? {
         inputs.images.extend(content.images);
@@ -72,12 +73,14 @@ async fn read_source(registry: &Registry, source: &ImageSource) -> Result<Assemb
             .hint(MISSING_IMAGE_HINT),
     })?;
     release::check_stated_type_and_size(place, stated, &raw.media_type, raw.bytes.len())?;
+
     if !media_type::is_index(&raw.media_type) {
         let image =
             read_source_image(registry, place, &[stated], release::parse_image_manifest(place, raw.bytes)?)
                 .await?;
         return Ok(AssembleInputs { images: vec![image], ..AssembleInputs::default() });
     }
+
     let (entries, mut artifacts) = flatten_index(registry, place, raw.bytes).await?;
     let read = join_in_order(entries.iter().map(|entry| read_index_entry(registry, source, entry))).await?;
     let mut images = Vec::new();
@@ -90,6 +93,7 @@ async fn read_source(registry: &Registry, source: &ImageSource) -> Result<Assemb
     if images.is_empty() {
         return Err(release::empty_index_refusal(place).into());
     }
+
     let recompressed = release::remove_non_gzip_duplicates(&mut images);
     let artifacts = artifacts.into_iter().map(|artifact| (place.store(), artifact)).collect();
     Ok(AssembleInputs { images, artifacts, recompressed })
@@ -101,9 +105,11 @@ async fn flatten_index(
     place: &ImageLocation,
     bytes: Vec<u8>,
 ) -> Result<(Vec<SourceIndexEntry>, Vec<Descriptor>), RefusalOrError> {
-    let (mut manifests, mut all_artifacts) = (Vec::new(), Vec::new());
+    let mut manifests = Vec::new();
+    let mut all_artifacts = Vec::new();
     let mut level = vec![(bytes, Vec::new())];
     let mut read_indexes = BTreeSet::new();
+
     while !level.is_empty() {
         let mut nested = Vec::new();
         for (bytes, outer_platforms) in level {
@@ -116,6 +122,7 @@ async fn flatten_index(
                 .extend(indexes.into_iter().filter(|index| read_indexes.insert(index.digest)).map(to_entry));
             all_artifacts.extend(artifacts);
         }
+
         for (number, what) in [(manifests.len(), "images"), (read_indexes.len(), "indexes")] {
             if number > MAX_SOURCE_IMAGES {
                 let message = format!(
@@ -124,6 +131,7 @@ async fn flatten_index(
                 return Err(Error::invalid_request(message).hint("name the images that you mean").into());
             }
         }
+
         level = join_in_order(nested.into_iter().map(
             |SourceIndexEntry { descriptor, mut outer_platforms }| async move {
                 let raw = read_listed_manifest(registry, place, &descriptor).await?;
@@ -133,6 +141,7 @@ async fn flatten_index(
         ))
         .await?;
     }
+
     Ok((manifests, all_artifacts))
 }
 
@@ -142,11 +151,13 @@ async fn read_index_entry(
     source: &ImageSource,
     entry: &SourceIndexEntry,
 ) -> Result<Option<SourceImage>, RefusalOrError> {
-    let (place, child) = (&source.place, &entry.descriptor);
+    let place = &source.place;
+    let child = &entry.descriptor;
     let raw = read_listed_manifest(registry, place, child).await?;
     if release::is_artifact_entry(child, &raw.bytes) {
         return Ok(None);
     }
+
     // Errors name the child instead of the index.
     let manifest = release::parse_image_manifest(&place.at_digest(child.digest), raw.bytes)?;
     let listed = StatedImageProperties::from(child);
