@@ -60,14 +60,15 @@ pub(super) async fn copy_attachments(
 ) -> Vec<AttachmentResult> {
     let registry = &with_half_time_left(&context.registry);
     let images: Vec<Digest> = release.candidate.parsed_manifests().map(Manifest::digest).collect();
-    let (source_store, vote_types) =
-        (ImageStore::from(source), accepted_predicate_types(context.policy, destination));
+    let source_store = ImageStore::from(source);
+    let vote_types = accepted_predicate_types(context.policy, destination);
     let target = AttachmentDestination {
         registry,
         store: &destination.into(),
         images: &images,
         vote_types: &vote_types,
     };
+
     let votes: BTreeSet<Digest> =
         release.verified_bundles.iter().map(|proven| Digest::of(&proven.bundle_bytes)).collect();
     let is_copied_elsewhere = |attachment: &Attachment| {
@@ -105,7 +106,9 @@ pub(super) async fn attach_index_artifacts(
     dry_run: bool,
 ) -> Vec<AttachmentResult> {
     let registry = &with_half_time_left(registry);
-    let (mut attachments, mut results) = (Vec::new(), Vec::new());
+
+    let mut attachments = Vec::new();
+    let mut results = Vec::new();
     for (source, found) in AttachmentSearch::default().find_in_index(registry, artifacts, images).await {
         match found {
             Ok(attachment) if dry_run => {
@@ -115,6 +118,7 @@ pub(super) async fn attach_index_artifacts(
             Err(skipped) => results.push(*skipped),
         }
     }
+
     let images: Vec<Digest> = images.iter().map(|image| image.digest).collect();
     // Without a policy, every bundle may be a vote.
     let target = AttachmentDestination { registry, store: destination, images: &images, vote_types: &[] };
@@ -151,7 +155,8 @@ struct ExistingReferrers {
 impl AttachmentDestination<'_> {
     async fn write_all(&self, attachments: &[SourcedAttachment]) -> Vec<AttachmentResult> {
         let mut referrers: BTreeMap<Digest, Vec<&SourcedAttachment>> = BTreeMap::new();
-        let (mut tagged, mut queued) = (Vec::new(), BTreeSet::new());
+        let mut tagged = Vec::new();
+        let mut queued = BTreeSet::new();
         for sourced @ (from, attachment) in attachments {
             match (attachment.tag(), self.store) {
                 (Some(tag), ImageStore::Repository(to)) => tagged.push(async move {
@@ -164,6 +169,7 @@ impl AttachmentDestination<'_> {
                 _ => {}
             }
         }
+
         let referrers =
             referrers.iter().map(|(subject, referrers)| self.write_referrers(*subject, referrers));
         let (referrers, tagged) =
@@ -191,6 +197,7 @@ impl AttachmentDestination<'_> {
                 AttachmentAction::Copied,
             )
         };
+
         if tagged_digest == manifest.digest() {
             Ok(action)
         } else {
@@ -236,7 +243,7 @@ impl AttachmentDestination<'_> {
         let writes = referrers.iter().map(|(from, attachment)| {
             let is_present =
                 existing.entries.iter().any(|entry| entry.digest == attachment.manifest().digest());
-            let admitted = (!is_present).then(|| self.reserve_room(attachment, &mut room));
+            let admitted = if is_present { None } else { Some(self.reserve_room(attachment, &mut room)) };
             async move {
                 let Some(admitted) = admitted else { return Ok(AttachmentAction::Present) };
                 admitted?;
@@ -247,6 +254,7 @@ impl AttachmentDestination<'_> {
         let written = run_concurrent_writes(writes.collect()).await.into_iter();
         let mut actions: Vec<_> =
             written.map(|action| action.unwrap_or_else(AttachmentAction::Skipped)).collect();
+
         let (new_manifests, new_actions): (Vec<&Manifest>, Vec<_>) = referrers
             .iter()
             .map(|(_, attachment)| attachment.manifest())
@@ -323,6 +331,7 @@ impl AttachmentDestination<'_> {
                 inlined.into_iter().try_for_each(|data| layout.write_blob(data).map(drop))?;
             }
         }
+
         Box::pin(images::copy_images(self.registry, &[(source.clone(), attachment.manifest())], self.store))
             .await
     }

@@ -42,6 +42,7 @@ impl AttachmentSearch {
         let tagged =
             join_all(subjects.iter().map(|subject| read_cosign_tags(registry, repository, *subject)));
         let (lists, tagged) = join(lists, tagged).await;
+
         let mut found: Vec<FoundAttachment> = Vec::new();
         for attachment in tagged.into_iter().flatten() {
             found.push(attachment.and_then(|attachment| match self.reserve_attachments(1) {
@@ -49,6 +50,7 @@ impl AttachmentSearch {
                 _ => Ok(attachment),
             }));
         }
+
         let store = ImageStore::from(repository);
         let mut reads = Vec::new();
         for (&subject, listed) in subjects.iter().zip(lists) {
@@ -68,6 +70,7 @@ impl AttachmentSearch {
                 }
             }
         }
+
         found.extend(join_all(reads).await);
         found.into_iter().map(|attachment| self.reserve_bytes(attachment?)).collect()
     }
@@ -83,6 +86,7 @@ impl AttachmentSearch {
         let artifacts: Vec<_> =
             artifacts.iter().filter(|(_, entry)| media_type::is_manifest(&entry.media_type)).collect();
         let allowed = self.reserve_attachments(artifacts.len());
+
         let reads = artifacts.into_iter().enumerate().map(|(position, (store, entry))| async move {
             let read = async {
                 if position >= allowed {
@@ -103,6 +107,7 @@ impl AttachmentSearch {
                 read.await.map_err(|obstacle| Box::new(name().into_skipped(obstacle))).transpose()?,
             ))
         });
+
         let found = join_all(reads).await.into_iter().flatten();
         found
             .map(|(store, found)| (store, found.and_then(|attachment| self.reserve_bytes(attachment))))
