@@ -49,6 +49,7 @@ impl ClusterPods {
         };
         let writes = stream::iter(events.iter().take(MAX_EVENTS)).map(write).buffered(MAX_CONCURRENT_EVENTS);
         let results: Vec<Result<(), KubernetesError>> = writes.collect().await;
+
         let written = results.iter().flatten().count();
         let mut notes = Vec::new();
         if written > 0 {

@@ -82,16 +82,20 @@ pub async fn audit_workloads(
         workloads.iter().flat_map(|one| &one.uses).map(AuditedImageKey::from_use).collect();
     let mut auditor =
         ImageAuditor { registry, rules, build_request, results: BTreeMap::new(), parents: BTreeMap::new() };
+
     let by_name: Vec<AuditedImageKey> = checks.iter().filter_map(AuditedImageKey::to_check_by_name).collect();
     let first_images =
         checks.iter().chain(&by_name).filter_map(|check| auditor.select_image_to_judge(check)).collect();
     auditor.judge_all(first_images).await;
+
     let named_images = checks.iter().filter_map(|check| auditor.select_named_index(check)).collect();
     auditor.judge_all(named_images).await;
     auditor.judge_parent_indexes(&checks).await;
+
     let current_tags = auditor.resolve_running_tags(&checks).await;
     let images: Vec<AuditedImage> =
         checks.iter().map(|check| auditor.to_image_report(check, &current_tags)).collect();
+
     let positions: BTreeMap<&AuditedImageKey, usize> = checks.iter().zip(0..).collect();
     let position_of = |image_use: &ImageUse| {
         positions.get(&AuditedImageKey::from_use(image_use)).copied().unwrap_or_default()
@@ -135,6 +139,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
                 pinned_tag: image.pinned_tag.clone(),
             })
         });
+
         let AuditRules { policy, trusts, .. } = self.rules;
         let answers = check_images(self.registry, policy, trusts, requests.collect(), IMAGE_TIMEOUT).await;
         self.results.extend(images.into_iter().zip(answers));
@@ -152,22 +157,24 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
     ) -> Option<ImageName> {
         let image = image.as_ref().ok()?;
         let known_digest = find_known_digest(image, running.as_ref());
-        let has_rule = self.admission_for(image).decide_without_votes(known_digest).is_none();
-        Some(match running {
-            Some(RunningImageId::Other(_)) => return None,
-            Some(RunningImageId::Image(digest)) => ImageName {
+        if self.admission_for(image).decide_without_votes(known_digest).is_some() {
+            return None;
+        }
+
+        match running {
+            Some(RunningImageId::Other(_)) => None,
+            Some(RunningImageId::Image(digest)) => Some(ImageName {
                 reference: image.reference.repository.at_digest(*digest),
                 pinned_tag: image.pinned_tag.clone(),
-            },
-            _ => image.clone(),
-        })
-        .filter(|_| has_rule)
+            }),
+            _ => Some(image.clone()),
+        }
     }
 
     /// The image that the object names, if the running digest belongs to a single platform.
     fn select_named_index(&self, check: &AuditedImageKey) -> Option<ImageName> {
         let first = self.results.get(&self.select_image_to_judge(check)?)?.as_ref().ok()?;
-        check.image.clone().ok().filter(|_| is_refused_as_platform_image(first))
+        if is_refused_as_platform_image(first) { check.image.clone().ok() } else { None }
     }
 
     /// Finds the indexes of images of one platform that are not in the image that the object names, and judges them.
@@ -181,6 +188,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
                 platform_images.entry(&image.reference.repository).or_default().insert(part.verdict.digest);
             }
         }
+
         for (repository, parts) in platform_images {
             let registry = self.registry.with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()));
             for (part, parents) in find_parent_indexes(&registry, repository, &parts).await {
@@ -212,16 +220,9 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
         &self,
         checks: &BTreeSet<AuditedImageKey>,
     ) -> BTreeMap<ImageName, Option<Digest>> {
-        let started_from_tag = |check: &AuditedImageKey| {
-            let AuditedImageKey { image: Ok(image), running: Some(RunningImageId::Image(_)), .. } = check
-            else {
-                return None;
-            };
-            let is_judged_tag = matches!(image.reference.target, TagOrDigest::Tag(_))
-                && self.select_image_to_judge(check).is_some();
-            Some(image.clone()).filter(|image| is_judged_tag && !self.results.contains_key(image))
-        };
-        let tags: BTreeSet<ImageName> = checks.iter().filter_map(started_from_tag).collect();
+        let tags: BTreeSet<ImageName> =
+            checks.iter().filter_map(|check| self.select_tag_to_resolve(check)).collect();
+
         let resolutions = stream::iter(tags).map(|tag| async {
             let digest = self
                 .registry
@@ -231,6 +232,17 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
             Some((tag, digest.ok()?))
         });
         resolutions.buffered(MAX_CONCURRENT_TAGS).filter_map(async |known| known).collect().await
+    }
+
+    /// The tag from which a running image was started, unless the tag was judged already.
+    fn select_tag_to_resolve(&self, check: &AuditedImageKey) -> Option<ImageName> {
+        let AuditedImageKey { image: Ok(image), running: Some(RunningImageId::Image(_)), .. } = check else {
+            return None;
+        };
+
+        let is_judged_tag = matches!(image.reference.target, TagOrDigest::Tag(_))
+            && self.select_image_to_judge(check).is_some();
+        if is_judged_tag && !self.results.contains_key(image) { Some(image.clone()) } else { None }
     }
 
     fn to_image_report(
@@ -243,6 +255,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
             Ok(image) => self.answer_with_name_check(check, image),
             Err((_, why)) => (None, (AdmissionDecision::Undecided(ErrorKind::Request), why.clone())),
         };
+
         let current_digest = image
             .as_ref()
             .ok()
@@ -254,6 +267,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
             (_, Some(None)) => Some("its tag is gone: the next Pod may not start".to_owned()),
             _ => None,
         };
+
         AuditedImage {
             image: image
                 .as_ref()
@@ -291,20 +305,19 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
         image: &ImageName,
     ) -> (Option<&ImageName>, (AdmissionDecision, String)) {
         let running = self.answer_single_check(check, image);
-        let Some(by_name) = check.to_check_by_name().filter(|_| running.1.0.is_allowed()) else {
+        let (_, (running_answer, _)) = &running;
+        if !running_answer.is_allowed() {
             return running;
-        };
+        }
+        let Some(by_name) = check.to_check_by_name() else { return running };
+
         let (judged_as, (answer, why)) = self.answer_single_check(&by_name, image);
         if answer.is_allowed() {
             return running;
         }
-        (
-            judged_as,
-            (
-                answer,
-                format!("`status` names another image, but `kubectl apply` would start this one: {why}"),
-            ),
-        )
+
+        let why = format!("`status` names another image, but `kubectl apply` would start this one: {why}");
+        (judged_as, (answer, why))
     }
 
     fn answer_single_check(
@@ -318,6 +331,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
         {
             return (None, answer);
         }
+
         let undecided = |why: String| (None, (AdmissionDecision::Undecided(ErrorKind::Undecided), why));
         if let Some(RunningImageId::Other(id)) = running {
             return undecided(format!("the node reports the image ID `{id}`, which is not a digest"));
@@ -327,6 +341,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
                        names now has another config";
             return undecided(why.to_owned());
         };
+
         let answer = match result {
             Err(error) => answer_from_error(error),
             Ok(verified) if is_refused_as_platform_image(verified) && judged_as != image => {
@@ -361,6 +376,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
             Some(RunningImageId::Config(config)) => verified.holds.values().any(|held| held == config),
             _ => true,
         };
+
         match (first, &check.running) {
             ((judged_as, Ok(part)), Some(RunningImageId::Image(_)))
                 if is_refused_as_platform_image(part) && judged_as != image =>
