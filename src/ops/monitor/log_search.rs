@@ -60,6 +60,7 @@ pub(super) async fn search_rekor_index(
                 ids
             }
         };
+
         for id in ids {
             let short_id = to_short_entry_id(&id)
                 .ok_or_else(|| unsearchable_log_error("the index contains invalid entry IDs"))?;
@@ -68,21 +69,26 @@ pub(super) async fn search_rekor_index(
             }
         }
     }
+
     if state.searched.len() + new_ids.len() > MAX_KNOWN_ENTRIES {
         return Err(unsearchable_log_error(&format!(
             "the builders have more than {MAX_KNOWN_ENTRIES} signatures there"
         )));
     }
+
     let from = if state.searched.is_empty() { from } else { from.saturating_sub(INDEX_LAG_ENTRIES) };
     let mut found = Vec::new();
     for batch in new_ids.chunks(ENTRIES_PER_REQUEST) {
         let ids: Vec<String> = batch.iter().map(|(_, id)| id.clone()).collect();
         for (index, entry) in reader.fetch_entries_by_id(&ids).await? {
-            found.extend(
-                watch.find_builder_signature(&entry).filter(|_| index >= from).map(|found| (index, found)),
-            );
+            if let Some(signature) = watch.find_builder_signature(&entry)
+                && index >= from
+            {
+                found.push((index, signature));
+            }
         }
     }
+
     state.searched.extend(new_ids.into_iter().map(|(half, _)| half).chain([SEARCHED_MARKER]));
     Ok(found)
 }
@@ -96,7 +102,11 @@ fn unsearchable_log_error(why: &str) -> Error {
 /// The only name that a pattern matches; `None` if it matches several.
 fn to_exact_san(pattern: &SanPattern) -> Option<SubjectAlternativeName> {
     let text = pattern.glob().as_str();
-    (!text.contains('*')).then(|| match pattern {
+    if text.contains('*') {
+        return None;
+    }
+
+    Some(match pattern {
         SanPattern::Email(_) => SubjectAlternativeName::Email(text.to_owned()),
         SanPattern::Uri(_) => SubjectAlternativeName::Uri(text.to_owned()),
     })

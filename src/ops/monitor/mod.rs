@@ -96,6 +96,7 @@ pub async fn monitor_logs(
     let (observed, unsupported_logs) = context.trusts.monitored_logs();
     let service = ServiceClient::with_client(registry.http());
     let watch = Arc::new(BuilderWatchList::new(context.policy));
+
     let previous_state = request.state.clone().unwrap_or_default();
     let mut state = previous_state.clone();
     let start = clock::now();
@@ -103,6 +104,7 @@ pub async fn monitor_logs(
     // The remaining time is for reading images.
     let read_until = Instant::now() + registry.time_left() / 4 * 3;
     let recently = last_run.max(start - LOG_SWITCHED_OFF_AFTER);
+
     let mut logs: Vec<LogScanReport> = unsupported_logs
         .into_iter()
         .filter(|name| context.trusts.is_log_valid_between(name, recently, start))
@@ -110,6 +112,7 @@ pub async fn monitor_logs(
             LogScanReport::from_read_error(name, &Error::undecided("the type of its key is not supported"))
         })
         .collect();
+
     let mut skipped_as_v1 = Vec::new();
     for log in &observed {
         let is_key_expired = log.valid_until().is_some_and(|until| until < start);
@@ -117,6 +120,7 @@ pub async fn monitor_logs(
         if log.valid_until().is_some_and(|until| until < last_run) || is_frozen_and_fully_read(log, &state) {
             continue;
         }
+
         let shares_key = observed.iter().any(|other| other.id() == log.id() && other.name() != log.name());
         let scan = TransparencyLogScan {
             log,
@@ -141,13 +145,16 @@ pub async fn monitor_logs(
             Err(error) => logs.push(LogScanReport::from_read_error(log.name(), &error)),
         }
     }
+
     if logs.is_empty() {
         let error = Error::undecided("the policy accepts only a Rekor v2, and no log responds as one")
             .hint("check the address of the log, or set it with `--log-url NAME=URL`");
         logs.extend(skipped_as_v1.into_iter().map(|name| LogScanReport::from_read_error(name, &error)));
     }
+
     let (accounted, mut errors) = account_for_signatures(context, request, &mut state.open).await;
     let now = clock::now();
+
     // The time only advances if every log was read completely and is consistent.
     let is_complete = |log: &LogScanReport| {
         matches!(log.progress, LogScanOutcome::Read | LogScanOutcome::Searched | LogScanOutcome::Begun)
@@ -155,6 +162,7 @@ pub async fn monitor_logs(
     if request.state.is_none() || logs.iter().all(is_complete) {
         state.time = start;
     }
+
     let mut new_signatures = Vec::new();
     if state.open.len() > MAX_OPEN_SIGNATURES {
         // Restore the earlier position, so that the next run reads the dropped signatures again.
@@ -172,6 +180,7 @@ pub async fn monitor_logs(
             ),
         );
     }
+
     let round = MonitorReport {
         time: now,
         policy: context.policy.digest(),
@@ -212,12 +221,14 @@ async fn account_for_signatures(
     let open_count = signatures.len();
     signatures
         .retain(|open| !request.record.contains(open.signed) && !is_signer_revoked(context.policy, open));
+
     let now = clock::now();
     let is_due = |open: &OpenSignature| {
         open.looked.is_none_or(|looked| now.duration_since(looked) >= SEARCH_AGAIN_AFTER)
     };
     let mut errors =
         audit_signatures::remove_corroborated_signatures(context, &request.places, signatures, &is_due).await;
+
     let is_newly_missing =
         |open: &OpenSignature| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
     if errors.is_empty() && signatures.iter().any(is_newly_missing) {
@@ -234,6 +245,7 @@ async fn account_for_signatures(
             signatures.iter_mut().filter(|open| is_newly_missing(open)).for_each(|open| open.looked = None);
         }
     }
+
     (open_count - signatures.len(), errors)
 }
 
@@ -284,15 +296,9 @@ impl TransparencyLogScan<'_> {
         let given = self.request.addresses.get(name);
         let address = match given {
             Some(address) => address.clone(),
-            None => self.log.url().parse().map_err(|error: url::ParseError| {
-                Error::invalid_request(format!(
-                    "the trusted root has no address for the log: `{}`",
-                    self.log.url()
-                ))
-                .caused_by(error)
-                .hint(format!("set the URL of the log: `--log-url '{name}=URL'`"))
-            })?,
+            None => self.address_in_trusted_root()?,
         };
+
         let reader = RekorReader::discover(service, &address, given.is_some(), !self.log.is_v2()).await;
         if self.log.requires_v2() && !self.log.is_v2() {
             // The entries count only in a Rekor v2. The log is one if it was read as one before, or responds as one now.
@@ -305,10 +311,13 @@ impl TransparencyLogScan<'_> {
             }
         }
         let reader = reader?;
+
         let mut tries = 0;
         loop {
             tries += 1;
-            let (mut logs, mut origins, mut last_checkpoint) = (Vec::new(), Vec::new(), String::new());
+            let mut logs = Vec::new();
+            let mut origins = Vec::new();
+            let mut last_checkpoint = String::new();
             for shard in reader.fetch_tree_heads().await? {
                 // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
                 // if the key of the log has ended.
@@ -329,6 +338,7 @@ impl TransparencyLogScan<'_> {
                             .hint("ask the operator of the log; then run the same command again"));
                     }
                 };
+
                 origins.push(head.origin.clone());
                 last_checkpoint.clone_from(&shard.checkpoint);
                 // Skip shards that were already inactive when the log was first read.
@@ -336,6 +346,7 @@ impl TransparencyLogScan<'_> {
                     logs.push(self.scan_tree(&reader, &shard, head, state).await?);
                 }
             }
+
             // A log must keep listing its inactive shards.
             let id = self.log.id();
             let known = state.trees.iter().filter(|tree| {
@@ -350,12 +361,24 @@ impl TransparencyLogScan<'_> {
                 checkpoint: last_checkpoint.clone(),
                 progress: LogScanOutcome::Broken(LogInconsistency::Shrunk, tree.checkpoint.clone()),
             }));
+
             let is_broken = logs.iter().any(|log| matches!(log.progress, LogScanOutcome::Broken(..)));
             if !is_broken || tries == MAX_CONSISTENCY_TRIES {
                 return Ok(Some(logs));
             }
             tokio::time::sleep(CONSISTENCY_RETRY_AFTER).await;
         }
+    }
+
+    fn address_in_trusted_root(&self) -> Result<Url, Error> {
+        let name = self.log.name();
+        let address = self.log.url();
+
+        address.parse().map_err(|error: url::ParseError| {
+            Error::invalid_request(format!("the trusted root has no address for the log: `{address}`"))
+                .caused_by(error)
+                .hint(format!("set the URL of the log: `--log-url '{name}=URL'`"))
+        })
     }
 
     async fn scan_tree(
@@ -375,7 +398,9 @@ impl TransparencyLogScan<'_> {
                 reader.fetch_frontier(shard, self.request.from.unwrap_or(head.size).min(head.size)).await?
             }
         };
-        let (from, known_head) = (start.size(), known_tree.and_then(TreeProgress::checkpoint_size_and_root));
+        let from = start.size();
+        let known_head = known_tree.and_then(TreeProgress::checkpoint_size_and_root);
+
         let to_report = |to, progress| LogScanReport {
             log: self.log.name().to_owned(),
             origin: Some(head.origin.clone()),
@@ -386,12 +411,14 @@ impl TransparencyLogScan<'_> {
         };
         let broken =
             |broken, before: &str| to_report(head.size, LogScanOutcome::Broken(broken, before.to_owned()));
+
         if let (Some(before), Some((size, _))) = (known_tree, known_head)
             && head.size < size
         {
             let report = broken(LogInconsistency::Shrunk, &before.checkpoint);
             return Ok(LogScanReport { from: shard.before + size, ..report });
         }
+
         for given in &self.request.checkpoints {
             let Ok(other) = self.log.verify_checkpoint(given) else { continue };
             if other.origin == head.origin && !self.is_consistent(reader, shard, &other, &head).await? {
@@ -400,6 +427,7 @@ impl TransparencyLogScan<'_> {
                 return Ok(LogScanReport { from: shard.before + other.size, ..broken(inconsistency, given) });
             }
         }
+
         let report_split_view = |state: &mut MonitorState| {
             state.clone_from(&original_state);
             match known_tree {
@@ -410,6 +438,7 @@ impl TransparencyLogScan<'_> {
                 }
             }
         };
+
         if !reader.is_v2() && head.size - from > MAX_NEW_ENTRIES_V1 {
             let last = known_head.map(|(size, root)| TreeHead { origin: head.origin.clone(), size, root });
             if let Some(earlier_head) = last
@@ -421,12 +450,14 @@ impl TransparencyLogScan<'_> {
             let outcome = if known_tree.is_some() { LogScanOutcome::Searched } else { LogScanOutcome::Begun };
             return Ok(to_report(head.size, outcome));
         }
+
         let mut tree = start;
         loop {
             let save_interval = if reader.is_v2() { SAVE_AFTER_ENTRIES_V2 } else { SAVE_AFTER_ENTRIES_V1 };
             let next =
                 known_head.map(|(size, _)| size).filter(|size| tree.size() < *size).unwrap_or(head.size);
             let to = next.min(head.size).min(tree.size() + save_interval);
+
             let read = async {
                 let (grown, found) = self.read_entries(reader, shard, tree.clone(), to, head.size).await?;
                 let is_right = match known_head {
@@ -446,6 +477,7 @@ impl TransparencyLogScan<'_> {
             if !is_consistent {
                 return report_split_view(state);
             }
+
             self.add_open_signatures(state, shard.before, found);
             // Keep the earlier checkpoint until this size is reached: the current tree must contain it.
             let checkpoint = match known_tree.zip(known_head) {
@@ -454,6 +486,7 @@ impl TransparencyLogScan<'_> {
             };
             self.save_position(state, &head, grown.clone(), checkpoint);
             tree = grown;
+
             if to == head.size {
                 let is_read = known_tree.is_some() || is_new;
                 return Ok(to_report(to, if is_read { LogScanOutcome::Read } else { LogScanOutcome::Begun }));
@@ -483,11 +516,13 @@ impl TransparencyLogScan<'_> {
                 ServiceFailureKind::Malformed.to_error("its last entry does not lead to its checkpoint")
             );
         }
+
         let mut found =
             search_rekor_index(reader, shard, self.context.policy, self.watch, from, state).await?;
         found.retain(|(index, _)| {
             !state.open.iter().any(|open| open.index == *index && open.log == self.log.name())
         });
+
         self.add_open_signatures(state, 0, found);
         self.save_position(state, head, tree, &shard.checkpoint);
         Ok(())
@@ -501,7 +536,8 @@ impl TransparencyLogScan<'_> {
         frontier: MerkleFrontier,
         checkpoint: &str,
     ) {
-        let (log, origin) = (self.log.id(), head.origin.clone());
+        let log = self.log.id();
+        let origin = head.origin.clone();
         state.trees.retain(|old| (&old.log, &old.origin) != (&log, &origin));
         state.trees.push(TreeProgress { log, origin, frontier, checkpoint: checkpoint.to_owned() });
     }
@@ -530,6 +566,7 @@ impl TransparencyLogScan<'_> {
                     .root
             }
         };
+
         let leaf = merkle::hash_leaf(&inclusion.entry);
         let edge = merkle::frontier_before(last, inclusion.tree_size, &inclusion.hashes).map(|mut edge| {
             edge.push(leaf);
@@ -551,10 +588,12 @@ impl TransparencyLogScan<'_> {
         if from.size == 0 || from.size == to.size {
             return Ok(from.size == 0 || from.root == to.root);
         }
+
         let hashes = reader.fetch_consistency_proof(&to.origin, from.size, to.size).await?;
         let hash = |digest: &Digest| Sha256Hash::new(*digest.as_bytes());
         let hashes: Vec<Sha256Hash> = hashes.iter().map(hash).collect();
-        let (old, new) = (hash(&from.root), hash(&to.root));
+        let old = hash(&from.root);
+        let new = hash(&to.root);
         Ok(verify_consistency_proof(from.size, to.size, &hashes, &old, &new).is_ok())
     }
 
@@ -579,6 +618,7 @@ impl TransparencyLogScan<'_> {
         if !reader.is_v2() {
             return self.has_consistency_proof(reader, other, head).await;
         }
+
         let edge = reader.fetch_frontier(shard, other.size).await?;
         Ok(edge.root() == other.root
             && self.read_entries(reader, shard, edge, head.size, head.size).await?.0.root() == head.root)
@@ -595,7 +635,9 @@ impl TransparencyLogScan<'_> {
     ) -> Result<(MerkleFrontier, Vec<(u64, BuilderSignature)>), Error> {
         let from = tree.size();
         let parts = reader.batches_in_tree(from, to, size).map(|part| {
-            let (reader, shown, watch) = (reader.clone(), shard.clone(), self.watch.clone());
+            let reader = reader.clone();
+            let shown = shard.clone();
+            let watch = self.watch.clone();
             async move {
                 let entries = reader.fetch_entries(&shown, part).await?;
                 let read =
@@ -603,6 +645,7 @@ impl TransparencyLogScan<'_> {
                 read.await.map_err(|_| Error::undecided("interrupted"))
             }
         });
+
         let mut parts = stream::iter(parts).buffered(MAX_CONCURRENT_READS);
         let mut signatures = Vec::new();
         while let Some(part) = parts.next().await {
@@ -631,6 +674,7 @@ impl TransparencyLogScan<'_> {
                     None => continue,
                 },
             };
+
             state.open.push(OpenSignature {
                 log: self.log.name().to_owned(),
                 index,
@@ -663,10 +707,13 @@ fn report_partial_read(
 }
 
 fn scan_entries(first_index: u64, entries: &[Vec<u8>], from: u64, watch: &BuilderWatchList) -> ScannedBatch {
-    let (mut leaves, mut signatures) = (Vec::new(), Vec::new());
+    let mut leaves = Vec::new();
+    let mut signatures = Vec::new();
     for (index, entry) in (first_index..).zip(entries).filter(|(index, _)| *index >= from) {
         leaves.push(merkle::hash_leaf(entry));
-        signatures.extend(watch.find_builder_signature(entry).map(|found| (index, found)));
+        if let Some(signature) = watch.find_builder_signature(entry) {
+            signatures.push((index, signature));
+        }
     }
     ScannedBatch { leaves, signatures }
 }

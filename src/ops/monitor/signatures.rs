@@ -47,15 +47,18 @@ pub(super) async fn remove_corroborated_signatures(
             }
         }
     }
+
     let has_missing = |open: &[OpenSignature]| open.iter().any(|open| open.image.is_none() && is_due(open));
     if !has_missing(signatures) {
         return errors;
     }
+
     let unsearchable = require_searchable_rules(context.policy, repositories);
     let policy_repositories =
         context.policy.image_rules().iter().filter_map(|rule| rule.repository().parse().ok());
     let repositories: BTreeSet<Repository> =
         policy_repositories.chain(repositories.iter().cloned()).collect();
+
     let mut read_errors = Vec::new();
     // Few votes are stored but not listed, and finding them costs a request for each builder.
     for include_unlisted in [false, true] {
@@ -72,10 +75,15 @@ pub(super) async fn remove_corroborated_signatures(
                 &mut read_errors,
             )
             .await;
-            read_errors.extend(searched.err());
+            if let Err(error) = searched {
+                read_errors.push(error);
+            }
         }
     }
-    read_errors.extend(unsearchable.err());
+    if let Err(error) = unsearchable {
+        read_errors.push(error);
+    }
+
     // Errors do not matter if every signature was found.
     if has_missing(signatures) {
         errors.append(&mut read_errors);
@@ -118,11 +126,13 @@ async fn search_repository(
     let tags = context.registry.list_tags(repository).await?.unwrap_or_default();
     // The newest tags are mostly at the end of the list.
     let tags: Vec<Tag> = tags.into_iter().rev().filter(|tag| !tag_writer::is_attachment_tag(tag)).collect();
+
     let mut seen = BTreeSet::new();
     for tags in tags.chunks(MAX_CONCURRENT_TAGS) {
         if !has_missing(signatures) || read_errors.len() > MAX_SEARCH_ERRORS {
             break;
         }
+
         let mut new_images = Vec::new();
         for named in
             join_all(tags.iter().map(|tag| fetch_image_digests(&context.registry, repository, tag))).await
@@ -132,6 +142,7 @@ async fn search_repository(
                 Err(error) => read_errors.push(error),
             }
         }
+
         let found = join_all(
             new_images
                 .iter()
@@ -165,6 +176,7 @@ async fn fetch_image_digests(
     if !media_type::is_index(&raw.media_type) {
         return Ok(vec![raw.digest]);
     }
+
     let index = ImageIndex::parse(raw.bytes).ok();
     let children = index.into_iter().flat_map(|index| index.manifests).take(MAX_INDEX_MANIFESTS);
     Ok(children.map(|child| child.digest).collect())
@@ -181,6 +193,7 @@ async fn fetch_attached_bundles(
     let slots = context.policy.slots();
     let repositories = context.vote_repositories(image_repository);
     let context = &context.with_own_memory();
+
     let found = repositories.into_iter().map(async |repository| {
         let mut found = context.registry.collect_bundles(repository, image, &slots, &[]).await?;
         if include_unlisted {
@@ -190,6 +203,7 @@ async fn fetch_attached_bundles(
         }
         Ok::<_, registry::RegistryError>(found)
     });
+
     match try_join_all(found).await {
         Ok(found) => Ok(found.into_iter().flat_map(|found| found.bundles).collect()),
         // Other clients cannot read invalid content either, so none of it counts.
@@ -219,6 +233,7 @@ fn match_signatures_to_bundles(
         else {
             continue;
         };
+
         let statement = parse_vote_statement(bytes, payload, context.policy);
         let subject = match &statement {
             Some(AnyStatement::Build(statement)) => statement.manifest_digest(),
@@ -230,6 +245,7 @@ fn match_signatures_to_bundles(
         if subject != image {
             continue;
         }
+
         let is_corroborated = |said: &AnyStatement| {
             is_confirmed_by_other_operator(
                 context.policy,
@@ -266,6 +282,7 @@ fn parse_vote_statement(bundle: &[u8], payload: &[u8], policy: &Policy) -> Optio
     if let Ok(bundle) = Bundle::parse(bundle) {
         return Some(AnyStatement::Build(bundle.statement().clone()));
     }
+
     let provenance = Provenance::parse(payload).ok()?;
     let is_accepted = policy.image_rules().iter().any(|rule| rule.types.contains(provenance.predicate_type));
     is_accepted.then_some(AnyStatement::Other(provenance))
