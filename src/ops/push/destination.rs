@@ -63,6 +63,7 @@ impl<'a> PushDestination<'a> {
             Err(error) if may_hide_an_image(&error) => Err(Error::from(error)),
             Err(_) => Ok(None),
         };
+
         let read_all =
             async || Ok(try_join_all(self.tags.iter().map(read_tag)).await?.into_iter().flatten().collect());
         self.tagged_manifests.get_or_init(read_all).await.as_deref().map_err(Error::duplicate)
@@ -78,18 +79,23 @@ impl<'a> PushDestination<'a> {
         if let Some(error) = self.failure.get() {
             return Err(error.duplicate());
         }
-        let (repository, manifest) = (self.repository, image.manifest());
+
+        let repository = self.repository;
+        let manifest = image.manifest();
         try_join(
             self.send_blobs(registry, image, mount_sources),
             self.retain_replaced_manifests(registry, manifest),
         )
         .await?;
-        let (media_type, bytes) = (&manifest.media_type, manifest.bytes());
+
+        let media_type = &manifest.media_type;
+        let bytes = manifest.bytes();
         if self.tags.is_empty() {
             let digest = registry.push_manifest(repository, media_type, bytes).await?;
             registry.record_new_image(&repository.at_digest(digest), digest);
             return Ok(Vec::new());
         }
+
         // Gitea deletes a manifest with its last tag, unless it was pushed by digest too.
         let (stored, writes) = join(
             registry.retain_manifest(repository, media_type, bytes),
@@ -112,8 +118,8 @@ impl<'a> PushDestination<'a> {
             }
             ImageToPush::Stored(from, _) if from == self.repository => Ok(()),
             ImageToPush::Stored(from, manifest) => {
-                let (from, to) =
-                    (ImageStore::Repository(from.clone()), ImageStore::Repository(self.repository.clone()));
+                let from = ImageStore::Repository(from.clone());
+                let to = ImageStore::Repository(self.repository.clone());
                 images::copy_images(registry, &[(from, manifest)], &to).await
             }
             ImageToPush::Unreadable(_, error) => Err(error.duplicate()),
@@ -126,6 +132,7 @@ impl<'a> PushDestination<'a> {
         let tagged = self.read_tags(registry).await?;
         let mut replaced: BTreeMap<_, _> = tagged.iter().map(|(_, raw)| (raw.digest, raw)).collect();
         replaced.remove(&manifest.digest());
+
         let stored = replaced.values().map(|raw| async move {
             match registry.retain_manifest(self.repository, &raw.media_type, &raw.bytes).await {
                 // A manifest that has lost a blob must not prevent the push that replaces it.

@@ -37,15 +37,18 @@ pub(super) async fn choose_compressed_form(
     if !request.usual {
         return choose_requested_form(&search, &plan, compressor).await;
     }
+
     let (ExistingImages { tagged, untagged }, compressed) = search.find_while_compressing(&plan).await;
     let own_forms: Vec<&OutgoingImage> = compressed.iter().flatten().chain([&uncompressed]).collect();
     if let Some(image) = search.find_image_with_same_content(tagged, &own_forms).await {
         return Ok(image);
     }
+
     let compressed = match compressed {
         Some(compressed) => compressed,
         None => plan.compress(None).await,
     };
+
     match (compressed, untagged) {
         // If the repository has the plain and the compressed form, the compressed form was pushed later.
         (Ok(compressed), Some(destination)) if search.is_stored(destination, &compressed.manifest).await => {
@@ -78,6 +81,7 @@ async fn choose_requested_form(
     };
     let (mut tagged, compressed) = join(read_tags, plan.compress(search.upload_early_if(&is_new))).await;
     let compressed = compressed?;
+
     let own = &compressed.manifest;
     tagged.retain(|found| {
         may_be_same_image(&found.manifest, own) && has_same_compression(&found.manifest, own)
@@ -85,6 +89,7 @@ async fn choose_requested_form(
     if let Some(image) = search.find_image_with_same_content(tagged, &[&compressed]).await {
         return Ok(image);
     }
+
     Ok(ImageToPush::Built(match untagged {
         Some(destination) => {
             compressed.match_first_release_blobs(search.registry, destination.repository).await?
@@ -123,13 +128,15 @@ impl<'a> ExistingImageSearch<'a> {
         &self,
         plan: &CompressionPlan<'_>,
     ) -> (ExistingImages<'a>, Option<Result<OutgoingImage, Error>>) {
-        let (is_new, is_compression_needed) = (SetOnce::new(), SetOnce::new());
+        let is_new = SetOnce::new();
+        let is_compression_needed = SetOnce::new();
         let find = async {
             let (tagged, untagged) = join(self.read_tags(), self.find_without_tag()).await;
             let _ = is_new.set(tagged.is_empty() && untagged.is_none());
             let _ = is_compression_needed.set(tagged.is_empty() || plan.is_cached());
             ExistingImages { tagged, untagged }
         };
+
         let compress = async {
             tokio::select! {
                 compressed = plan.compress(self.upload_early_if(&is_new)) => Some(compressed),
@@ -160,6 +167,7 @@ impl<'a> ExistingImageSearch<'a> {
                 Err(error) => destination.mark_failed(error),
             }
         }
+
         images.retain(|image| may_be_same_image(&image.manifest, &self.uncompressed.manifest));
         images
     }
@@ -192,8 +200,9 @@ impl<'a> ExistingImageSearch<'a> {
             if let Some(&own) = own_forms.iter().find(|own| own.manifest == manifest) {
                 return Some(ImageToPush::Built(own.clone()));
             }
-            let (store, config) =
-                (ImageStore::Repository(destination.repository.clone()), &self.uncompressed.config);
+
+            let store = ImageStore::Repository(destination.repository.clone());
+            let config = &self.uncompressed.config;
             match layers::check_layers_with_cache(
                 self.registry,
                 &store,
@@ -220,8 +229,10 @@ impl<'a> ExistingImageSearch<'a> {
         if images.iter().zip(images.iter().skip(1)).all(|(one, next)| one.manifest == next.manifest) {
             return images;
         }
+
         let ranked = images.into_iter().map(|image| async move {
-            let (repository, digest) = (image.destination.repository, image.manifest.digest());
+            let repository = image.destination.repository;
+            let digest = image.manifest.digest();
             let has_votes =
                 match self.registry.collect_bundles(repository, digest, &[], &VOTE_PREDICATE_TYPES).await {
                     Ok(found) => !found.bundles.is_empty(),
@@ -230,6 +241,7 @@ impl<'a> ExistingImageSearch<'a> {
                 };
             ((!has_votes, !has_commit_hash(image.tag)), image)
         });
+
         let mut ranked = join_all(ranked).await;
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, image)| image).collect()

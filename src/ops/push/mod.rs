@@ -46,8 +46,10 @@ async fn prepare_and_send_image(
     if must_compress && !outgoing.made {
         return Err(not_compressible_error(&request.source).into());
     }
+
     let config = outgoing.config.clone();
     let system = resolve_image_system(&config, request.system)?;
+
     let mut destinations = Vec::new();
     for (repository, tags) in &request.targets {
         let rules =
@@ -61,12 +63,14 @@ async fn prepare_and_send_image(
         }
         destinations.push(PushDestination::new(repository, candidates));
     }
+
     let image = if outgoing.made && (request.usual || must_compress) {
         choose_compressed_form(registry, request, outgoing, if request.dry_run { &[] } else { &destinations })
             .await?
     } else {
         ImageToPush::Built(outgoing)
     };
+
     let mut targets: Vec<PushTargetReport> = Vec::new();
     for destination in &destinations {
         let mount_sources: Vec<Repository> = targets
@@ -79,8 +83,12 @@ async fn prepare_and_send_image(
         } else {
             destination.send_image(registry, &image, &mount_sources).await
         };
+
         let tags = destination.tags.iter().map(|tag| tag.tag().clone()).collect();
-        let (sent, new_versions) = sent.map_or_else(|error| (Err(error), Vec::new()), |new| (Ok(()), new));
+        let (sent, new_versions) = match sent {
+            Ok(new_versions) => (Ok(()), new_versions),
+            Err(error) => (Err(error), Vec::new()),
+        };
         targets.push(PushTargetReport {
             repository: destination.repository.clone(),
             tags,
@@ -88,6 +96,7 @@ async fn prepare_and_send_image(
             new_versions,
         });
     }
+
     let manifest = image.manifest().clone();
     Ok(PushedImage { manifest, config, system, targets, dry_run: request.dry_run })
 }
@@ -126,7 +135,11 @@ fn add_platform_suffix(
             format!("the tag `{tag}` is for {}, and the image for {}", in_tag.platform(), config.platform);
         return Err(AssemblyRefusal { fault: ImageFaultCode::SuffixMismatch, detail }.into());
     }
-    let Some(suffix) = suffix.filter(|_| system_in_tag.is_none()) else { return Ok(tag.clone()) };
+
+    let Some(suffix) = suffix else { return Ok(tag.clone()) };
+    if system_in_tag.is_some() {
+        return Ok(tag.clone());
+    }
     let Some(system) = system else {
         let detail = format!(
             "the platform `{}` of the image matches no single system; add `--system`",
@@ -134,6 +147,7 @@ fn add_platform_suffix(
         );
         return Err(AssemblyRefusal { fault: ImageFaultCode::PlatformUnknown, detail }.into());
     };
+
     let suffix_text = match suffix {
         PlatformTagSuffix::Architecture => system.tag_suffix(),
         PlatformTagSuffix::System => system.as_str(),
