@@ -41,6 +41,7 @@ pub(super) async fn explain_disagreements(
     for row in &verdict.platforms {
         let ours = row.digest.and_then(|digest| parse_judged_image(parts, digest, &store));
         let Some(ours) = ours else { continue };
+
         let config = ours.config.digest;
         let others = collect_differing_results(policy, evidence, verdict, row, config);
         let comparisons = verdict.platforms.len() * others.len().min(MAX_COMPARED_PER_PLATFORM);
@@ -53,6 +54,7 @@ pub(super) async fn explain_disagreements(
                     format!("{error}: {why}"),
                 ))
             });
+
             let platform = row.platform.clone();
             let builders = builders.into_iter().map(str::to_owned).collect();
             splits.push(PlatformDifferences {
@@ -86,12 +88,11 @@ fn collect_differing_results<'a>(
     for attestation in &evidence.attestations {
         let statement = attestation.statement();
         let is_same_release = verdict.group.as_ref().is_some_and(|group| group.contains_statement(statement));
-        let Some(builder) = policy.find_builder(attestation.signer()).filter(|_| is_same_release) else {
-            continue;
-        };
-        if Some(statement.build.system) != row.system {
+        let Some(builder) = policy.find_builder(attestation.signer()) else { continue };
+        if !is_same_release || Some(statement.build.system) != row.system {
             continue;
         }
+
         let theirs = statement.build.content.config_digest;
         let approved = (statement.claim == StatementClaim::Build).then_some(statement.subject);
         let manifest = approved.filter(|manifest| Some(*manifest) != row.digest);
@@ -99,6 +100,7 @@ fn collect_differing_results<'a>(
         let has_other_nar_hash = agreed
             .and_then(|cell| cell.content)
             .is_some_and(|content| content.nar_hash != statement.build.content.nar_hash);
+
         if theirs != config || manifest.is_some() || has_other_nar_hash {
             results
                 .entry(DifferingBuildResult { config: theirs, manifest })
@@ -121,6 +123,7 @@ async fn compare_with_other_result(
         None => None,
     };
     let manifest = manifest.and_then(|raw| Manifest::parse(raw.bytes).ok());
+
     if other.config == ours.config.digest {
         return Ok(ImageComparison::of_equal_images(match &manifest {
             Some(theirs) => ours.compare_manifests(theirs),
@@ -133,6 +136,7 @@ async fn compare_with_other_result(
             }],
         }));
     }
+
     let store = ImageStore::Repository(repository.clone());
     let Some(config) = contents::fetch_config_bytes(registry, &store, other.config).await? else {
         return Ok(ImageComparison::of_unexplained(not_in_registry_difference(
@@ -140,6 +144,7 @@ async fn compare_with_other_result(
             Some(other.config),
         )));
     };
+
     match ComparedImage::new(manifest, &config, LayerLocation::Store(store)) {
         Some(theirs) => ours.compare_with(registry, &theirs, comparisons).await,
         None => Ok(ImageComparison::of_unexplained(unknown_difference(

@@ -96,11 +96,13 @@ pub(crate) async fn check_images(
     let client_with_share = |share_count| {
         registry.with_deadline(image_timeout.min(registry.time_left())).with_memory_share(share_count)
     };
+
     let attempts = checks.into_iter().map(|check| async {
         let check = match check {
             Ok(check) => check,
             Err(error) => return SharedMemoryAttempt::Done(Err(error)),
         };
+
         let client = client_with_share(concurrent);
         let result =
             verify_image(&client, policy, trusts, &check.request, check.pinned_tag.as_ref(), &logs).await;
@@ -111,6 +113,7 @@ pub(crate) async fn check_images(
         }
     });
     let attempts: Vec<_> = stream::iter(attempts).buffered(MAX_CONCURRENT_IMAGES).collect().await;
+
     let mut results = Vec::with_capacity(attempts.len());
     for result in attempts {
         results.push(match result {
@@ -168,6 +171,7 @@ async fn verify_once(
     )?;
     let name = ImageName { reference: image.clone(), pinned_tag: pinned_tag.cloned() };
     let expected = ReleaseExpectations { platforms: platforms.clone(), ..expected }.with_tag_of(&name);
+
     let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from);
     let log_source = RegistryLogSource { context, logs };
     let (mut parts, mut skipped, mut notes) = match &request.source {
@@ -198,10 +202,12 @@ async fn verify_once(
     if !platforms.is_empty() {
         notes.push(VerdictNoteCode::SomePlatforms);
     }
+
     for bundle in &request.bundles.bundles {
         parts.add_bundle(bundle.clone());
     }
     skipped.extend(request.bundles.skipped.iter().cloned());
+
     let tag = expected.tag.clone();
     let (gathered, log_check) = if matches!(request.source, VerifySource::Pack(_) | VerifySource::Layout(_)) {
         let (gathered, logs) = offline::judge_offline(offline::OfflineRequest {
@@ -220,18 +226,23 @@ async fn verify_once(
             let judged = context
                 .judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected)
                 .await?;
-            notes.extend(judged.is_approved_without_origin().then_some(VerdictNoteCode::OriginUnread));
+            if judged.is_approved_without_origin() {
+                notes.push(VerdictNoteCode::OriginUnread);
+            }
             (judged.gathered, judged.verdict)
         } else {
             let gathered = verify_image_parts(repository, &parts, skipped, policy, trusts);
             let verdict = decide(policy, &gathered.candidate, &gathered.evidence, clock::now(), &expected);
             (gathered, verdict)
         };
+
         refuse_quorum_below_policy(policy, repository, &expected, &verdict)?;
         (gathered, Box::pin(check_release_logs(&log_source, policy, tag.as_ref(), verdict)).await?)
     };
+
     let split = if request.explain {
-        let (evidence, verdict) = (&gathered.evidence, &log_check.verdict);
+        let evidence = &gathered.evidence;
+        let verdict = &log_check.verdict;
         Some(Box::pin(explain_disagreements(registry, repository, policy, &parts, evidence, verdict)).await)
     } else {
         None
@@ -248,6 +259,7 @@ async fn find_manifest_in_layout(
         let location = ImageLocation::Layout(LayoutReference { path: path.to_owned(), entry });
         images::require_manifest_at(registry, &location).await
     };
+
     match &image.target {
         TagOrDigest::Digest(digest) => require(ImageSelector::Digest(*digest)).await,
         // Some tools write the whole reference, others only the tag.
@@ -266,11 +278,13 @@ async fn fetch_attached_offline_bundle(registry: &Registry, image: &Reference) -
             registry.fetch_manifest(image).await?.ok_or_else(|| missing_image_error(image))?.digest
         }
     };
+
     let image = image.repository.at_digest(digest);
     let bytes = registry.fetch_pack(&image.repository, digest).await?.ok_or_else(|| {
         Error::invalid_request(format!("no offline bundle is attached to `{image}`"))
             .hint("attach one with `quorate pack --attach`, or verify without `--evidence pack`")
     })?;
+
     let unusable = |error: PackError| {
         let reason = error.reason();
         Error::undecided(format!("the offline bundle attached to `{image}` cannot be used ({reason})"))
