@@ -41,6 +41,7 @@ pub async fn compare_images(
 ) -> Result<Vec<PlatformDifferences>, Error> {
     let (ours, theirs) =
         try_join(read_platform_images(registry, one), read_platform_images(registry, other)).await?;
+
     let platforms: BTreeSet<&Platform> = ours.keys().chain(theirs.keys()).collect();
     // An image for one platform is not compared with the other platforms of an index.
     let is_compared = |platform: &&Platform| {
@@ -54,6 +55,7 @@ pub async fn compare_images(
         let pair_at = |at: usize| (platform, sides.map(|images| images.get(at).or(images.last())));
         pairs.extend((0..sides[0].len().max(sides[1].len())).map(pair_at));
     }
+
     let mut splits = Vec::new();
     // One comparison at a time bounds the memory.
     for &(platform, sides) in &pairs {
@@ -69,6 +71,7 @@ pub async fn compare_images(
                 theirs,
             })
         };
+
         let [ours, theirs] =
             sides.map(|side| side.map_or_else(|| Digest::of(b""), |side| side.config.digest));
         splits.push(PlatformDifferences {
@@ -92,7 +95,8 @@ pub(super) async fn open_built_image(
 ) -> Result<ComparedImage, Error> {
     let how = PrepareOptions { store_root: PathBuf::from("/"), gzip: false, run: false, system: None };
     let outgoing = Arc::new(OutgoingImage::from_build_output(registry, built, &how).await?);
-    let (manifest, config) = (outgoing.manifest.clone(), outgoing.config_bytes()?);
+    let manifest = outgoing.manifest.clone();
+    let config = outgoing.config_bytes()?;
     ComparedImage::new(Some(manifest), &config, LayerLocation::Built(outgoing))
         .ok_or_else(|| no_readable_image_error(&built.to_string()))
 }
@@ -106,41 +110,45 @@ async fn read_platform_images(
             let image = open_built_image(registry, built).await?;
             Ok([(image.config.platform.clone(), vec![image])].into())
         }
-        CompareSource::Place(place) => {
-            let raw = images::require_manifest_at(registry, place).await?;
-            let (store, source_name) = (place.store(), place.to_string());
-            let manifests = if media_type::is_index(&raw.media_type) {
-                let index = ImageIndex::parse(raw.bytes)
-                    .map_err(|error| no_readable_image_error(&source_name).caused_by(error))?;
-                // A missing manifest could have any content, so the comparison fails.
-                let fetch_child = async |digest: Digest| {
-                    let absent = || {
-                        Error::invalid_request(format!("`{source_name}` names {digest}, which is missing"))
-                    };
-                    images::fetch_stored_manifest(registry, &store, digest).await?.ok_or_else(absent)
-                };
-                // Tools list artifacts of other types as well.
-                let is_image = |one: &&Descriptor| {
-                    media_type::is_manifest(&one.media_type) || media_type::is_index(&one.media_type)
-                };
-                try_join_all(index.manifests.iter().filter(is_image).map(|one| fetch_child(one.digest)))
-                    .await?
-            } else {
-                vec![raw]
-            };
-            let reads = manifests.into_iter().map(async |raw| {
-                let manifest = Manifest::parse(raw.bytes)
-                    .map_err(|error| no_readable_image_error(&source_name).caused_by(error))?;
-                read_compared_image(registry, &store, manifest, &source_name).await
-            });
-            let mut images = ImagesByPlatform::new();
-            for (platform, image) in try_join_all(reads).await?.into_iter().flatten() {
-                images.entry(platform).or_default().push(image);
-            }
-            // Two sources without images do not count as equal.
-            if images.is_empty() { Err(no_readable_image_error(&source_name)) } else { Ok(images) }
-        }
+        CompareSource::Place(place) => read_stored_images(registry, place).await,
     }
+}
+
+async fn read_stored_images(registry: &Registry, place: &ImageLocation) -> Result<ImagesByPlatform, Error> {
+    let raw = images::require_manifest_at(registry, place).await?;
+    let store = place.store();
+    let source_name = place.to_string();
+
+    let manifests = if media_type::is_index(&raw.media_type) {
+        let index = ImageIndex::parse(raw.bytes)
+            .map_err(|error| no_readable_image_error(&source_name).caused_by(error))?;
+        // A missing manifest could have any content, so the comparison fails.
+        let fetch_child = async |digest: Digest| {
+            let absent =
+                || Error::invalid_request(format!("`{source_name}` names {digest}, which is missing"));
+            images::fetch_stored_manifest(registry, &store, digest).await?.ok_or_else(absent)
+        };
+        // Tools list artifacts of other types as well.
+        let is_image = |one: &&Descriptor| {
+            media_type::is_manifest(&one.media_type) || media_type::is_index(&one.media_type)
+        };
+        try_join_all(index.manifests.iter().filter(is_image).map(|one| fetch_child(one.digest))).await?
+    } else {
+        vec![raw]
+    };
+
+    let reads = manifests.into_iter().map(async |raw| {
+        let manifest = Manifest::parse(raw.bytes)
+            .map_err(|error| no_readable_image_error(&source_name).caused_by(error))?;
+        read_compared_image(registry, &store, manifest, &source_name).await
+    });
+    let mut images = ImagesByPlatform::new();
+    for (platform, image) in try_join_all(reads).await?.into_iter().flatten() {
+        images.entry(platform).or_default().push(image);
+    }
+
+    // Two sources without images do not count as equal.
+    if images.is_empty() { Err(no_readable_image_error(&source_name)) } else { Ok(images) }
 }
 
 /// Reads an image. `None` for another artifact.
@@ -153,6 +161,7 @@ async fn read_compared_image(
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return Ok(None);
     }
+
     let config = images::fetch_stored_blob(registry, store, &manifest.config, ImageConfig::MAX_BYTES).await?;
     let is_artifact = !manifest.is_image();
     let image = config
@@ -160,9 +169,13 @@ async fn read_compared_image(
     if image.is_none() && is_artifact {
         return Ok(None);
     }
+
     let image = image.ok_or_else(|| no_readable_image_error(source_name))?;
     // BuildKit stores build records like images, with the platform `unknown`.
-    Ok(Some((image.config.platform.clone(), image)).filter(|(platform, _)| platform.os() != "unknown"))
+    if image.config.platform.os() == "unknown" {
+        return Ok(None);
+    }
+    Ok(Some((image.config.platform.clone(), image)))
 }
 
 fn no_readable_image_error(source_name: &str) -> Error {

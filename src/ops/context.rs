@@ -165,12 +165,14 @@ impl<'a> JudgingContext<'a> {
         let children = list_child_manifests(&parts, self.policy, location.judged_as);
         let store = ImageStore::Repository(location.stored_in.clone());
         let repositories = self.vote_repositories(location.stored_in);
+
         let found = try_join_all(children.iter().map(|child| {
             let votes =
                 repositories.iter().map(|repository| self.collect_votes(location, repository, child.digest));
             try_join(read_manifest_and_config(&self.registry, &store, &parts, child), try_join_all(votes))
         }))
         .await?;
+
         let mut skipped = Vec::new();
         for (child, (content, votes_by_repository)) in children.iter().zip(found) {
             for part in content {
@@ -202,6 +204,7 @@ impl<'a> JudgingContext<'a> {
         expected: &ReleaseExpectations,
     ) -> Result<JudgedImage, Error> {
         let with_own_votes = self.judge_own_votes(location, parts, skipped, expected).await?;
+
         let own_count = parts.bundles.len();
         let needs_answer = cached_bundles.is_empty()
             && !self.are_names_optional
@@ -211,17 +214,19 @@ impl<'a> JudgingContext<'a> {
             self.with_deadline(if needs_answer { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
         let unread = context.add_origin_votes(location, parts).await;
         parts.bundles.extend(cached_bundles);
-        let mut with_all_votes = (parts.bundles.len() > own_count)
-            .then(|| self.verify_and_decide(location, parts, skipped, expected));
+
+        let mut with_all_votes = None;
+        if parts.bundles.len() > own_count {
+            with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
+        }
         if unread.is_none() {
-            let (names, verdict) = (
-                self.origin_repositories(location),
-                &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict,
-            );
+            let names = self.origin_repositories(location);
+            let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
             if self.add_unlisted_votes(location, &names, verdict, parts).await? {
                 with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
             }
         }
+
         let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
         match unread {
             Some(unread)
@@ -283,6 +288,7 @@ impl<'a> JudgingContext<'a> {
         if let Some(error) = find_withheld_vote_error(self.policy, location.judged_as, skipped) {
             return Err(error);
         }
+
         let judged = self.verify_and_decide(location, parts, skipped, expected);
         let repositories = self.vote_repositories(location.stored_in);
         let has_more = self.add_unlisted_votes(location, &repositories, &judged.verdict, parts).await?;
@@ -297,8 +303,10 @@ impl<'a> JudgingContext<'a> {
         image: Digest,
     ) -> Result<CollectedBundles, Error> {
         let Self { registry, policy, .. } = self;
-        let (slots, types) = (policy.slots(), accepted_predicate_types(policy, location.judged_as));
+        let slots = policy.slots();
+        let types = accepted_predicate_types(policy, location.judged_as);
         let referrers = registry.fetch_referrers(repository, image).await?;
+
         let reads_tags = self.vote_tags == VoteTagReading::Always && referrers != Referrers::Unsupported;
         let unlisted = async {
             if reads_tags {
@@ -310,6 +318,7 @@ impl<'a> JudgingContext<'a> {
         let (mut collected, unlisted) =
             try_join(registry.collect_listed_bundles(repository, image, referrers, &slots, &types), unlisted)
                 .await?;
+
         collected.bundles.extend(unlisted.bundles);
         Ok(collected)
     }
@@ -325,23 +334,28 @@ impl<'a> JudgingContext<'a> {
         if self.vote_tags == VoteTagReading::Always || !needs_unlisted_votes(verdict) {
             return Ok(false);
         }
+
         let Self { registry, policy, .. } = self;
         let types = accepted_predicate_types(policy, location.judged_as);
         let mut unlisted = Vec::new();
         for row in &verdict.platforms {
             let Some(image) = row.digest else { continue };
+
             // A builder whose vote for another commit is counted may have an unlisted vote, too.
             let is_short = matches!(verdict.outcome, VerdictOutcome::Short);
             let missing = row.cells.iter().filter(|cell| !is_short || cell.status != VoteStatus::Counted);
             let builders = missing
                 .filter_map(|cell| policy.builders().iter().find(|builder| builder.name == cell.builder));
             let slots: Vec<Slot> = builders.flat_map(|builder| builder.slots.iter().cloned()).collect();
-            let (slots, types) = (Arc::new(slots), &types);
+
+            let slots = Arc::new(slots);
+            let types = &types;
             unlisted.extend(repositories.iter().map(|repository| {
                 let slots = slots.clone();
                 async move { registry.collect_unlisted_bundles(repository, image, &slots, types).await }
             }));
         }
+
         let listed_count = parts.bundles.len();
         for bundle in try_join_all(unlisted).await?.into_iter().flat_map(|found| found.bundles) {
             parts.add_bundle(bundle);
@@ -370,6 +384,7 @@ impl<'a> JudgingContext<'a> {
         if names.is_empty() {
             return None;
         }
+
         let mut reads = Vec::new();
         for image in list_child_manifests(parts, self.policy, location.judged_as) {
             for &name in &names {
@@ -385,9 +400,10 @@ impl<'a> JudgingContext<'a> {
                         parts.add_bundle(bundle);
                     }
                     let skipped: Vec<_> = to_rejections(collected.skipped, None).collect();
-                    let withheld = find_withheld_vote_error(self.policy, location.judged_as, &skipped);
-                    failures
-                        .extend(withheld.map(|failure| UnreadVotes { repository: name.clone(), failure }));
+                    if let Some(failure) = find_withheld_vote_error(self.policy, location.judged_as, &skipped)
+                    {
+                        failures.push(UnreadVotes { repository: name.clone(), failure });
+                    }
                 }
                 Err(failure) => failures.push(UnreadVotes { repository: name.clone(), failure }),
             }

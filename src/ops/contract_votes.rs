@@ -45,6 +45,7 @@ pub(crate) async fn query_contract(
     let service = ServiceClient::with_client(registry.http());
     let own_roots: Vec<Digest> =
         ReleaseRecord::from_verdict(verdict).iter().map(ReleaseRecord::merkle_root).collect();
+
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
     if contract.agree < contract.rpc.len()
         && let Ok(settled) = AgreedBlock::fetch_newest(&service, contract, true).await
@@ -53,6 +54,7 @@ pub(crate) async fn query_contract(
     {
         return Ok(ContractAnswer::Counted);
     }
+
     let settled = match AgreedBlock::fetch_newest(&service, contract, false).await {
         Ok(settled) => settled,
         Err(error) => return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error))),
@@ -60,10 +62,12 @@ pub(crate) async fn query_contract(
     if let Err(error) = settled.check_age() {
         return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)));
     }
+
     match settled.fetch_proven_state(&own_roots).await {
         Ok(ProvenContractState::Nothing) => {}
         answered => return Ok(to_contract_answer(contract, &settled, answered)),
     }
+
     // The contract may have counted the same builds for another commit, or in another repository.
     let names = collect_repository_names(policy, verdict);
     let attached = registry.fetch_proofs(&verdict.repository, verdict.digest).await?.unwrap_or_default();
@@ -76,6 +80,7 @@ pub(crate) async fn query_contract(
     if roots.is_empty() {
         return Ok(ContractAnswer::NotCounted);
     }
+
     Ok(to_contract_answer(contract, &settled, settled.fetch_proven_state(&roots).await))
 }
 
@@ -87,6 +92,7 @@ fn to_contract_answer(
     let address = to_prefixed_hex(&contract.address);
     let refused =
         |reason, detail| ContractAnswer::Unusable(ReleaseLogProblem::Refused(Refusal { reason, detail }));
+
     match answered {
         Ok(ProvenContractState::Stored) => ContractAnswer::Counted,
         Ok(ProvenContractState::Nothing) => ContractAnswer::NotCounted,
@@ -123,18 +129,19 @@ fn is_record_of_verdict(release: &ReleaseRecord, names: &RepositoryNameHashes, v
 /// The release records that are attached to an image, with or without a log proof.
 fn parse_release_records(manifest: Vec<u8>) -> Vec<ReleaseRecord> {
     let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
-    let parse_record = |layer: Descriptor| {
-        let bytes = layer.data?;
-        match layer.media_type.as_str() {
-            LOG_RECORD => ReleaseRecord::parse(&bytes).ok(),
-            LOG_PROOF => {
-                let proof: tlog::InclusionProof = std::str::from_utf8(&bytes).ok()?.parse().ok()?;
-                ReleaseRecord::parse(proof.entry()).ok()
-            }
-            _ => None,
+    layers.into_iter().filter_map(parse_record_layer).collect()
+}
+
+fn parse_record_layer(layer: Descriptor) -> Option<ReleaseRecord> {
+    let bytes = layer.data?;
+    match layer.media_type.as_str() {
+        LOG_RECORD => ReleaseRecord::parse(&bytes).ok(),
+        LOG_PROOF => {
+            let proof: tlog::InclusionProof = std::str::from_utf8(&bytes).ok()?.parse().ok()?;
+            ReleaseRecord::parse(proof.entry()).ok()
         }
-    };
-    layers.into_iter().filter_map(parse_record).collect()
+        _ => None,
+    }
 }
 
 /// A transaction that makes a contract store a release.
@@ -164,6 +171,7 @@ pub async fn build_contract_calls(
     let hints = CommitHints::for_image(&image.clone().into());
     let context = &JudgingContext::new(registry, policy, trusts, evidence_from).with_commit_hints(&hints);
     let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;
+
     let raw = fetch_required_manifest(registry, image).await?;
     let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
     let JudgedImage { gathered, verdict, .. } =
@@ -171,6 +179,7 @@ pub async fn build_contract_calls(
     if verdict.approval().is_none() {
         return Ok((verdict, Vec::new()));
     }
+
     let release = ReleaseRecord::from_verdict(&verdict).ok_or_else(|| {
         Error::invalid_request("this release has no record: too few votes state the build result")
             .hint("let as many builders as the quorum requires attest with `quorate attest`")
@@ -180,12 +189,14 @@ pub async fn build_contract_calls(
     let keys: BTreeSet<Vec<u8>> =
         votes.values().flatten().map(|vote| contract_vote_key(vote).to_vec()).collect();
     let keys: Vec<Vec<u8>> = keys.into_iter().collect();
+
     let service = ServiceClient::with_client(registry.http());
     let mut calls = Vec::new();
     for contract in policy.contracts_for(repository) {
         // A contract keeps the operators that it was created with, even if the policy has changed.
         let operators_by_key: BTreeMap<Vec<u8>, Digest> =
             fetch_key_operators(&service, contract, &keys).await?.into_iter().collect();
+
         let mut parts = Vec::new();
         for (hash, system) in hashes.iter().zip(release.images().keys()) {
             let part_votes = votes.get(hash).into_iter().flatten();
@@ -193,8 +204,9 @@ pub async fn build_contract_calls(
                 .filter_map(|vote| Some((operators_by_key.get(contract_vote_key(vote))?, vote)))
                 .collect();
             if operator_votes.len() < contract.quorum {
-                let (have, need, address) =
-                    (operator_votes.len(), contract.quorum, to_prefixed_hex(&contract.address));
+                let have = operator_votes.len();
+                let need = contract.quorum;
+                let address = to_prefixed_hex(&contract.address);
                 return Err(Error::refusal(format!(
                     "the contract {address} needs votes of {need} of its operators for {system}, and has {have}"
                 ))
@@ -202,14 +214,17 @@ pub async fn build_contract_calls(
                     "run `quorate attest --again` with this policy and a key: certificates cannot sign for contracts",
                 ));
             }
+
             parts.push((*hash, operator_votes.into_values().take(contract.quorum).cloned().collect()));
         }
+
         calls.push(ContractCall {
             to: contract.address,
             chain: contract.chain,
             data: contract::encode_release_call(&head, &parts),
         });
     }
+
     attach_release_records(registry, repository, &subject, vec![release]).await?;
     Ok((verdict, calls))
 }
@@ -248,6 +263,7 @@ async fn attach_release_records(
     if releases.is_empty() {
         return Ok(());
     }
+
     let old_layers =
         old_manifest.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
     let new_layers = releases.iter().map(|release| {
@@ -256,6 +272,7 @@ async fn attach_release_records(
     });
     let layers =
         old_layers.unwrap_or_default().into_iter().filter(|layer| layer.data.is_some()).chain(new_layers);
+
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
     let manifest =
         manifest.map_err(|error| Error::undecided("the record cannot be written").caused_by(error))?;
@@ -277,11 +294,14 @@ fn collect_contract_votes(
     let rows = verdict.platforms.iter().flat_map(|row| &row.cells);
     let counted: Vec<&str> =
         rows.filter(|cell| cell.status == VoteStatus::Counted).map(|cell| cell.builder.as_str()).collect();
+
     let mut votes: BTreeMap<Digest, Vec<Vec<u8>>> = BTreeMap::new();
     for proven in &gathered.verified_bundles {
         let AnyAttestation::Statement(attestation) = &proven.attestation else { continue };
-        let (statement, signer) = (attestation.statement(), attestation.signer());
+        let statement = attestation.statement();
+        let signer = attestation.signer();
         let (Signer::Key(key), Some(part)) = (signer, hash_image_leaf(statement)) else { continue };
+
         let builder = policy.find_builder(signer).filter(|builder| counted.contains(&builder.name.as_str()));
         let encoded_vote = statement.build.remarks.vote.as_deref();
         let vote =
@@ -299,7 +319,8 @@ pub fn plan_contract_creation(
     policy: &Policy,
     quorum: usize,
 ) -> Result<(ContractCreation, Vec<String>), Error> {
-    let (mut keys, mut builders_without_key): (Vec<(&str, &PublicKey)>, Vec<String>) = Default::default();
+    let mut keys: Vec<(&str, &PublicKey)> = Vec::new();
+    let mut builders_without_key: Vec<String> = Vec::new();
     for builder in policy.builders() {
         let p256_keys = builder.unrevoked_keys().filter(|key| key.p256_coordinates().is_some());
         let key_count = keys.len();
@@ -308,6 +329,7 @@ pub fn plan_contract_creation(
             builders_without_key.push(builder.name.clone());
         }
     }
+
     let mut operators: Vec<&str> = keys.iter().map(|(operator, _)| *operator).collect();
     operators.sort_unstable();
     operators.dedup();
@@ -318,6 +340,7 @@ pub fn plan_contract_creation(
         ))
         .hint("a contract counts votes that are signed with long-lived keys, not with certificates"));
     }
+
     let data = contract::encode_creation_code(quorum, &keys).ok_or_else(|| {
         Error::undecided("the built-in code of the contract is invalid; please report this bug")
     })?;

@@ -91,11 +91,13 @@ impl ComparedImage {
                 None => return Ok(ImageComparison::of_equal_images(self.compare_manifests(manifest))),
             }
         }
+
         let mut diagnosis = DifferenceDiagnosis::new([self.as_built(), theirs.as_built()], comparisons);
         for forged in &differences {
             diagnosis.add_unexplained(DifferingEntry::from(forged));
         }
         differences.extend(self.field_differences(theirs));
+
         let pairs = diagnosis.layer_pairs();
         let first_other = pairs.iter().position(|pair| pair.has_other_diff_ids);
         let work: Vec<_> = pairs
@@ -115,6 +117,7 @@ impl ComparedImage {
             }
             differences.extend(found);
         }
+
         if pairs.len() > MAX_COMPARED_LAYERS {
             let unread = unknown_difference(
                 "layers",
@@ -123,6 +126,7 @@ impl ComparedImage {
             diagnosis.add_unexplained((&unread).into());
             differences.push(unread);
         }
+
         Ok(ImageComparison { differences, causes: diagnosis.finish() })
     }
 
@@ -141,6 +145,7 @@ impl ComparedImage {
         if digests(self).is_none_or(|ours| Some(ours) == digests(theirs)) {
             return Ok(None);
         }
+
         let (ours, others) = try_join(self.check_layers(registry), theirs.check_layers(registry)).await?;
         let cause = ours.iter().chain(&others).map(|(cause, _)| *cause).min();
         let [ours, theirs] = [ours, others]
@@ -151,6 +156,7 @@ impl ComparedImage {
     fn field_differences(&self, theirs: &Self) -> Vec<BuildDifference> {
         let mut found = diff_json_fields("config", &self.config_json, &theirs.config_json);
         found.retain(|difference| !difference.at.starts_with("config/rootfs/"));
+
         let [ours, theirs] = [self, theirs].map(|image| image.config.diff_ids.len().to_string());
         if ours != theirs {
             found.push(BuildDifference {
@@ -171,26 +177,26 @@ impl ComparedImage {
         let (LayerLocation::Store(store), Some(mut manifest)) = (&self.layers, self.manifest.clone()) else {
             return Ok(None);
         };
+
         // Only the content is compared, so annotations for lazy pullers are no mismatch.
         manifest.layers.iter_mut().for_each(|layer| layer.annotations.clear());
         let checked =
             layers::check_layers(registry, store, &manifest, &self.config, LayerCheckDepth::Bind).await?;
-        Ok(checked.into_result().err().map(|mismatch| {
-            let differs = [BuildMismatchCode::LayerDiffers, BuildMismatchCode::LayersDiffer]
-                .map(BuildMismatchCode::code);
-            (
-                if differs.contains(&mismatch.reason) {
-                    DifferenceCauseCode::Files
-                } else {
-                    DifferenceCauseCode::Unknown
-                },
-                mismatch.detail,
-            )
-        }))
+
+        let Err(mismatch) = checked.into_result() else { return Ok(None) };
+        let differs =
+            [BuildMismatchCode::LayerDiffers, BuildMismatchCode::LayersDiffer].map(BuildMismatchCode::code);
+        let cause = if differs.contains(&mismatch.reason) {
+            DifferenceCauseCode::Files
+        } else {
+            DifferenceCauseCode::Unknown
+        };
+        Ok(Some((cause, mismatch.detail)))
     }
 
     fn name_layers(&self, pair: &LayerPair) -> String {
-        let (layers, total) = (&pair.layers[0], self.config.diff_ids.len());
+        let layers = &pair.layers[0];
+        let total = self.config.diff_ids.len();
         match layers.len() {
             0 => "further layers".to_owned(),
             1 => format!("layer {} of {total}", layers.end),
@@ -231,6 +237,7 @@ impl ComparedImage {
     /// The differences between two manifests with the same configuration.
     pub(super) fn compare_manifests(&self, theirs: &Manifest) -> Vec<BuildDifference> {
         let Some(manifest) = &self.manifest else { return Vec::new() };
+
         let pairs = manifest.layers.iter().zip(&theirs.layers).enumerate();
         let layers =
             pairs.filter(|(_, (one, other))| one.digest != other.digest).map(|(at, (one, other))| {
@@ -249,6 +256,7 @@ impl ComparedImage {
         if !found.is_empty() {
             return found;
         }
+
         let document =
             |manifest: &Manifest| parse_strict(manifest.bytes(), &JsonShape::Any).unwrap_or_default();
         diff_json_fields("manifest", &document(manifest), &document(theirs))
@@ -268,6 +276,7 @@ async fn compare_layers(
         let top = pair.layers[side].clone().next_back().and_then(|at| images[side].stored_layer_digest(at));
         top.map_or_else(|| "no layer".to_owned(), |digest| digest.to_string())
     });
+
     let mut comparison = diagnosis.compare_layers(pair);
     let list =
         |side: usize, selection| images[side].list_layers(registry, pair.layers[side].clone(), selection);
@@ -283,11 +292,13 @@ async fn compare_layers(
         };
         comparison.add_path_batch([&one, &other]);
     }
+
     while let Some((side, layers, selection)) = comparison.next_lookup() {
         // Without the lower layers, the entries stay unexplained.
         let listing = images[side].list_layers(registry, layers, selection).await;
         comparison.add_lookup(side, &listing.ok().flatten().unwrap_or_default());
     }
+
     let Some(entry) = comparison.finish() else { return Ok(Vec::new()) };
     let at = if entry.at.is_empty() { name.clone() } else { format!("{name}: {}", entry.at) };
     Ok(vec![BuildDifference { cause: entry.cause, at: name, ours, theirs }, BuildDifference { at, ..entry }])

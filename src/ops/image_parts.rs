@@ -39,9 +39,10 @@ pub(crate) fn find_withheld_vote_error(
     if !policy.rules_for_repository(repository).iter().any(|rule| rule.hear_all) {
         return None;
     }
+
     let withheld = skipped.iter().find(|one| one.reason == Reason::BundleWithheld)?;
-    let (what, reason) = (&withheld.detail, withheld.reason);
-    let why = format!("a vote cannot be read: {what} ({reason}): `{}`", withheld.bundle);
+    let why =
+        format!("a vote cannot be read: {} ({}): `{}`", withheld.detail, withheld.reason, withheld.bundle);
     Some(Error::undecided(why).hint(
         "the policy requires the votes of all builders (`hear_all`): restore the vote, or have its builder attest again",
     ))
@@ -60,6 +61,7 @@ pub(crate) async fn read_parts_without_votes(
     let found =
         try_join_all(children.iter().map(|child| read_manifest_and_config(registry, store, &parts, child)))
             .await?;
+
     for part in found.into_iter().flatten() {
         parts.add_child(part);
     }
@@ -81,6 +83,7 @@ pub(super) async fn read_manifest_and_config(
         };
         ImagePart { media_type: raw.media_type, bytes: raw.bytes }
     };
+
     let config = match Manifest::parse(manifest.bytes.clone()) {
         // The decision refuses a larger configuration.
         Ok(parsed) if parsed.config.size <= ImageConfig::MAX_BYTES => {

@@ -48,6 +48,7 @@ pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Res
     let slots = request.policy.as_ref().map(Policy::slots);
     let inspector =
         ImageInspector { registry, repository, policy_and_trusts, slots: OnceCell::new_with(slots) };
+
     let resolved = async { fetch_required_manifest(registry, &request.image).await };
     // If the digest is known, the attached artifacts are listed while the image is read.
     let (raw, listed) = match request.image.target {
@@ -57,6 +58,7 @@ pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Res
         }
         TagOrDigest::Tag(_) => (resolved.await?, None),
     };
+
     let descriptor = Descriptor::from_content(&raw.media_type, &raw.bytes);
     let digest = descriptor.digest;
     let collected = async {
@@ -66,6 +68,7 @@ pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Res
         };
         inspector.collect_attachments(digest, listed).await
     };
+
     let root = if media_type::is_index(&raw.media_type) {
         let (mut root, evidence) = match ImageIndex::parse(raw.bytes) {
             Err(error) => (
@@ -138,6 +141,7 @@ impl ImageInspector<'_> {
         if !media_type::is_manifest(&child.media_type) {
             return problem("not the manifest of an image");
         }
+
         let read = async {
             match self.registry.fetch_manifest(&self.repository.at_digest(child.digest)).await? {
                 Some(raw) => {
@@ -153,6 +157,7 @@ impl ImageInspector<'_> {
         };
         let collected =
             async { self.collect_attachments(child.digest, self.list_referrers(child.digest).await?).await };
+
         let ((read, artifact_type), collected) = try_join(read, collected).await?;
         let artifact_type = child.artifact_type.clone().or(artifact_type);
         Ok(self.build_node(Descriptor { artifact_type, ..child.clone() }, read, collected))
@@ -169,6 +174,7 @@ impl ImageInspector<'_> {
             ManifestContent::OtherArtifact => (None, None),
             ManifestContent::Unreadable(problem) => (None, Some(problem)),
         };
+
         let others = collected.others.clone();
         ManifestNode {
             image,
@@ -185,6 +191,7 @@ impl ImageInspector<'_> {
             Ok(manifest) => manifest,
             Err(error) => return Ok(ManifestContent::Unreadable(error.to_string())),
         };
+
         let config_descriptor = &manifest.config;
         if !media_type::is_config(&config_descriptor.media_type) {
             return Ok(ManifestContent::OtherArtifact);
@@ -196,6 +203,7 @@ impl ImageInspector<'_> {
             );
             return Ok(ManifestContent::Unreadable(problem));
         }
+
         let found = self
             .registry
             .fetch_blob(
@@ -210,6 +218,7 @@ impl ImageInspector<'_> {
                 format!("the registry does not have the configuration {}", config_descriptor.digest);
             return Ok(ManifestContent::Unreadable(problem));
         };
+
         Ok(match ImageConfig::parse(&bytes) {
             Err(error) => ManifestContent::Unreadable(error.to_string()),
             Ok(config) => ManifestContent::Image(ImageSummary {
@@ -244,6 +253,7 @@ impl ImageInspector<'_> {
             }
             Ok(self.registry.list_tagged_referrers(self.repository, digest).await?)
         };
+
         let known: BTreeSet<Digest> = match &listed {
             Referrers::Listed(entries) => entries.iter().map(|entry| entry.digest).collect(),
             Referrers::Unsupported => BTreeSet::new(),
@@ -251,6 +261,7 @@ impl ImageInspector<'_> {
         let (mut collected, tagged_referrers, cosign_tags) =
             try_join3(self.collect_votes(digest, listed), tagged_referrers, self.read_cosign_tags(digest))
                 .await?;
+
         collected.others.extend(tagged_referrers.into_iter().filter(|entry| !known.contains(&entry.digest)));
         // Only cosign's tags have this annotation in the report.
         for referrer in &mut collected.others {
@@ -277,6 +288,7 @@ impl ImageInspector<'_> {
             Some((policy, _)) => accepted_predicate_types(policy, self.repository),
             None => VOTE_PREDICATE_TYPES.to_vec(),
         };
+
         let slots = match listed {
             Referrers::Listed(_) => &[],
             // Without a policy, only the list of all tags shows the slots.
@@ -288,44 +300,40 @@ impl ImageInspector<'_> {
     }
 
     fn check_bundles(&self, collected: CollectedBundles) -> Vec<InspectedBundle> {
-        let rejected = |rejection: BundleRejection, statement| InspectedBundle {
-            bundle: rejection.bundle,
-            statement,
-            standing: BundleVerification::Rejected { reason: rejection.reason, detail: rejection.detail },
-        };
-        let mut inspected: Vec<InspectedBundle> = collected
-            .bundles
-            .iter()
-            .map(|bytes| {
-                let parsed = Bundle::parse(bytes);
-                let statement = parsed.as_ref().ok().map(|bundle| bundle.statement().clone());
-                let bundle = Digest::of(bytes);
-                match (self.policy_and_trusts, parsed) {
-                    (None, Err(why)) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
-                    (None, Ok(_)) => {
-                        InspectedBundle { bundle, statement, standing: BundleVerification::Unverified }
-                    }
-                    (Some((policy, trusts)), _) => match verify_any_bundle(bytes, policy, trusts) {
-                        Err(rejection) => rejected(*rejection, statement),
-                        Ok(proven) => {
-                            let builder = policy.find_builder(proven.statement_digest_and_signer().1);
-                            let builder = builder.map(|builder| builder.name.clone()).unwrap_or_default();
-                            let time = proven.verified_time_range().map(|(first, _)| first);
-                            InspectedBundle {
-                                bundle,
-                                statement,
-                                standing: BundleVerification::Proven { builder, time },
-                            }
-                        }
-                    },
-                }
-            })
-            .collect();
+        let mut inspected: Vec<InspectedBundle> =
+            collected.bundles.iter().map(|bytes| self.check_bundle(bytes)).collect();
         inspected.extend(collected.skipped.into_iter().map(|skipped| InspectedBundle {
             bundle: skipped.digest,
             statement: None,
             standing: BundleVerification::Rejected { reason: skipped.reason, detail: skipped.detail },
         }));
         inspected
+    }
+
+    fn check_bundle(&self, bytes: &[u8]) -> InspectedBundle {
+        let parsed = Bundle::parse(bytes);
+        let statement = parsed.as_ref().ok().map(|bundle| bundle.statement().clone());
+        let bundle = Digest::of(bytes);
+
+        let rejected = |rejection: BundleRejection, statement| InspectedBundle {
+            bundle: rejection.bundle,
+            statement,
+            standing: BundleVerification::Rejected { reason: rejection.reason, detail: rejection.detail },
+        };
+        let Some((policy, trusts)) = self.policy_and_trusts else {
+            return match parsed {
+                Ok(_) => InspectedBundle { bundle, statement, standing: BundleVerification::Unverified },
+                Err(why) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
+            };
+        };
+        let proven = match verify_any_bundle(bytes, policy, trusts) {
+            Ok(proven) => proven,
+            Err(rejection) => return rejected(*rejection, statement),
+        };
+
+        let builder = policy.find_builder(proven.statement_digest_and_signer().1);
+        let builder = builder.map(|builder| builder.name.clone()).unwrap_or_default();
+        let time = proven.verified_time_range().map(|(first, _)| first);
+        InspectedBundle { bundle, statement, standing: BundleVerification::Proven { builder, time } }
     }
 }

@@ -70,7 +70,8 @@ pub(crate) async fn check_release_logs(
     tag: Option<&Tag>,
     mut verdict: Verdict,
 ) -> Result<ReleaseLogCheck, Error> {
-    let (mut entries, mut unreachable_logs) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut unreachable_logs = Vec::new();
     for anchor in policy.release_logs_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
             break;
@@ -82,12 +83,14 @@ pub(crate) async fn check_release_logs(
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
         }
     }
+
     #[cfg(feature = "anchor-evm")]
     {
         let counted = check_contracts(source, policy, verdict).await?;
         verdict = counted.verdict;
         unreachable_logs.extend(counted.unreachable_logs);
     }
+
     Ok(ReleaseLogCheck { verdict, entries, unreachable_logs })
 }
 
@@ -106,6 +109,7 @@ pub(crate) async fn check_contracts(
         if verdict.approval().is_none() {
             break;
         }
+
         let address = format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address));
         match source.ask_contract(policy, contract, &verdict).await? {
             ContractAnswer::Counted => {}
@@ -124,6 +128,7 @@ pub(crate) async fn check_contracts(
             }
         }
     }
+
     Ok(ReleaseLogCheck { verdict, entries: Vec::new(), unreachable_logs })
 }
 
@@ -138,6 +143,7 @@ async fn check_release_log(
     let query = &ReleaseLogQuery::new(policy, anchor, verdict);
     let image = &verdict.repository.at_digest(verdict.digest);
     let tag = tag.and_then(|tag| query.tag_to_confirm(tag));
+
     let mut log = match source.fetch_log(anchor, false).await {
         Ok(log) => log,
         Err(problem) => {
@@ -154,21 +160,27 @@ async fn check_release_log(
             };
         }
     };
+
     let mut entry = query.find_in_log(&log)?;
     if entry.is_none() {
         // Witnesses signed the proof, so it counts even if the registry returned an old log.
         entry = query.find_in_proofs(&source.fetch_proofs(image).await?);
     }
+
     // The copy of the log may be old, and lack this release or the first release of this repository.
     let lacks_repository = matches!(tag, Some(TagToConfirm::Mutable(_))) && query.is_mirror(&log);
     if (entry.is_none() || lacks_repository)
         && let Ok(newer_copy) = source.fetch_log(anchor, true).await
     {
         log = newer_copy;
-        entry = entry.map_or_else(|| query.find_in_log(&log), |entry| Ok(Some(entry)))?;
+        if entry.is_none() {
+            entry = query.find_in_log(&log)?;
+        }
     }
+
     let entry = entry.ok_or_else(|| query.refusal_for_missing_entry(&log))?;
     query.check_contradictions(&log, &entry)?;
+
     match tag {
         None => {}
         Some(TagToConfirm::OtherVersion(tag)) => {
@@ -191,10 +203,12 @@ async fn check_tag_names_newest(
     tag: &Tag,
     verdict: &Verdict,
 ) -> Result<(), ReleaseLogProblem> {
-    let (repository, now) = (&verdict.repository, clock::now());
+    let repository = &verdict.repository;
+    let now = clock::now();
     if query.find_newer_entries(log, tag, verdict, now).is_empty() {
         return Ok(());
     }
+
     // A verdict on one platform does not tell how new the whole release is.
     let current = source
         .judge_previous_release(&repository.at_digest(verdict.digest), tag)
@@ -203,6 +217,7 @@ async fn check_tag_names_newest(
             Error::undecided(format!("the image that `{tag}` named was deleted during the check"))
                 .hint("run the same command again")
         })?;
+
     let entries = query.find_newer_entries(log, tag, &current, now);
     for entry in entries.iter().take(MAX_NEWER_RELEASES_JUDGED) {
         let newer =
@@ -211,6 +226,7 @@ async fn check_tag_names_newest(
             return Err(refusal.into());
         }
     }
+
     if entries.len() > MAX_NEWER_RELEASES_JUDGED {
         return Err(query.too_many_newer_error(tag, entries.len()).into());
     }
@@ -269,6 +285,7 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
             let mut logs = self.logs.0.lock().unwrap_or_else(PoisonError::into_inner);
             logs.entry(anchor.key().to_verifier_key()).or_default().clone()
         };
+
         // The rest of the time is for the proofs that are attached to the image.
         let timeout = self.context.registry.time_left() / 2;
         let reading = async {
@@ -289,16 +306,10 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
     async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
         let context = self.context.with_own_memory();
         let Some(raw) = context.registry.fetch_manifest(image).await? else { return Ok(None) };
-        Ok(Some(
-            context
-                .fetch_and_judge(
-                    (&image.repository).into(),
-                    raw,
-                    &ReleaseExpectations::for_tagged_release(tag),
-                )
-                .await?
-                .verdict,
-        ))
+
+        let expected = ReleaseExpectations::for_tagged_release(tag);
+        let judged = context.fetch_and_judge((&image.repository).into(), raw, &expected).await?;
+        Ok(Some(judged.verdict))
     }
 
     #[cfg(feature = "anchor-evm")]
@@ -341,6 +352,7 @@ pub(crate) async fn fetch_release_log_at(
         let detail = format!("the log `{key}` at `{location}`: {error}");
         ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorInvalid, detail })
     };
+
     // A log may be as large as all votes on an image, so it gets a memory limit of its own.
     let registry = &registry.with_memory_share(1);
     let found = registry.fetch_tagged_artifact(location).await.map_err(|error| unavailable(error.into()))?;
@@ -349,6 +361,7 @@ pub(crate) async fn fetch_release_log_at(
         return Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, detail }));
     };
     let manifest = Manifest::parse(bytes).map_err(|error| invalid(error.into()))?;
+
     let parts = ReleaseLog::layers_to_fetch(&manifest).map_err(invalid)?.into_iter().map(async |layer| {
         let found = registry
             .fetch_blob(&location.repository, layer.digest, Some(layer.size), MAX_LOG_LAYER_BYTES)

@@ -63,10 +63,12 @@ pub(crate) async fn pack_image(
     // An offline bundle is verified by digest, so its tag can only be checked here.
     let name = ImageName { reference: request.image.clone(), pinned_tag };
     let expected = expected.with_tag_of(&name);
+
     let context =
         &JudgingContext::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
     let image = fetch_required_manifest(registry, &request.image).await?;
     let (mut parts, mut skipped) = context.fetch_image_parts(repository.into(), image).await?;
+
     // Bundles of unknown signers decide nothing, and could fill the file.
     let is_from_known_signer =
         |_: &Digest, bytes: &mut Arc<[u8]>| match verify_any_bundle(bytes, policy, trusts) {
@@ -76,6 +78,7 @@ pub(crate) async fn pack_image(
     parts.bundles.retain(is_from_known_signer);
     // A bundle that the registry withholds may have been a dissent.
     skipped.retain(|one| one.reason == Reason::BundleWithheld);
+
     let judged =
         context.judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected).await?;
     if judged.is_approved_without_origin() {
@@ -87,6 +90,7 @@ pub(crate) async fn pack_image(
     if !matches!(verdict.outcome, VerdictOutcome::Met(_)) {
         return Ok(PackReport { verdict, packed: None });
     }
+
     let logs = RunLogCache::default();
     let source = RegistryLogSource { context, logs: &logs };
     let ReleaseLogCheck { verdict, .. } =
@@ -94,6 +98,7 @@ pub(crate) async fn pack_image(
     if verdict.approval().is_none() {
         return Ok(PackReport { verdict, packed: None });
     }
+
     for proof in source.collect_offline_proofs(policy, &verdict).await? {
         parts
             .add_child(ImagePart { media_type: LOG_PROOF.to_owned(), bytes: proof.to_string().into_bytes() });
@@ -107,12 +112,14 @@ pub(crate) async fn pack_image(
         .caused_by(error)
         .hint("verify the image in its registry")
     })?;
+
     write_bundle(pack.bytes())?;
     let tag = if request.attach {
         Some(registry.attach_pack(repository, verdict.digest, &pack).await?)
     } else {
         None
     };
+
     let packed = OfflineBundleSummary {
         digest: pack.digest(),
         size: pack.bytes().len(),

@@ -36,15 +36,18 @@ pub(crate) async fn find_parent_indexes(
 ) -> BTreeMap<Digest, Vec<Digest>> {
     let mut parents_by_image: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
     let Ok(Some(tags)) = registry.list_tags(repository).await else { return parents_by_image };
+
     let tags = tags.into_iter().filter(|tag| !is_attachment_tag(tag));
     let mut tags: Vec<_> = tags.map(|tag| (ReleaseVersion::from_tag(&tag), tag)).collect();
     tags.sort_by(|one, other| other.cmp(one));
     tags.truncate(MAX_TAGS_SEARCHED);
+
     let reads = tags.into_iter().map(|(_, tag)| async move {
         let manifest = registry.fetch_manifest(&repository.at_tag(tag)).await.ok().flatten()?;
         ImageIndex::parse(manifest.bytes).ok()
     });
     let mut indexes = stream::iter(reads).buffered(MAX_CONCURRENT_TAGS);
+
     while let Some(index) = indexes.next().await {
         let Some(index) = index else { continue };
         for child in index.manifests.iter().filter(|child| platform_images.contains(&child.digest)) {

@@ -46,15 +46,6 @@ pub(super) async fn sign_and_attach_record(
     dry_run: bool,
     warn: impl Fn(&str),
 ) -> Result<PromotionRecordOutcome, Error> {
-    let record_error = |error: Error| {
-        if error.kind() == ErrorKind::Request {
-            return error;
-        }
-        let hint = error.hint_text().unwrap_or("fix this error, then promote again").to_owned();
-        Error::undecided("the promotion could not be recorded, so no tag was moved")
-            .caused_by(error)
-            .hint(hint)
-    };
     let recorded = async {
         let summary = approval.to_verification_summary(&recording.verifier, clock::now());
         let subject = Descriptor::from_content(release.media_type(), release.bytes());
@@ -63,9 +54,11 @@ pub(super) async fn sign_and_attach_record(
         let collected = registry
             .collect_bundles(repository, subject.digest, std::slice::from_ref(&slot), &[SUMMARY_V1])
             .await?;
+
         let signing = &recording.signing;
         let signer = signing.signing_key(None).await?.to_signer_matcher();
         check_signer_is_not_builder(policy, &signer)?;
+
         let find_equal_record = |found: &CollectedBundles| {
             let mut records = found
                 .bundles
@@ -90,11 +83,13 @@ pub(super) async fn sign_and_attach_record(
         if dry_run {
             return Ok(PromotionRecordOutcome::Planned);
         }
+
         if collected.bundles.is_empty() && collected.others.is_empty() {
             for warning in find_legacy_signatures(registry, repository, subject.digest).await? {
                 warn(&warning);
             }
         }
+
         let (record, bundle) = signing
             .sign_and_log(
                 summary.to_payload(),
@@ -103,13 +98,24 @@ pub(super) async fn sign_and_attach_record(
                 VerifiedPromotionRecord::verify,
             )
             .await?;
+
         let target =
             BundleTarget { repository, subject: &subject, slot: &slot, has_referrers_api: collected.by_api };
         let attached = attach_bundle(registry, target, &bundle, SUMMARY_V1, record.time).await?;
         let VerifiedPromotionRecord { bundle, time, log_index, .. } = record;
         Ok(PromotionRecordOutcome::Attached { bundle, time, log_index, attached })
     };
-    recorded.await.map_err(record_error)
+
+    recorded.await.map_err(unrecorded_promotion_error)
+}
+
+fn unrecorded_promotion_error(error: Error) -> Error {
+    if error.kind() == ErrorKind::Request {
+        return error;
+    }
+
+    let hint = error.hint_text().unwrap_or("fix this error, then promote again").to_owned();
+    Error::undecided("the promotion could not be recorded, so no tag was moved").caused_by(error).hint(hint)
 }
 
 /// Refuses to sign a record as a builder.

@@ -20,6 +20,7 @@ pub(crate) fn build_requirements(
     let rules = policy.rules_for_repository(repository);
     let policy_quorum = rules.iter().map(|rule| rule.required_quorum(&purpose).quorum).min();
     let operators = rules.iter().map(|rule| rule.voices).max().unwrap_or_default();
+
     if let (Some(requested), Some(least)) = (quorum, policy_quorum) {
         if requested < least {
             return Err(quorum_too_low_error(requested, least, repository));
@@ -31,6 +32,7 @@ pub(crate) fn build_requirements(
             .hint("use a lower quorum, or add builders of other operators to the policy"));
         }
     }
+
     let environment = raised_quorum.and_then(|bar| bar.environment.clone());
     Ok(ReleaseExpectations { commit, quorum, environment, purpose, tag: None, platforms: BTreeSet::new() })
 }
@@ -50,6 +52,7 @@ pub(crate) fn refuse_quorum_below_policy(
     let rules = policy.rules_for_repository(repository);
     let rule = rules.iter().find(|rule| target.is_some_and(|target| rule.targets.contains(target)));
     let policy_quorum = rule.map(|rule| rule.required_quorum(&expected.purpose).quorum);
+
     match expected.quorum.zip(policy_quorum) {
         Some((wanted, least)) if wanted < least => Err(quorum_too_low_error(wanted, least, repository)),
         _ => Ok(()),

@@ -118,20 +118,20 @@ impl SigningSetup<'_> {
         let payload =
             payload.map_err(|error| Error::undecided("cannot write the statement").caused_by(error))?;
         let message = pre_auth_encoding(&payload);
-        let (mut expired, mut last_failure) = (None, String::new());
+
+        let mut expired = None;
+        let mut last_failure = String::new();
         for _ in 0..MAX_SIGNING_ATTEMPTS {
             let key = self.signing_key(expired.as_ref()).await?;
             let is_from_earlier_run = earlier_bundle.is_some();
             let bundle = match earlier_bundle.take() {
                 Some(bundle) => bundle,
                 None => {
-                    self.build_timestamped_bundle(
-                        &key,
-                        build_envelope(payload.clone(), key.sign(&message).await?),
-                    )
-                    .await?
+                    let envelope = build_envelope(payload.clone(), key.sign(&message).await?);
+                    self.build_timestamped_bundle(&key, envelope).await?
                 }
             };
+
             // Do not log a bundle that verifiers would refuse anyway.
             let verified = if let Err(why) =
                 check_before_logging(&serialize_bundle(&bundle)?, &key.to_signer_matcher(), self.trust)
@@ -143,11 +143,13 @@ impl SigningSetup<'_> {
                         .clone_into(&mut last_failure);
                     continue;
                 };
+
                 self.wait_for_log_times(&bundle).await;
                 let json = serialize_bundle(&bundle)?;
                 // The responses of the services are not checked one by one: this verifies the complete bundle.
                 verify_bundle(&json, &key.to_signer_matcher(), self.trust).map(|read| (read, json))
             };
+
             match (verified, key) {
                 (Ok(signed), _) => return Ok(signed),
                 // The bundle of an earlier run may have expired: sign its statement again. The record of this
@@ -163,6 +165,7 @@ impl SigningSetup<'_> {
                 (Err((reason, detail)), _) => return Err(unusable_bundle_error(reason, &detail)),
             }
         }
+
         Err(Error::undecided(last_failure)
             .hint("ask the operator of the signing services; then run the same command again"))
     }
@@ -176,6 +179,7 @@ impl SigningSetup<'_> {
         let signature = envelope.signature.sig.as_bytes();
         let tsas = self.services.tsas.iter().map(|tsa| tsa::fetch_timestamp(self.service, tsa, signature));
         let timestamps = try_join_all(tsas).await?;
+
         Ok(match key {
             SigningKey::Key(pair) => {
                 Bundle::from_key_signature(envelope, pair.public(), Vec::new(), timestamps)
@@ -202,6 +206,7 @@ impl SigningSetup<'_> {
     ) -> Result<Option<sigstore_types::Bundle>, Error> {
         let SignatureContent::DsseEnvelope(envelope) = bundle.content.clone() else { return Ok(None) };
         pending.write(&serialize_bundle(&bundle)?);
+
         let earlier_entries = std::mem::take(&mut bundle.verification_material.tlog_entries);
         let certificate = bundle.signing_certificate().cloned();
         let verifier = certificate
@@ -212,8 +217,11 @@ impl SigningSetup<'_> {
             .logs
             .iter()
             .map(|log| self.submit_to_log(log, verifier, &envelope, &earlier_entries));
+
         // Complete all requests: a cancelled request may still create an entry.
-        let (mut entries, mut first_error, mut needs_new_signature) = (Vec::new(), None, false);
+        let mut entries = Vec::new();
+        let mut first_error = None;
+        let mut needs_new_signature = false;
         for answer in join_all(logs).await {
             match answer {
                 Ok(Some(entry)) => entries.push(entry),
@@ -221,11 +229,13 @@ impl SigningSetup<'_> {
                 Err(error) => first_error = first_error.or(Some(error)),
             }
         }
+
         bundle.verification_material.tlog_entries = entries;
         pending.write(&serialize_bundle(&bundle)?);
         match first_error {
             Some(error) => Err(error),
-            None => Ok((!needs_new_signature).then_some(bundle)),
+            None if needs_new_signature => Ok(None),
+            None => Ok(Some(bundle)),
         }
     }
 
@@ -243,6 +253,7 @@ impl SigningSetup<'_> {
             LogSubmission::AlreadyLogged(None) => return Ok(None),
             LogSubmission::AlreadyLogged(Some(index)) => index,
         };
+
         if let Some(entry) = earlier_entries.iter().find(|entry| entry.log_index.get() == index) {
             return Ok(Some(entry.clone()));
         }
@@ -368,6 +379,7 @@ pub(super) async fn attach_uploaded_bundle(
     let attached = registry
         .attach_uploaded_bundle(has_referrers_api, repository, subject.digest, slot, &manifest)
         .await?;
+
     Ok(AttachedBundleReport {
         manifest: attached.manifest,
         place: match attached.place {
@@ -387,15 +399,17 @@ pub(super) async fn find_legacy_signatures(
     let tag = |suffix: &str| format!("sha256-{}.{suffix}", subject.to_hex()).parse::<Tag>();
     let tags = [tag("sig"), tag("att")].into_iter().flatten().map(async |tag| {
         let exists = registry.has_manifest(&repository.at_tag(tag.clone())).await?;
-        Ok::<_, RegistryError>(exists.then(|| {
-            format!(
-                "the tag `{tag}` has signatures in cosign's older form: if an image has a bundle, \
-                 cosign, Kyverno and Flux read only bundles, so a policy that requires the older \
-                 signatures may refuse the image from now on"
-            )
-        }))
+        Ok::<_, RegistryError>(exists.then(|| legacy_signature_warning(&tag)))
     });
     Ok(try_join_all(tags).await?.into_iter().flatten().collect())
+}
+
+fn legacy_signature_warning(tag: &Tag) -> String {
+    format!(
+        "the tag `{tag}` has signatures in cosign's older form: if an image has a bundle, \
+         cosign, Kyverno and Flux read only bundles, so a policy that requires the older \
+         signatures may refuse the image from now on"
+    )
 }
 
 /// The slot that is named after a builder.

@@ -89,6 +89,7 @@ pub(super) async fn attach_missing_votes(
             if !is_missing {
                 return Ok(None);
             }
+
             let slot = &select_builder_slot(context, attestation)?;
             let target = BundleTarget { repository, subject, slot, has_referrers_api };
             let time = times.map(|(first, _)| first);
@@ -100,6 +101,7 @@ pub(super) async fn attach_missing_votes(
                 .map(Some)
         }));
     }
+
     if has_referrers_api {
         return try_join_all(uploads).await;
     }

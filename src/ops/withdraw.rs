@@ -35,15 +35,18 @@ pub async fn fetch_config_digests(
     let malformed =
         |what: Digest| Error::invalid_request(format!("`{}@{what}` is not an image", image.repository));
     let digest = raw_manifest.digest;
+
     if !media_type::is_index(&raw_manifest.media_type) {
         let manifest =
             Manifest::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
         return Ok((digest, vec![(None, manifest.config.digest)]));
     }
+
     let index = ImageIndex::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
     let store = ImageStore::Repository(image.repository.clone());
     // A manifest without a platform is not an image of a release.
     let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_INDEX_MANIFESTS);
+
     let reads = images.map(async |child: &Descriptor| {
         let raw = images::fetch_stored_manifest(registry, &store, child.digest).await?;
         let raw =
@@ -67,6 +70,7 @@ pub(super) async fn find_tags_on_withdrawn_images(
     versions.sort();
     let registry = &registry.with_deadline(VERSION_TAGS_TIMEOUT);
     let highest = versions.split_off(versions.len().saturating_sub(MAX_VERSION_TAGS));
+
     let mut reads = Vec::new();
     for (_, tag) in highest {
         reads.push(async move {
@@ -74,6 +78,7 @@ pub(super) async fn find_tags_on_withdrawn_images(
             withdrawn.contains(&digest).then(|| tag.clone())
         });
     }
+
     let found: BTreeSet<Tag> = join_all(reads).await.into_iter().flatten().collect();
     found.into_iter().collect()
 }
