@@ -30,9 +30,11 @@ impl CertificateAuthorities {
     pub(super) fn has_issued(&self, certificate: &[u8], not_before: Timestamp) -> bool {
         let der = CertificateDer::from(certificate);
         let Ok(certificate) = EndEntityCert::try_from(&der) else { return false };
+
         let valid =
             self.0.iter().filter(|(_, validity)| validity.is_none_or(|range| range.contains(not_before)));
         let anchors: Vec<TrustAnchor<'_>> = valid.map(|(anchor, _)| anchor.clone()).collect();
+
         let time = UnixTime::since_unix_epoch(not_before.as_duration().unsigned_abs());
         let usage = KeyUsage::required(CODE_SIGNING_OID);
         certificate.verify_for_usage(ALL_VERIFICATION_ALGS, &anchors, &[], time, usage, None, None).is_ok()

@@ -106,65 +106,32 @@ impl RawBundle {
         if bytes.len() > MAX_BYTES {
             return Err((Reason::BundleTooLarge, format!("the bundle has {} bytes", bytes.len())));
         }
+
         let malformed = |why: String| (Reason::BundleMalformed, why);
-        let content_error = |why: &str| (Reason::BundleContent, why.to_owned());
         let value = json::parse_strict(bytes, &BUNDLE_SHAPE).map_err(|e| malformed(e.to_string()))?;
+
         // Check the limits before the typed parser decodes the entries.
-        let material = &value["verificationMaterial"];
-        let count = |list: &serde_json::Value| list.as_array().map_or(0, Vec::len);
-        let (entries, timestamps) = (
-            count(&material["tlogEntries"]),
-            count(&material["timestampVerificationData"]["rfc3161Timestamps"]),
-        );
-        if entries > MAX_LOG_ENTRIES {
-            return Err((Reason::LogTooMany, format!("the bundle has {entries} log entries")));
-        }
-        if timestamps > MAX_TIMESTAMPS {
-            return Err((Reason::TimestampTooMany, format!("the bundle has {timestamps} timestamps")));
-        }
-        let count_checkpoint_lines = |entry: &serde_json::Value| {
-            entry["inclusionProof"]["checkpoint"]["envelope"].as_str().map_or(0, |note| note.lines().count())
-        };
-        let longest =
-            material["tlogEntries"].as_array().and_then(|all| all.iter().map(count_checkpoint_lines).max());
-        if longest.is_some_and(|longest| longest > MAX_CHECKPOINT_LINES) {
-            return Err((
-                Reason::LogProof,
-                format!("a checkpoint has more than {MAX_CHECKPOINT_LINES} lines"),
-            ));
-        }
-        if value["mediaType"] != BUNDLE {
-            return Err((Reason::BundleVersion, format!("`mediaType` is {}", value["mediaType"])));
-        }
-        if value.get("messageSignature").is_some() || value.get("dsseEnvelope").is_none() {
-            return Err(content_error("there must be a DSSE envelope, and no message signature"));
-        }
-        if count(&value["dsseEnvelope"]["signatures"]) != 1 {
-            return Err(content_error("the envelope must have exactly one signature"));
-        }
-        // Only older versions have a chain. In version 0.3, the trusted root has the issuing certificates.
-        let kinds = ["certificate", "publicKey", "x509CertificateChain"];
-        let kinds: Vec<&str> = kinds.into_iter().filter(|kind| material.get(*kind).is_some()).collect();
-        if !matches!(kinds[..], ["certificate" | "publicKey"]) {
-            let found = if kinds.is_empty() { "neither".to_owned() } else { kinds.join(" and ") };
-            return Err(malformed(format!("there must be one certificate or one public key, not {found}")));
-        }
+        check_limits(&value["verificationMaterial"])?;
+        check_structure(&value)?;
+
         let inner: sigstore_types::Bundle =
             serde_json::from_value(value).map_err(|e| malformed(e.to_string()))?;
         let SignatureContent::DsseEnvelope(envelope) = &inner.content else {
-            return Err(content_error("there must be a DSSE envelope"));
+            return Err((Reason::BundleContent, "there must be a DSSE envelope".to_owned()));
         };
         let envelope = envelope.clone();
         if envelope.payload_type != PAYLOAD_TYPE {
             let payload_type: String = envelope.payload_type.chars().take(100).collect();
             return Err((Reason::PayloadType, format!("`payloadType` is {payload_type:?}")));
         }
+
         let claimed_signer = match inner.signing_certificate() {
             Some(certificate) => {
                 ClaimedSigner::Certificate(CertificateIdentity::from_der(certificate.as_bytes())?)
             }
             None => ClaimedSigner::Key,
         };
+
         Ok(Self { inner, envelope, claimed_signer, digest: Digest::of(bytes) })
     }
 
@@ -272,4 +239,59 @@ fn build_bundle(
             .with_timestamp_verification_data(TimestampVerificationData::new(timestamps)),
         SignatureContent::DsseEnvelope(envelope),
     )
+}
+
+/// Checks the number of log entries, timestamps and checkpoint lines in a bundle's verification material.
+fn check_limits(material: &serde_json::Value) -> Result<(), (Reason, String)> {
+    let entries = count_items(&material["tlogEntries"]);
+    if entries > MAX_LOG_ENTRIES {
+        return Err((Reason::LogTooMany, format!("the bundle has {entries} log entries")));
+    }
+
+    let timestamps = count_items(&material["timestampVerificationData"]["rfc3161Timestamps"]);
+    if timestamps > MAX_TIMESTAMPS {
+        return Err((Reason::TimestampTooMany, format!("the bundle has {timestamps} timestamps")));
+    }
+
+    let count_checkpoint_lines = |entry: &serde_json::Value| {
+        entry["inclusionProof"]["checkpoint"]["envelope"].as_str().map_or(0, |note| note.lines().count())
+    };
+    let longest =
+        material["tlogEntries"].as_array().and_then(|all| all.iter().map(count_checkpoint_lines).max());
+    if longest.is_some_and(|longest| longest > MAX_CHECKPOINT_LINES) {
+        return Err((Reason::LogProof, format!("a checkpoint has more than {MAX_CHECKPOINT_LINES} lines")));
+    }
+
+    Ok(())
+}
+
+/// Checks that a bundle has the supported version, one DSSE signature, and one certificate or key.
+fn check_structure(value: &serde_json::Value) -> Result<(), (Reason, String)> {
+    if value["mediaType"] != BUNDLE {
+        return Err((Reason::BundleVersion, format!("`mediaType` is {}", value["mediaType"])));
+    }
+
+    let content_error = |why: &str| (Reason::BundleContent, why.to_owned());
+    if value.get("messageSignature").is_some() || value.get("dsseEnvelope").is_none() {
+        return Err(content_error("there must be a DSSE envelope, and no message signature"));
+    }
+    if count_items(&value["dsseEnvelope"]["signatures"]) != 1 {
+        return Err(content_error("the envelope must have exactly one signature"));
+    }
+
+    // Only older versions have a chain. In version 0.3, the trusted root has the issuing certificates.
+    let material = &value["verificationMaterial"];
+    let kinds = ["certificate", "publicKey", "x509CertificateChain"];
+    let kinds: Vec<&str> = kinds.into_iter().filter(|kind| material.get(*kind).is_some()).collect();
+    if !matches!(kinds[..], ["certificate" | "publicKey"]) {
+        let found = if kinds.is_empty() { "neither".to_owned() } else { kinds.join(" and ") };
+        let detail = format!("there must be one certificate or one public key, not {found}");
+        return Err((Reason::BundleMalformed, detail));
+    }
+
+    Ok(())
+}
+
+fn count_items(list: &serde_json::Value) -> usize {
+    list.as_array().map_or(0, Vec::len)
 }

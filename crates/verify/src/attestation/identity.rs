@@ -108,10 +108,9 @@ impl CertificateIdentity {
     /// - `certificate-identity` if the certificate does not name exactly one holder and one issuer, or if a
     ///   deprecated extension contradicts its replacement.
     pub fn from_der(certificate: &[u8]) -> Result<Self, (Reason, String)> {
-        let malformed = |why: String| (Reason::CertificateMalformed, why);
-        let ambiguous_identity = |why: String| (Reason::CertificateIdentity, why);
         let certificate = Certificate::from_der(certificate).map_err(|error| malformed(error.to_string()))?;
         let extensions = certificate.tbs_certificate.extensions.unwrap_or_default();
+
         let mut sans = None;
         let mut fulcio_extensions: BTreeMap<u8, &[u8]> = BTreeMap::new();
         for (at, extension) in extensions.iter().enumerate() {
@@ -120,6 +119,7 @@ impl CertificateIdentity {
             if extensions.iter().skip(at + 1).any(|other| other.extn_id == id) {
                 return Err(malformed(format!("the certificate has the extension {id} twice")));
             }
+
             let value = extension.extn_value.as_bytes();
             if id == SubjectAltName::OID {
                 let read = SubjectAltName::from_der(value);
@@ -131,43 +131,22 @@ impl CertificateIdentity {
                 fulcio_extensions.insert(number, value);
             }
         }
-        let san = match sans.as_ref().map(|sans| sans.0.as_slice()) {
-            Some([GeneralName::Rfc822Name(name)]) => {
-                SubjectAlternativeName::Email(check_text_length(name.as_str()).map_err(malformed)?)
-            }
-            Some([GeneralName::UniformResourceIdentifier(name)]) => {
-                SubjectAlternativeName::Uri(check_text_length(name.as_str()).map_err(malformed)?)
-            }
-            Some([_]) => {
-                return Err(ambiguous_identity(
-                    "the certificate's subject is neither an email address nor a URI".to_owned(),
-                ));
-            }
-            names => {
-                let count = names.map_or(0, <[GeneralName]>::len);
-                return Err(ambiguous_identity(format!("the certificate names {count} subjects, not one")));
-            }
-        };
-        let extension_text = |number: u8| {
-            let Some(value) = fulcio_extensions.get(&number) else { return Ok(None) };
-            let decoded = if number < ISSUER_EXTENSIONS.1 {
-                std::str::from_utf8(value).map_err(|error| error.to_string())
-            } else {
-                Utf8StringRef::from_der(value).map(|text| text.as_str()).map_err(|error| error.to_string())
-            };
-            decoded
-                .and_then(check_text_length)
-                .map(Some)
-                .map_err(|error| malformed(format!("the extension {FULCIO_OID_PREFIX}{number}: {error}")))
-        };
+
+        let san = parse_single_name(sans.as_ref())?;
+        let extension_text = |number: u8| decode_extension(&fulcio_extensions, number);
+
         let mut claims = BTreeMap::new();
         // Fulcio specifies extensions up to 24 as text. Later ones are not read.
         let known =
             fulcio_extensions.keys().filter_map(|n| Some((*n, CertificateClaim::from_extension(*n)?)));
         for (number, claim) in known {
-            claims.extend(extension_text(number)?.map(|value| (claim, value)));
+            if let Some(value) = extension_text(number)? {
+                claims.insert(claim, value);
+            }
         }
-        let (old, new) = (extension_text(ISSUER_EXTENSIONS.0)?, extension_text(ISSUER_EXTENSIONS.1)?);
+
+        let old = extension_text(ISSUER_EXTENSIONS.0)?;
+        let new = extension_text(ISSUER_EXTENSIONS.1)?;
         if let (Some(old), Some(new)) = (&old, &new)
             && old != new
         {
@@ -177,30 +156,89 @@ impl CertificateIdentity {
         }
         let issuer =
             new.or(old).ok_or_else(|| ambiguous_identity("the certificate names no issuer".to_owned()))?;
+
         let identity = Self { issuer, san, claims };
-        for (number, claim) in [
-            (2, CertificateClaim::BuildTrigger),
-            (3, CertificateClaim::SourceRepositoryDigest),
-            (5, CertificateClaim::SourceRepositoryUri),
-            (6, CertificateClaim::SourceRepositoryRef),
-        ] {
-            let (Some(old), Some(new)) = (extension_text(number)?, identity.claim(claim)) else { continue };
-            // The deprecated extension has `OWNER/REPOSITORY`, and its replacement the URL.
-            let is_same = match claim {
-                CertificateClaim::SourceRepositoryUri => {
-                    new.strip_suffix(old.as_str()).is_some_and(|before| before.ends_with('/'))
-                }
-                _ => new == old,
-            };
-            if !is_same {
-                return Err(ambiguous_identity(format!(
-                    "{} is {new:?}, but the deprecated extension has {old:?}",
-                    claim.as_str()
-                )));
-            }
-        }
+        check_deprecated_claims(&identity, &fulcio_extensions)?;
+
         Ok(identity)
     }
+}
+
+/// Returns the only subject alternative name of a certificate.
+fn parse_single_name(sans: Option<&SubjectAltName>) -> Result<SubjectAlternativeName, (Reason, String)> {
+    match sans.map(|sans| sans.0.as_slice()) {
+        Some([GeneralName::Rfc822Name(name)]) => {
+            check_text_length(name.as_str()).map(SubjectAlternativeName::Email).map_err(malformed)
+        }
+        Some([GeneralName::UniformResourceIdentifier(name)]) => {
+            check_text_length(name.as_str()).map(SubjectAlternativeName::Uri).map_err(malformed)
+        }
+        Some([_]) => Err(ambiguous_identity(
+            "the certificate's subject is neither an email address nor a URI".to_owned(),
+        )),
+        names => {
+            let count = names.map_or(0, <[GeneralName]>::len);
+            Err(ambiguous_identity(format!("the certificate names {count} subjects, not one")))
+        }
+    }
+}
+
+/// Returns the text of the Fulcio extension `number`, if the certificate has it.
+fn decode_extension(
+    fulcio_extensions: &BTreeMap<u8, &[u8]>,
+    number: u8,
+) -> Result<Option<String>, (Reason, String)> {
+    let Some(value) = fulcio_extensions.get(&number) else { return Ok(None) };
+
+    let decoded = if number < ISSUER_EXTENSIONS.1 {
+        std::str::from_utf8(value).map_err(|error| error.to_string())
+    } else {
+        Utf8StringRef::from_der(value).map(|text| text.as_str()).map_err(|error| error.to_string())
+    };
+    decoded
+        .and_then(check_text_length)
+        .map(Some)
+        .map_err(|error| malformed(format!("the extension {FULCIO_OID_PREFIX}{number}: {error}")))
+}
+
+/// Checks that each deprecated Fulcio extension agrees with its replacement.
+fn check_deprecated_claims(
+    identity: &CertificateIdentity,
+    fulcio_extensions: &BTreeMap<u8, &[u8]>,
+) -> Result<(), (Reason, String)> {
+    for (number, claim) in [
+        (2, CertificateClaim::BuildTrigger),
+        (3, CertificateClaim::SourceRepositoryDigest),
+        (5, CertificateClaim::SourceRepositoryUri),
+        (6, CertificateClaim::SourceRepositoryRef),
+    ] {
+        let Some(old) = decode_extension(fulcio_extensions, number)? else { continue };
+        let Some(new) = identity.claim(claim) else { continue };
+
+        // The deprecated extension has `OWNER/REPOSITORY`, and its replacement the URL.
+        let is_same = match claim {
+            CertificateClaim::SourceRepositoryUri => {
+                new.strip_suffix(old.as_str()).is_some_and(|before| before.ends_with('/'))
+            }
+            _ => new == old,
+        };
+        if !is_same {
+            return Err(ambiguous_identity(format!(
+                "{} is {new:?}, but the deprecated extension has {old:?}",
+                claim.as_str()
+            )));
+        }
+    }
+
+    Ok(())
+}
+
+fn malformed(why: String) -> (Reason, String) {
+    (Reason::CertificateMalformed, why)
+}
+
+fn ambiguous_identity(why: String) -> (Reason, String) {
+    (Reason::CertificateIdentity, why)
 }
 
 fn check_text_length(text: &str) -> Result<String, String> {

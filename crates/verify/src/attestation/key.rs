@@ -73,6 +73,7 @@ impl PublicKey {
         if text.matches("-----BEGIN ").count() > 1 {
             return Err(PublicKeyError::Several);
         }
+
         let der = DerPublicKey::from_pem(text).map_err(|_| PublicKeyError::NotPem)?;
         if let Some(point) = der.as_bytes().strip_prefix(&P256_PREFIX[..]) {
             return Self::from_p256_point(point);

@@ -49,12 +49,14 @@ impl NamedTrusts {
     /// The distinct logs of all trusts that require log entries. Also returns the names of logs with
     /// unsupported key types.
     pub fn monitored_logs(&self) -> (Vec<MonitoredLog<'_>>, BTreeSet<&str>) {
-        let (mut logs, mut unsupported): (Vec<MonitoredLog<'_>>, _) = (Vec::new(), BTreeSet::new());
+        let mut logs: Vec<MonitoredLog<'_>> = Vec::new();
+        let mut unsupported = BTreeSet::new();
         for trust in self.iter() {
             let TransparencyRequirement::Rekor { witnesses, .. } = &trust.transparency else { continue };
             for log in &trust.logs {
-                let (since, until) =
-                    log.valid_for.map_or((None, None), |window| (Some(window.start), window.end));
+                let since = log.valid_for.map(|window| window.start);
+                let until = log.valid_for.and_then(|window| window.end);
+
                 // Two logs with one key have different names.
                 let is_same_log =
                     |known: &&mut MonitoredLog<'_>| (&known.log.id, known.name()) == (&log.id, log.name());
@@ -66,14 +68,14 @@ impl NamedTrusts {
                     known.valid_until = known.valid_until.zip(until).map(|(one, other)| one.max(other));
                     continue;
                 }
+
                 match PublicKey::from_ed25519(&log.key).or_else(|_| PublicKey::from_p256_point(&log.key)) {
                     Ok(key) => {
-                        let (witnesses, only_v2) = (vec![witnesses], trust.requires_rekor_v2);
                         logs.push(MonitoredLog {
                             log,
                             key,
-                            witnesses,
-                            requires_v2: only_v2,
+                            witnesses: vec![witnesses],
+                            requires_v2: trust.requires_rekor_v2,
                             valid_from: since,
                             valid_until: until,
                         });
@@ -84,6 +86,7 @@ impl NamedTrusts {
                 }
             }
         }
+
         (logs, unsupported)
     }
 
@@ -173,6 +176,7 @@ impl MonitoredLog<'_> {
         {
             return Err(format!("its origin is {origin:?}, but the log is `{}`", self.name()));
         }
+
         let id = self.log.id.key_id.as_bytes();
         let mut log_signatures =
             checkpoint.signatures().iter().filter(|line| id.starts_with(line.key_id.as_bytes())).peekable();
@@ -181,19 +185,24 @@ impl MonitoredLog<'_> {
         {
             return Err("the log's key did not sign it".to_owned());
         }
+
         let head = TreeHead {
             origin: stable_tree_name(origin).to_owned(),
             size: checkpoint.tree_size(),
             root: Digest::from_bytes(*checkpoint.root_hash().as_bytes()),
         };
+
         let missing_cosignatures = self
             .witnesses
             .iter()
             .find_map(|witnesses| witnesses.describe_missing_cosignatures(Some(&checkpoint)));
-        match missing_cosignatures.filter(|_| !is_known(&head)) {
-            Some(why) => Err(format!("too few witnesses cosigned it; {why}")),
-            None => Ok(head),
+        if let Some(why) = missing_cosignatures
+            && !is_known(&head)
+        {
+            return Err(format!("too few witnesses cosigned it; {why}"));
         }
+
+        Ok(head)
     }
 }
 

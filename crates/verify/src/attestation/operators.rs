@@ -41,6 +41,7 @@ impl LogOperators {
             .or_else(|| self.operator_by_log.get(log_id))
             .map(String::as_str)
             .or(in_root)?;
+
         // Names that differ only in case and white space are one operator.
         let operator = operator.trim().to_lowercase();
         (!operator.is_empty()).then_some(operator)
@@ -49,11 +50,13 @@ impl LogOperators {
 
 /// How many different operators these logs have at least. An unknown operator may be one of the others.
 pub(super) fn count_distinct_operators<'a>(log_operators: impl Iterator<Item = Option<&'a str>>) -> usize {
-    let (mut named, mut has_logs) = (BTreeSet::new(), false);
+    let mut named = BTreeSet::new();
+    let mut has_logs = false;
     for operator in log_operators {
         has_logs = true;
         named.extend(operator);
     }
+
     named.len().max(usize::from(has_logs))
 }
 

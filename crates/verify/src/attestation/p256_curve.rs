@@ -23,7 +23,9 @@ const CURVE_COEFFICIENT_B: Uint256 = Uint256 {
 
 /// Whether the point with these big-endian coordinates is on the curve.
 pub(super) fn is_on_p256_curve(x: &[u8], y: &[u8]) -> bool {
-    let (x, y) = (Uint256::from_be_bytes(x), Uint256::from_be_bytes(y));
+    let x = Uint256::from_be_bytes(x);
+    let y = Uint256::from_be_bytes(y);
+
     x < FIELD_PRIME
         && y < FIELD_PRIME
         && y.mul_mod(y) == x.mul_mod(x).sub_mod(THREE).mul_mod(x).add_mod(CURVE_COEFFICIENT_B)
@@ -42,6 +44,7 @@ impl Uint256 {
         let (low, carry) = self.low.overflowing_add(other.low);
         let (high, overflow) = self.high.overflowing_add(other.high);
         let (high, carry_overflow) = high.overflowing_add(u128::from(carry));
+
         let sum = Self { high, low };
         if overflow || carry_overflow || sum >= FIELD_PRIME { sum.wrapping_sub(FIELD_PRIME) } else { sum }
     }

@@ -25,6 +25,7 @@ pub fn normalize_pem_block<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
     if unquoted.contains(BEGIN_MARKER) {
         return normalize_pem(unquoted).into();
     }
+
     match decode_lenient_base64(unquoted) {
         Some(der) if der.first() == Some(&DER_SEQUENCE) && der.len() >= MIN_KEY_BYTES => {
             encode_pem_block(label, &der).into()
@@ -64,6 +65,7 @@ pub fn decode_lenient_base64(text: &str) -> Option<Vec<u8>> {
         '_' => '/',
         other => other,
     };
+
     let base64: String = text.chars().filter(|c| !c.is_whitespace()).map(to_standard).collect();
     STANDARD_NO_PAD.decode(base64.trim_end_matches('=')).ok()
 }
@@ -72,15 +74,14 @@ pub fn decode_lenient_base64(text: &str) -> Option<Vec<u8>> {
 fn normalize_pem(pem: &str) -> String {
     // PEM never contains a backslash, so each one is part of an escaped line end.
     let pem = pem.replace("\\r", "").replace("\\n", "\n").replace('\\', "");
+
     let mut lines = String::with_capacity(pem.len() + 2);
     let mut rest = pem.as_str();
     while let Some((before, after)) = rest.split_once(BEGIN_MARKER) {
-        let block = after.split_once("-----").and_then(|(kind, after)| {
-            let end = format!("-----END {kind}-----");
-            let (base64, after) = after.split_once(&end)?;
-            Some((kind, base64, end, after))
-        });
-        let Some((kind, base64, end, after)) = block else { break };
+        let Some((kind, after)) = after.split_once("-----") else { break };
+        let end = format!("-----END {kind}-----");
+        let Some((base64, after)) = after.split_once(&end) else { break };
+
         lines.push_str(before);
         // Leave blocks with headers (older key formats) or with another boundary inside unchanged.
         if base64.contains(':') || base64.contains("-----") {
@@ -91,6 +92,7 @@ fn normalize_pem(pem: &str) -> String {
         }
         rest = after;
     }
+
     lines.push_str(rest);
     lines
 }

@@ -106,6 +106,7 @@ impl BuildPredicate {
         ];
         check_all_printable(&texts)?;
         substituters.iter().flatten().try_for_each(|text| check_printable("substituters", text))?;
+
         let value = serde_json::to_value(RawBuildPredicate::from(self)).map_err(|error| error.to_string())?;
         let raw = RawBuildPredicate::deserialize(&value).map_err(|error| error.to_string())?;
         Self::try_from(raw)?;
@@ -159,7 +160,7 @@ impl<'de> Deserialize<'de> for CommitHash {
 
 /// The JSON form of a build predicate.
 #[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a build predicate object")]
 pub(super) struct RawBuildPredicate {
     commit: CommitHash,
     system: String,
@@ -201,6 +202,7 @@ fn deserialize_non_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(expecting = "a builder object")]
 struct RawBuilderId {
     id: String,
 }
@@ -225,11 +227,13 @@ impl TryFrom<RawBuildPredicate> for BuildPredicate {
         check_printable("builder.id", &raw.builder.id)?;
         let texts = [("sourceUri", &raw.source_uri), ("ref", &raw.git_ref), ("target", &raw.target)];
         check_all_printable(&texts)?;
+
         // Extensions are not validated, so a malformed vote is ignored.
         let vote = raw
             .extensions
             .as_ref()
             .and_then(|extensions| Some(extensions.get(VOTE_EXTENSION)?.as_str()?.to_owned()));
+
         Ok(Self {
             commit: raw.commit,
             system: raw

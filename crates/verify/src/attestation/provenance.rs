@@ -94,6 +94,7 @@ impl Provenance {
     pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
         let statement = RawStatement::parse(payload, Self::TYPES)?;
         let (name, manifest) = statement.parse_subject()?;
+
         let predicate_type = statement.predicate_type;
         let fields = if predicate_type == SLSA_V1 {
             parse_slsa(&statement.predicate)
@@ -102,6 +103,7 @@ impl Provenance {
         };
         let ProvenanceFields { commit, source_uri, git_ref, system, nar_hash, builder } =
             fields.map_err(|why| (Reason::PredicateMalformed, why))?;
+
         Ok(Self { predicate_type, name, manifest, commit, source_uri, git_ref, system, nar_hash, builder })
     }
 }
@@ -117,14 +119,14 @@ struct ProvenanceFields {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a SLSA provenance object")]
 struct SlsaPredicate {
     build_definition: SlsaBuildDefinition,
     run_details: SlsaRunDetails,
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a build definition object")]
 struct SlsaBuildDefinition {
     build_type: String,
     external_parameters: SlsaExternalParameters,
@@ -132,11 +134,13 @@ struct SlsaBuildDefinition {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "an external parameters object")]
 struct SlsaExternalParameters {
     workflow: SlsaWorkflow,
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a workflow object")]
 struct SlsaWorkflow {
     #[serde(rename = "ref")]
     git_ref: String,
@@ -144,6 +148,7 @@ struct SlsaWorkflow {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a dependency object")]
 struct SlsaDependency {
     uri: String,
     #[serde(default)]
@@ -151,23 +156,25 @@ struct SlsaDependency {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a digest object")]
 struct SlsaGitDigest {
     git_commit: Option<CommitHash>,
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a run details object")]
 struct SlsaRunDetails {
     builder: SlsaBuilder,
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a builder object")]
 struct SlsaBuilder {
     id: String,
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a nix-seed predicate object")]
 struct NixSeedPredicate {
     predicate_type: Option<String>,
     commit: Option<CommitHash>,
@@ -179,6 +186,7 @@ struct NixSeedPredicate {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a builder object")]
 struct NixSeedBuilder {
     identity: String,
 }
@@ -191,19 +199,23 @@ fn parse_slsa(predicate: &Value) -> Result<ProvenanceFields, String> {
     if build_type != GITHUB_WORKFLOW {
         return Err(format!("`buildType` is not `{GITHUB_WORKFLOW}`"));
     }
+
     let SlsaWorkflow { git_ref, repository } = external_parameters.workflow;
     let repository = require_printable("workflow.repository", repository)?;
     let git_ref = require_printable("workflow.ref", git_ref)?;
+
     let mut commits = resolved_dependencies
         .into_iter()
         .filter_map(|dependency| Some((dependency.digest.git_commit?, dependency.uri)));
     let (Some((commit, uri)), None) = (commits.next(), commits.next()) else {
         return Err("`resolvedDependencies` must have exactly one `gitCommit`".to_owned());
     };
+
     let source_uri = format!("git+{repository}");
     if uri != format!("{source_uri}@{git_ref}") {
         return Err("the `gitCommit` has another repository or ref than the workflow".to_owned());
     }
+
     Ok(ProvenanceFields {
         commit,
         source_uri: Some(source_uri),
@@ -223,21 +235,25 @@ fn parse_nix_seed(
     if seed.predicate_type.is_some_and(|stated| stated != predicate_type) {
         return Err("`predicateType` in the predicate differs from the statement's".to_owned());
     }
+
     // nix-seed documents `commit`, but writes `gitHash`.
     let commit = match (seed.commit, seed.git_hash) {
         (Some(commit), None) | (None, Some(commit)) => commit,
         (Some(commit), Some(git_hash)) if commit == git_hash => commit,
         _ => return Err("`commit` and `gitHash` are both missing, or differ".to_owned()),
     };
+
     if let Some(image) = &seed.image_hash
         && image.rsplit_once('@').map_or(image.as_str(), |(_, digest)| digest) != manifest.to_string()
     {
         return Err("`imageHash` differs from the subject's digest".to_owned());
     }
+
     let system = seed
         .system
         .parse()
         .map_err(|error: quorate_types::oci::platform::PlatformError| error.to_string())?;
+
     Ok(ProvenanceFields {
         commit,
         source_uri: None,

@@ -147,6 +147,7 @@ impl CertificateMatcher {
         if self.issuer != identity.issuer || !self.san.matches(&identity.san) {
             return CertificateMatch::None;
         }
+
         let wrong_claim = self.claims.iter().find(|(claim, value)| identity.claim(**claim) != Some(value));
         wrong_claim.map_or(CertificateMatch::Whole, |(claim, _)| CertificateMatch::But(*claim))
     }
@@ -176,6 +177,7 @@ impl SanPattern {
     pub fn new(pattern: &str) -> Option<Self> {
         let is_fixed = |text: &str| !text.is_empty() && !text.contains('*');
         let glob = Glob::new(pattern);
+
         if let Some((scheme, rest)) = pattern.split_once("://") {
             let host = rest.split_once('/').map_or(rest, |(host, _)| host);
             (is_fixed(scheme) && is_fixed(host)).then_some(Self::Uri(glob))

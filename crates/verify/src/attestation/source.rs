@@ -16,25 +16,31 @@ pub fn to_source_uri(url: &str) -> Option<String> {
     let expand = |(short, long): &(&str, &str)| Some(format!("{long}{}", url.strip_prefix(short)?));
     let expanded = FLAKE_PREFIXES.iter().find_map(expand);
     let url = expanded.as_deref().unwrap_or(url);
-    // `user@host:path`, as `git` and `scp` accept it.
-    let scp_to_url = |url: &str| {
-        let (host, path) = url.split_once(':')?;
-        (!host.contains('/') && !path.starts_with('/')).then(|| format!("ssh://{host}/{path}"))
-    };
+
     let url = if url.contains("://") { Url::parse(url).ok()? } else { Url::parse(&scp_to_url(url)?).ok()? };
+
     let scheme = match (url.scheme(), url.port()) {
         ("https", _) | ("ssh", None | Some(22)) => "https",
         ("http", _) => "http",
         _ => return None,
     };
     let host = url.host_str().filter(|host| !host.is_empty())?.to_ascii_lowercase();
-    let port =
-        url.port().filter(|_| url.scheme() != "ssh").map(|port| format!(":{port}")).unwrap_or_default();
+    let port = match url.port() {
+        Some(port) if url.scheme() != "ssh" => format!(":{port}"),
+        _ => String::new(),
+    };
+
     let path = url.path().trim_matches('/');
     let path = path.strip_suffix(".git").unwrap_or(path);
     let is_plain =
         url.query().is_none() && url.fragment().is_none() && !path.is_empty() && !path.contains("//");
     is_plain.then(|| format!("git+{scheme}://{host}{port}/{path}"))
+}
+
+/// Converts `user@host:path`, as `git` and `scp` accept it, to an `ssh://` URL.
+fn scp_to_url(url: &str) -> Option<String> {
+    let (host, path) = url.split_once(':')?;
+    (!host.contains('/') && !path.starts_with('/')).then(|| format!("ssh://{host}/{path}"))
 }
 
 /// The normal form of a source in a policy or a statement, for comparison. A text without a normal form stays
@@ -43,7 +49,8 @@ pub(crate) fn normalize_source(text: &str) -> Cow<'_, str> {
     // `github.com/acme/app`. `to_source_uri` does not accept this form, because git reads it as a local path.
     let host = text.split_once('/').map_or("", |(host, _)| host);
     let is_host = host.contains('.') && !host.starts_with('.') && !host.contains(['@', ':']);
-    let with_scheme = || is_host.then(|| to_source_uri(&format!("https://{text}"))).flatten();
+
+    let with_scheme = || if is_host { to_source_uri(&format!("https://{text}")) } else { None };
     to_source_uri(text).or_else(with_scheme).map_or(Cow::Borrowed(text), Cow::Owned)
 }
 

@@ -80,6 +80,7 @@ impl Statement {
     pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
         let raw = RawStatement::parse(payload, &[BUILD_V1, DISSENT_V1])?;
         let (name, subject) = raw.parse_subject()?;
+
         let malformed = |why: String| (Reason::PredicateMalformed, why);
         let (claim, build) = if raw.predicate_type == BUILD_V1 {
             let build: RawBuildPredicate =
@@ -94,10 +95,12 @@ impl Statement {
             }
             (StatementClaim::Dissent { disputes }, dissent.build)
         };
+
         let build = BuildPredicate::try_from(build).map_err(malformed)?;
         if matches!(claim, StatementClaim::Dissent { .. }) && subject != build.content.config_digest {
             return Err(malformed("the subject of a dissent must be its own `configDigest`".to_owned()));
         }
+
         Ok(Self { name, subject, claim, build })
     }
 
@@ -110,6 +113,7 @@ impl Statement {
             name: self.name.to_string(),
             digest: RawDigestSet { sha256: digest.to_hex() },
         };
+
         let build = RawBuildPredicate::from(&self.build);
         let predicate = match self.claim {
             StatementClaim::Build => serde_json::to_value(build)?,
@@ -117,6 +121,7 @@ impl Statement {
                 serde_json::to_value(RawDissentPredicate { build, disputes: resource(disputes) })?
             }
         };
+
         serde_json::to_vec(&StatementDocument {
             kind: TYPE.to_owned(),
             subject: serde_json::to_value([resource(self.subject)])?,
@@ -139,6 +144,7 @@ impl RawStatement {
         let malformed = |why: String| (Reason::StatementMalformed, why);
         let value = json::parse_strict(payload, &STATEMENT_SHAPE).map_err(|e| malformed(e.to_string()))?;
         let wire: StatementDocument = serde_json::from_value(value).map_err(|e| malformed(e.to_string()))?;
+
         if wire.kind != TYPE && wire.kind != TYPE_V0_1 {
             return Err((
                 Reason::StatementType,
@@ -151,6 +157,7 @@ impl RawStatement {
                 format!("`predicateType` is `{}`", truncate_for_message(&wire.predicate_type)),
             ));
         };
+
         Ok(Self { subject: wire.subject, predicate_type, predicate: wire.predicate })
     }
 
@@ -161,12 +168,13 @@ impl RawStatement {
             from_value_strict(&self.subject, &SUBJECTS_SHAPE).map_err(ambiguous)?;
         let [subject] = <[RawResourceDescriptor; 1]>::try_from(subjects)
             .map_err(|all| ambiguous(format!("the statement has {} subjects", all.len())))?;
+
         subject.parse().map_err(|why| (Reason::StatementMalformed, why))
     }
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an in-toto statement object")]
 struct StatementDocument {
     #[serde(rename = "_type")]
     kind: String,
@@ -176,17 +184,20 @@ struct StatementDocument {
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(expecting = "a resource descriptor object")]
 struct RawResourceDescriptor {
     name: String,
     digest: RawDigestSet,
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(expecting = "a digest object")]
 struct RawDigestSet {
     sha256: String,
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(expecting = "a dissent predicate object")]
 struct RawDissentPredicate {
     build: RawBuildPredicate,
     disputes: RawResourceDescriptor,

@@ -99,6 +99,7 @@ impl FromStr for VerifierId {
         let is_scheme_valid = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
             && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
         let is_rest_valid = !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_graphic());
+
         if is_scheme_valid && is_rest_valid && text.len() <= MAX_URI_BYTES {
             Ok(Self(text.to_owned()))
         } else {
@@ -122,6 +123,7 @@ impl VerificationSummary {
     fn to_value(&self) -> Value {
         let digest_set = |digest: Digest| json!({ "sha256": digest.to_hex() });
         let resource_uri = |digest: Digest| format!("{}@{digest}", self.name);
+
         let inputs: Vec<Value> = self
             .inputs
             .iter()
@@ -133,6 +135,7 @@ impl VerificationSummary {
                 })
             })
             .collect();
+
         json!({
             "_type": TYPE,
             "subject": [{ "name": self.name.to_string(), "digest": digest_set(self.index) }],
@@ -156,22 +159,14 @@ impl VerificationSummary {
     /// Reads the fields of a summary. The caller checks that there are no other fields.
     fn from_value(value: &Value) -> Option<Self> {
         let text = |pointer: &str| value.pointer(pointer)?.as_str();
-        let sha256 = |value: &Value| Digest::from_hex(value.pointer("/digest/sha256")?.as_str()?).ok();
-        let inputs = value.pointer("/predicate/inputAttestations")?.as_array()?.iter().map(|input| {
-            let (_, manifest) = input.get("uri")?.as_str()?.rsplit_once('@')?;
-            let builder = input.get("name")?.as_str().filter(|name| !name.chars().any(is_hidden_char))?;
-            Some(InputAttestation {
-                manifest: manifest.parse().ok()?,
-                builder: builder.to_owned(),
-                statement: sha256(input)?,
-            })
-        });
+        let inputs = value.pointer("/predicate/inputAttestations")?.as_array()?.iter().map(parse_input);
+
         Some(Self {
             name: text("/subject/0/name")?.parse().ok()?,
-            index: sha256(value.pointer("/subject/0")?)?,
+            index: parse_sha256(value.pointer("/subject/0")?)?,
             verifier: text("/predicate/verifier/id")?.parse().ok()?,
             time: text("/predicate/timeVerified")?.parse().ok()?,
-            policy: sha256(value.pointer("/predicate/policy")?)?,
+            policy: parse_sha256(value.pointer("/predicate/policy")?)?,
             quorum: text("/predicate/verifiedLevels/0")?.strip_prefix(LEVEL_PREFIX)?.parse().ok()?,
             inputs: inputs.collect::<Option<_>>()?,
         })
@@ -184,6 +179,7 @@ impl VerificationSummary {
     pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
         let value = json::parse_strict(payload, &SUMMARY_SHAPE)
             .map_err(|error| (Reason::StatementMalformed, error.to_string()))?;
+
         Self::from_value(&value).filter(|summary| summary.to_value() == value).ok_or_else(|| {
             (
                 Reason::PredicateMalformed,
@@ -199,6 +195,22 @@ impl VerificationSummary {
     pub fn to_payload(&self) -> Result<Vec<u8>, serde_json::Error> {
         serde_json::to_vec(&self.to_value())
     }
+}
+
+/// Parses one item of a summary's `inputAttestations`.
+fn parse_input(input: &Value) -> Option<InputAttestation> {
+    let (_, manifest) = input.get("uri")?.as_str()?.rsplit_once('@')?;
+    let builder = input.get("name")?.as_str().filter(|name| !name.chars().any(is_hidden_char))?;
+
+    Some(InputAttestation {
+        manifest: manifest.parse().ok()?,
+        builder: builder.to_owned(),
+        statement: parse_sha256(input)?,
+    })
+}
+
+fn parse_sha256(resource: &Value) -> Option<Digest> {
+    Digest::from_hex(resource.pointer("/digest/sha256")?.as_str()?).ok()
 }
 
 #[cfg(test)]

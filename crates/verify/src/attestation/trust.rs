@@ -5,7 +5,7 @@ use std::fmt;
 use std::num::NonZeroUsize;
 
 use jiff::Timestamp;
-use sigstore_trust_root::TimeRange;
+use sigstore_trust_root::{TimeRange, TrustedRoot};
 use sigstore_types::{Checkpoint, LogId};
 use sigstore_verify::Verifier;
 use x509_cert::spki::SubjectPublicKeyInfoRef;
@@ -117,94 +117,48 @@ impl SigstoreTrust {
         transparency: TransparencyRequirement,
         operators: &LogOperators,
     ) -> Result<Self, TrustError> {
-        let UsableTrustedRoot {
-            root,
-            log_operators: root_operators,
-            has_ct_log: names_ct_log,
-            ignored_entries: left_out,
-        } = UsableTrustedRoot::parse(bytes)?;
+        let UsableTrustedRoot { root, log_operators: root_operators, has_ct_log, ignored_entries } =
+            UsableTrustedRoot::parse(bytes)?;
         let verifier_for = |logs: &[_]| {
             let mut subset = root.clone();
             subset.tlogs = logs.to_vec();
             Verifier::new(&subset)
         };
-        let mut logs = root
-            .tlogs
-            .iter()
-            .enumerate()
-            .map(|(at, log)| {
-                let key = SubjectPublicKeyInfoRef::try_from(log.public_key.raw_bytes.as_bytes())
-                    .map_err(|error| TrustError::Malformed(format!("a log's key: {error}")))?;
-                let name = operators::log_name_from_url(&log.base_url);
-                let root_operator = root_operators.get(at).and_then(Option::as_deref);
-                Ok(TrustedLog {
-                    id: log.log_id.clone(),
-                    key: key.subject_public_key.raw_bytes().to_vec(),
-                    operator: operators.find_operator(name, &log.log_id.key_id.to_string(), root_operator),
-                    url: log.base_url.clone(),
-                    // A log without a URL is named after its ID.
-                    name: if name.is_empty() { log.log_id.key_id.to_string() } else { name.to_owned() },
-                    valid_for: log.public_key.valid_for,
-                    verifier: verifier_for(std::slice::from_ref(log))?,
-                })
-            })
-            .collect::<Result<Vec<_>, TrustError>>()?;
-        // Two operators with one key can each sign for the log of the other operator, so neither counts.
-        let has_shared_key = |log: &TrustedLog| {
-            let mut others = logs.iter().filter(|other| other.key == log.key);
-            others.any(|other| other.operator.is_some() && other.operator != log.operator)
-        };
-        let shared: Vec<bool> =
-            logs.iter().map(|log| log.operator.is_some() && has_shared_key(log)).collect();
-        for (log, _) in logs.iter_mut().zip(shared).filter(|(_, is_shared)| *is_shared) {
-            log.operator = None;
+
+        let mut logs = Vec::new();
+        for (at, log) in root.tlogs.iter().enumerate() {
+            let key = SubjectPublicKeyInfoRef::try_from(log.public_key.raw_bytes.as_bytes())
+                .map_err(|error| TrustError::Malformed(format!("a log's key: {error}")))?;
+            let name = operators::log_name_from_url(&log.base_url);
+            let root_operator = root_operators.get(at).and_then(Option::as_deref);
+
+            logs.push(TrustedLog {
+                id: log.log_id.clone(),
+                key: key.subject_public_key.raw_bytes().to_vec(),
+                operator: operators.find_operator(name, &log.log_id.key_id.to_string(), root_operator),
+                url: log.base_url.clone(),
+                // A log without a URL is named after its ID.
+                name: if name.is_empty() { log.log_id.key_id.to_string() } else { name.to_owned() },
+                valid_for: log.public_key.valid_for,
+                verifier: verifier_for(std::slice::from_ref(log))?,
+            });
         }
-        let keys: BTreeSet<_> = logs.iter().map(|log| &log.key).collect();
-        let operator_count =
-            operators::count_distinct_operators(logs.iter().map(|log| log.operator.as_deref()))
-                .min(keys.len());
-        match &transparency {
-            TransparencyRequirement::Rekor { .. }
-                if !logs.is_empty() && operator_count < operators.required_count() =>
-            {
-                return Err(TrustError::Operators {
-                    wanted: operators.required_count(),
-                    known: operator_count,
-                });
-            }
-            TransparencyRequirement::Rekor { logs: wanted, .. } if keys.len() < wanted.get() => {
-                return Err(TrustError::Empty(if logs.is_empty() {
-                    "transparency log"
-                } else {
-                    "further transparency log, but the policy requires more logs"
-                }));
-            }
-            TransparencyRequirement::Rekor { witnesses, .. } => {
-                let has_log_key = |witness: &&Witness| {
-                    let key = witness.key().as_ed25519().map(PublicKey::to_der);
-                    key.is_some_and(|key| keys.iter().any(|log| key.ends_with(log)))
-                };
-                if let Some(log) = witnesses.trusted().iter().find(has_log_key) {
-                    return Err(TrustError::Witness(log.to_string()));
-                }
-            }
-            TransparencyRequirement::Timestamp if root.timestamp_authorities.is_empty() => {
-                return Err(TrustError::Empty("timestamp authority"));
-            }
-            _ => {}
-        }
+
+        clear_operators_with_shared_keys(&mut logs);
+        check_requirement_can_be_met(&transparency, operators, &root, &logs)?;
+
         // A private instance without Rekor may also lack a certificate transparency log.
-        let wants_sct = matches!(transparency, TransparencyRequirement::Rekor { .. }) || names_ct_log;
+        let requires_sct = matches!(transparency, TransparencyRequirement::Rekor { .. }) || has_ct_log;
         Ok(Self {
             transparency,
             required_operators: operators.required_count(),
             logs,
-            requires_sct: wants_sct,
+            requires_sct,
             verifier_without_logs: verifier_for(&[])?,
             authorities: CertificateAuthorities::from_trusted_root(&root),
-            has_ct_log: names_ct_log,
+            has_ct_log,
             requires_rekor_v2: false,
-            ignored_entries: left_out,
+            ignored_entries,
         })
     }
 
@@ -268,6 +222,7 @@ impl TrustedLog {
         if is_v2 {
             return self.url.is_empty() || origin == self.name || origin == self.host();
         }
+
         origin.rsplit_once(" - ").is_some_and(|(name, tree)| {
             !name.is_empty() && !tree.is_empty() && tree.bytes().all(|b| b.is_ascii_digit())
         })
@@ -299,4 +254,61 @@ impl fmt::Debug for SigstoreTrust {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Trust").field("logs", &self.logs.len()).finish_non_exhaustive()
     }
+}
+
+/// Removes the operator of each log whose key another operator also uses.
+///
+/// Two operators with one key can each sign for the log of the other operator, so neither counts.
+fn clear_operators_with_shared_keys(logs: &mut [TrustedLog]) {
+    let has_shared_key = |log: &TrustedLog| {
+        let mut others = logs.iter().filter(|other| other.key == log.key);
+        others.any(|other| other.operator.is_some() && other.operator != log.operator)
+    };
+    let shared: Vec<bool> = logs.iter().map(|log| log.operator.is_some() && has_shared_key(log)).collect();
+
+    for (log, _) in logs.iter_mut().zip(shared).filter(|(_, is_shared)| *is_shared) {
+        log.operator = None;
+    }
+}
+
+/// Checks that a trusted root has the required logs, operators or timestamp authority, and that no witness is a log.
+fn check_requirement_can_be_met(
+    transparency: &TransparencyRequirement,
+    operators: &LogOperators,
+    root: &TrustedRoot,
+    logs: &[TrustedLog],
+) -> Result<(), TrustError> {
+    let keys: BTreeSet<_> = logs.iter().map(|log| &log.key).collect();
+    let operator_count =
+        operators::count_distinct_operators(logs.iter().map(|log| log.operator.as_deref())).min(keys.len());
+
+    match transparency {
+        TransparencyRequirement::Rekor { .. }
+            if !logs.is_empty() && operator_count < operators.required_count() =>
+        {
+            return Err(TrustError::Operators { wanted: operators.required_count(), known: operator_count });
+        }
+        TransparencyRequirement::Rekor { logs: wanted, .. } if keys.len() < wanted.get() => {
+            return Err(TrustError::Empty(if logs.is_empty() {
+                "transparency log"
+            } else {
+                "further transparency log, but the policy requires more logs"
+            }));
+        }
+        TransparencyRequirement::Rekor { witnesses, .. } => {
+            let has_log_key = |witness: &&Witness| {
+                let key = witness.key().as_ed25519().map(PublicKey::to_der);
+                key.is_some_and(|key| keys.iter().any(|log| key.ends_with(log)))
+            };
+            if let Some(log) = witnesses.trusted().iter().find(has_log_key) {
+                return Err(TrustError::Witness(log.to_string()));
+            }
+        }
+        TransparencyRequirement::Timestamp if root.timestamp_authorities.is_empty() => {
+            return Err(TrustError::Empty("timestamp authority"));
+        }
+        _ => {}
+    }
+
+    Ok(())
 }

@@ -12,7 +12,9 @@ use quorate_types::text::{to_printable_line, truncate_explanation};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use sigstore_trust_root::{CertificateAuthority, CertificateTransparencyLog, TransparencyLog, TrustedRoot};
+use sigstore_trust_root::{
+    CertificateAuthority, CertificateTransparencyLog, TimestampAuthority, TransparencyLog, TrustedRoot,
+};
 use sigstore_types::{DerCertificate, DerPublicKey, TimeRange};
 use sigstore_verify::Verifier;
 use x509_cert::Certificate;
@@ -34,7 +36,7 @@ pub(super) struct UsableTrustedRoot {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a trusted root object")]
 struct RawTrustedRoot {
     media_type: String,
     #[serde(default)]
@@ -54,23 +56,18 @@ impl UsableTrustedRoot {
         let value = json::parse_strict(json, &JsonShape::Any)
             .map_err(|error| TrustError::Malformed(error.to_string()))?;
         let raw: RawTrustedRoot = serde_json::from_value(value).map_err(malformed)?;
+
         let empty = json!({ "mediaType": raw.media_type });
         let mut root: TrustedRoot = serde_json::from_value(empty).map_err(malformed)?;
-        let (mut log_operators, mut ignored_entries) = (Vec::new(), Vec::new());
+        let mut log_operators = Vec::new();
+        let mut ignored_entries = Vec::new();
         let has_ct_log = !raw.ctlogs.is_empty();
-        // An entry is usable if the verifier of the `sigstore-*` crates accepts it.
-        let check_usable = |fill: &dyn Fn(&mut TrustedRoot)| {
-            let mut single_entry_root = root.clone();
-            fill(&mut single_entry_root);
-            Verifier::new(&single_entry_root).map(drop).map_err(|error| error.to_string())
-        };
+
         let mut tlogs = Vec::new();
         for (at, mut entry) in raw.tlogs.into_iter().enumerate() {
             let operator = entry["operator"].as_str().map(str::to_owned);
             fill_in_log_url_and_id(&mut entry);
-            let parsed = deserialize_entry::<TransparencyLog>(&entry)
-                .and_then(|log| check_usable(&|root| root.tlogs = vec![log.clone()]).map(|()| log));
-            match parsed {
+            match parse_log(&root, &entry) {
                 Ok(log) => {
                     tlogs.push(log);
                     log_operators.push(operator);
@@ -78,59 +75,91 @@ impl UsableTrustedRoot {
                 Err(why) => ignored_entries.push(describe_ignored_entry("tlogs", at, &entry, &why)),
             }
         }
+
         let mut authorities = Vec::new();
         for (at, mut entry) in raw.certificate_authorities.into_iter().enumerate() {
             insert_empty_if_missing(&mut entry, "uri");
-            let parsed = deserialize_entry::<CertificateAuthority>(&entry).and_then(|mut authority| {
-                narrow_authority_validity(&mut authority).map_err(|error| error.to_string())?;
-                check_usable(&|root| root.certificate_authorities = vec![authority.clone()])?;
-                Ok(authority)
-            });
-            match parsed {
+            match parse_certificate_authority(&root, &entry) {
                 Ok(authority) => authorities.push(authority),
                 Err(why) => {
                     ignored_entries.push(describe_ignored_entry("certificateAuthorities", at, &entry, &why));
                 }
             }
         }
+
         let mut ctlogs: Vec<CertificateTransparencyLog> = Vec::new();
         for (at, mut entry) in raw.ctlogs.into_iter().enumerate() {
             fill_in_log_url_and_id(&mut entry);
-            let parsed = deserialize_entry::<CertificateTransparencyLog>(&entry).and_then(|log| {
-                check_usable(&|root| root.ctlogs = vec![log.clone()])?;
-                match ctlogs.iter_mut().find(|known| known.log_id == log.log_id) {
-                    None => ctlogs.push(log),
-                    // The verifier has only one validity period for each ID.
-                    Some(known) => {
-                        let (one, other) = (known.public_key.valid_for, log.public_key.valid_for);
-                        known.public_key.valid_for = merge_validity_periods(one, other)?;
-                    }
-                }
-                Ok(())
-            });
-            ignored_entries
-                .extend(parsed.err().map(|why| describe_ignored_entry("ctlogs", at, &entry, &why)));
+            if let Err(why) = add_ct_log(&mut ctlogs, &root, &entry) {
+                ignored_entries.push(describe_ignored_entry("ctlogs", at, &entry, &why));
+            }
         }
+
         let mut timestamp_authorities = Vec::new();
         for (at, entry) in raw.timestamp_authorities.into_iter().enumerate() {
-            let parsed =
-                deserialize_entry::<sigstore_trust_root::TimestampAuthority>(&entry).and_then(|authority| {
-                    check_usable(&|root| root.timestamp_authorities = vec![authority.clone()])
-                        .map(|()| authority)
-                });
-            match parsed {
+            match parse_timestamp_authority(&root, &entry) {
                 Ok(authority) => timestamp_authorities.push(authority),
                 Err(why) => {
                     ignored_entries.push(describe_ignored_entry("timestampAuthorities", at, &entry, &why));
                 }
             }
         }
+
         root.tlogs = tlogs;
         root.certificate_authorities = authorities;
         root.ctlogs = ctlogs;
         root.timestamp_authorities = timestamp_authorities;
         Ok(Self { root, log_operators, has_ct_log, ignored_entries })
     }
+}
+
+fn parse_log(empty_root: &TrustedRoot, entry: &Value) -> Result<TransparencyLog, String> {
+    let log: TransparencyLog = deserialize_entry(entry)?;
+    check_usable(empty_root, |root| root.tlogs = vec![log.clone()])?;
+    Ok(log)
+}
+
+fn parse_certificate_authority(
+    empty_root: &TrustedRoot,
+    entry: &Value,
+) -> Result<CertificateAuthority, String> {
+    let mut authority: CertificateAuthority = deserialize_entry(entry)?;
+    narrow_authority_validity(&mut authority).map_err(|error| error.to_string())?;
+    check_usable(empty_root, |root| root.certificate_authorities = vec![authority.clone()])?;
+    Ok(authority)
+}
+
+fn parse_timestamp_authority(empty_root: &TrustedRoot, entry: &Value) -> Result<TimestampAuthority, String> {
+    let authority: TimestampAuthority = deserialize_entry(entry)?;
+    check_usable(empty_root, |root| root.timestamp_authorities = vec![authority.clone()])?;
+    Ok(authority)
+}
+
+/// Adds a certificate transparency log to `ctlogs`, or merges it with the log that has its ID.
+fn add_ct_log(
+    ctlogs: &mut Vec<CertificateTransparencyLog>,
+    empty_root: &TrustedRoot,
+    entry: &Value,
+) -> Result<(), String> {
+    let log: CertificateTransparencyLog = deserialize_entry(entry)?;
+    check_usable(empty_root, |root| root.ctlogs = vec![log.clone()])?;
+
+    match ctlogs.iter_mut().find(|known| known.log_id == log.log_id) {
+        None => ctlogs.push(log),
+        // The verifier has only one validity period for each ID.
+        Some(known) => {
+            known.public_key.valid_for =
+                merge_validity_periods(known.public_key.valid_for, log.public_key.valid_for)?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the verifier of the `sigstore-*` crates accepts the entry that `fill` adds to an empty root.
+fn check_usable(empty_root: &TrustedRoot, fill: impl FnOnce(&mut TrustedRoot)) -> Result<(), String> {
+    let mut single_entry_root = empty_root.clone();
+    fill(&mut single_entry_root);
+    Verifier::new(&single_entry_root).map(drop).map_err(|error| error.to_string())
 }
 
 fn deserialize_entry<T: DeserializeOwned>(entry: &Value) -> Result<T, String> {
@@ -163,6 +192,7 @@ fn derive_log_id(entry: &Value) -> Option<String> {
     if let Some(id) = stated.filter(|id| STANDARD.decode(id).is_ok_and(|id| id.len() == 32)) {
         return Some(id);
     }
+
     let der = STANDARD.decode(entry["publicKey"]["rawBytes"].as_str()?).ok()?;
     let name = log_name_from_url(entry["baseUrl"].as_str()?);
     let key = PublicKey::from_pem(&DerPublicKey::new(der.clone()).to_pem()).ok();
@@ -180,6 +210,7 @@ fn merge_validity_periods(
     if first.end.is_some_and(|end| end < second.start) {
         return Err("another log has the same ID");
     }
+
     let end = first.end.zip(second.end).map(|(one, other)| one.max(other));
     Ok(Some(TimeRange::new(first.start, end)))
 }
@@ -232,6 +263,7 @@ fn narrow_authority_validity(authority: &mut CertificateAuthority) -> Result<(),
         };
         authority.valid_for = Some(TimeRange::new(window.start.max(certificate_period.start), end));
     }
+
     Ok(())
 }
 
@@ -243,12 +275,14 @@ pub(super) fn parse_not_before(certificate: &[u8]) -> Option<Timestamp> {
 fn parse_validity_period(certificate: &DerCertificate) -> Result<TimeRange, String> {
     let read = Certificate::from_der(certificate.as_bytes()).map_err(|error| error.to_string())?;
     let validity = read.tbs_certificate.validity;
-    let to_timestamp = |to_timestamp: x509_cert::time::Time| {
-        i64::try_from(to_timestamp.to_unix_duration().as_secs())
+
+    let to_timestamp = |time: x509_cert::time::Time| {
+        i64::try_from(time.to_unix_duration().as_secs())
             .map_err(|error| error.to_string())
             // RFC 5280, section 4.1.2.5: the end of the year 9999 means no expiry.
             .map(|seconds| Timestamp::from_second(seconds).unwrap_or(Timestamp::MAX))
     };
+
     Ok(TimeRange::new(to_timestamp(validity.not_before)?, Some(to_timestamp(validity.not_after)?)))
 }
 

@@ -210,9 +210,11 @@ pub fn verify_provenance<'a>(
 ) -> Result<Attestation<Provenance>, Box<BundleRejection>> {
     let statement = Provenance::parse(raw_bundle.payload())
         .map_err(|why| Box::new(BundleRejection::new(raw_bundle.digest(), why, None)))?;
+
     let manifest = Some(statement.manifest);
     let VerifiedSignature { signer, times } = verify_signature(raw_bundle, accepted_signers)
         .map_err(|rejection| Box::new(BundleRejection { manifest, ..*rejection }))?;
+
     Ok(Attestation {
         statement,
         signer,
@@ -245,6 +247,7 @@ pub fn verify_signature<'a>(
     let reject = |signer: Option<&Signer>, why: RejectionReason| {
         Box::new(BundleRejection::new(raw_bundle.digest(), why, signer.cloned()))
     };
+
     let (signer, trust) = match raw_bundle.claimed_signer() {
         ClaimedSigner::Key => {
             let keys: Vec<_> = accepted_signers
@@ -254,21 +257,11 @@ pub fn verify_signature<'a>(
                     AcceptedSigner::Certificate(_) => None,
                 })
                 .collect();
-            // Fast path: `verify_logs_and_timestamps` also checks the signature, so a correct hint saves one check.
-            // Anyone can write a wrong hint. It must not cost the verification of many timestamps.
-            let timestamps =
-                &raw_bundle.inner.verification_material.timestamp_verification_data.rfc3161_timestamps;
-            let hinted = keys.iter().find(|(key, trust)| {
-                timestamps.len() <= 1
-                    && trust.transparency != TransparencyRequirement::None
-                    && raw_bundle.has_hint_for(key)
-            });
-            if let Some((key, trust)) = hinted {
-                let signer = Signer::Key((*key).clone());
-                if let Ok(times) = verify_logs_and_timestamps(raw_bundle, &signer, trust) {
-                    return Ok(VerifiedSignature { signer, times });
-                }
+
+            if let Some(verified) = verify_with_hinted_key(raw_bundle, &keys) {
+                return Ok(verified);
             }
+
             // Hinted keys first: a policy may have a hundred keys.
             let (hinted, others): (Vec<_>, Vec<_>) =
                 keys.into_iter().partition(|(key, _)| raw_bundle.has_hint_for(key));
@@ -284,6 +277,7 @@ pub fn verify_signature<'a>(
             (Signer::Certificate(Box::new(identity.clone())), trust)
         }
     };
+
     let times =
         verify_logs_and_timestamps(raw_bundle, &signer, trust).map_err(|(reason, detail)| match &signer {
             Signer::Key(_) => reject(Some(&signer), (reason, detail)),
@@ -291,7 +285,30 @@ pub fn verify_signature<'a>(
                 reject(None, (reason, format!("{detail}; the certificate names {signer}")))
             }
         })?;
+
     Ok(VerifiedSignature { signer, times })
+}
+
+/// Tries to verify a bundle with the key that its hint names.
+///
+/// This is a fast path: `verify_logs_and_timestamps` also checks the signature, so a correct hint saves one check.
+fn verify_with_hinted_key(
+    raw_bundle: &RawBundle,
+    keys: &[(&PublicKey, &SigstoreTrust)],
+) -> Option<VerifiedSignature> {
+    // Anyone can write a wrong hint. It must not cost the verification of many timestamps.
+    let timestamps = &raw_bundle.inner.verification_material.timestamp_verification_data.rfc3161_timestamps;
+    if timestamps.len() > 1 {
+        return None;
+    }
+
+    let (key, trust) = keys.iter().find(|(key, trust)| {
+        trust.transparency != TransparencyRequirement::None && raw_bundle.has_hint_for(key)
+    })?;
+    let signer = Signer::Key((*key).clone());
+    let times = verify_logs_and_timestamps(raw_bundle, &signer, trust).ok()?;
+
+    Some(VerifiedSignature { signer, times })
 }
 
 /// Checks a new bundle before it is logged: its signer, its certificate and its timestamps. A bundle that fails here
@@ -303,22 +320,23 @@ pub fn check_before_logging(
 ) -> Result<(), (Reason, String)> {
     let raw_bundle = RawBundle::parse(bundle)?;
     let signer = match (raw_bundle.claimed_signer(), accepted_signer) {
-        (ClaimedSigner::Key, AcceptedSigner::Key(key)) => {
-            Some(Signer::Key(key.clone())).filter(|_| raw_bundle.is_signed_by(key))
+        (ClaimedSigner::Key, AcceptedSigner::Key(key)) if raw_bundle.is_signed_by(key) => {
+            Some(Signer::Key(key.clone()))
         }
         (ClaimedSigner::Certificate(identity), _) => Some(Signer::Certificate(Box::new(identity.clone())))
             .filter(|signer| accepted_signer.accepts(signer)),
-        (ClaimedSigner::Key, AcceptedSigner::Certificate(_)) => None,
+        (ClaimedSigner::Key, _) => None,
     };
     let signer =
         signer.ok_or_else(|| (Reason::SignerUnknown, "another signer made the signature".to_owned()))?;
+
     let timestamps = &raw_bundle.inner.verification_material.timestamp_verification_data.rfc3161_timestamps;
     if timestamps.is_empty() {
         // The log will confirm the time.
         return Ok(());
     }
-    run_verifier(&raw_bundle, &signer, trust, &trust.verifier_without_logs, ProofSelection::ONLY_TIMESTAMPS)
-        .map(drop)
+
+    verify_timestamps(&raw_bundle, &signer, trust).map(drop)
 }
 
 /// The reason code and the detail.
@@ -329,7 +347,9 @@ fn find_trust_for_identity<'a>(
     identity: &CertificateIdentity,
     accepted_signers: impl Iterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)>,
 ) -> Result<&'a SigstoreTrust, RejectionReason> {
-    let (mut matching, mut wrong_claim, mut has_matchers) = (Vec::new(), None, false);
+    let mut matching = Vec::new();
+    let mut wrong_claim = None;
+    let mut has_matchers = false;
     for (accepted, trust) in accepted_signers {
         let AcceptedSigner::Certificate(matcher) = accepted else { continue };
         has_matchers = true;
@@ -339,12 +359,14 @@ fn find_trust_for_identity<'a>(
             CertificateMatch::None => {}
         }
     }
+
     match (&matching[..], wrong_claim) {
         ([trust], _) => Ok(*trust),
         ([], _) if !has_matchers => Err((Reason::SignerKind, format!("the certificate names {identity}"))),
         ([], None) => Err((Reason::SignerUnknown, format!("the certificate names {identity}"))),
         ([], Some((matcher, claim))) => {
-            let (name, wanted) = (claim.as_str(), matcher.claims.get(&claim));
+            let name = claim.as_str();
+            let wanted = matcher.claims.get(&claim);
             let found = identity.claim(claim).map_or("absent".to_owned(), |value| format!("{value:?}"));
             Err((
                 Reason::CertificateClaims,
@@ -365,74 +387,15 @@ fn verify_logs_and_timestamps(
     trust: &SigstoreTrust,
 ) -> Result<Vec<Timestamp>, RejectionReason> {
     let material = &raw_bundle.inner.verification_material;
-    let mut times = Vec::new();
-    match &trust.transparency {
-        TransparencyRequirement::Rekor { logs: required_logs, witnesses } => {
-            if material.tlog_entries.is_empty() {
-                return Err((Reason::LogMissing, "the bundle has no log entry".to_owned()));
-            }
-            // With several entries and timestamps, verify all timestamps once, and then each entry with only
-            // one timestamp. Otherwise each timestamp would be verified with each entry.
-            let timestamps = &material.timestamp_verification_data.rfc3161_timestamps;
-            if material.tlog_entries.len() > 1 && timestamps.len() > 1 {
-                let result = run_verifier(
-                    raw_bundle,
-                    signer,
-                    trust,
-                    &trust.verifier_without_logs,
-                    ProofSelection::ONLY_TIMESTAMPS,
-                )?;
-                times.extend(result.verified_timestamps());
-            }
-            let (timestamp_times, mut logs, mut log_operators) = (times.clone(), BTreeSet::new(), Vec::new());
-            // Entries in logs that this trust does not accept are ignored: they prove nothing.
-            let is_accepted = |entry: &&TransparencyLogEntry| {
-                !matches!(check_entry_type_and_log(trust, entry), Err((Reason::LogUnknown, _)))
-            };
-            let (accepted, ignored): (Vec<_>, Vec<_>) = material.tlog_entries.iter().partition(is_accepted);
-            let check =
-                LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times: &timestamp_times };
-            for entry in accepted {
-                check_entry_type_and_log(trust, entry)?;
-                let (verified, log) = verify_log_entry(check, entry)?;
-                times.extend(verified);
-                logs.insert(&log.key);
-                log_operators.push(log.operator.as_deref());
-            }
-            if logs.len() < required_logs.get()
-                && let Some(entry) = ignored.first()
-            {
-                check_entry_type_and_log(trust, entry)?;
-            }
-            if logs.len() < required_logs.get() {
-                let (found, s) = (logs.len(), if logs.len() == 1 { "" } else { "s" });
-                return Err((
-                    Reason::LogTooFew,
-                    format!("the entries are in {found} log{s}, but {required_logs} are required"),
-                ));
-            }
-            // A log with several IDs may have several operators in the trusted root, but counts once.
-            let found = operators::count_distinct_operators(log_operators.into_iter()).min(logs.len());
-            if found < trust.required_operators {
-                let (wanted, s) = (trust.required_operators, if found == 1 { "" } else { "s" });
-                return Err((
-                    Reason::LogTooFew,
-                    format!("the logs have {found} known operator{s}, but {wanted} are required"),
-                ));
-            }
+    let mut times = match &trust.transparency {
+        TransparencyRequirement::Rekor { logs, witnesses } => {
+            verify_log_entries(raw_bundle, signer, trust, logs.get(), witnesses)?
         }
         TransparencyRequirement::Timestamp => {
             if material.timestamp_verification_data.rfc3161_timestamps.is_empty() {
                 return Err(no_verified_time_reason());
             }
-            let result = run_verifier(
-                raw_bundle,
-                signer,
-                trust,
-                &trust.verifier_without_logs,
-                ProofSelection::ONLY_TIMESTAMPS,
-            )?;
-            times.extend(result.verified_timestamps());
+            verify_timestamps(raw_bundle, signer, trust)?
         }
         // A certificate is valid for minutes only. Without a time it proves nothing.
         TransparencyRequirement::None if matches!(signer, Signer::Certificate(_)) => {
@@ -440,10 +403,90 @@ fn verify_logs_and_timestamps(
         }
         // `verify_signature` has checked the key's signature.
         TransparencyRequirement::None => return Ok(Vec::new()),
-    }
+    };
+
     times.sort();
     times.dedup();
     if times.is_empty() { Err(no_verified_time_reason()) } else { Ok(times) }
+}
+
+/// Verifies the timestamps of a bundle without its log entries. Returns the verified times.
+fn verify_timestamps(
+    raw_bundle: &RawBundle,
+    signer: &Signer,
+    trust: &SigstoreTrust,
+) -> Result<Vec<Timestamp>, RejectionReason> {
+    let verifier = &trust.verifier_without_logs;
+    let result = run_verifier(raw_bundle, signer, trust, verifier, ProofSelection::ONLY_TIMESTAMPS)?;
+    Ok(result.verified_timestamps().to_vec())
+}
+
+/// Verifies that a bundle has entries in enough logs of enough operators. Returns the verified times.
+fn verify_log_entries(
+    raw_bundle: &RawBundle,
+    signer: &Signer,
+    trust: &SigstoreTrust,
+    required_logs: usize,
+    witnesses: &WitnessQuorum,
+) -> Result<Vec<Timestamp>, RejectionReason> {
+    let material = &raw_bundle.inner.verification_material;
+    if material.tlog_entries.is_empty() {
+        return Err((Reason::LogMissing, "the bundle has no log entry".to_owned()));
+    }
+
+    // With several entries and timestamps, verify all timestamps once, and then each entry with only
+    // one timestamp. Otherwise each timestamp would be verified with each entry.
+    let timestamps = &material.timestamp_verification_data.rfc3161_timestamps;
+    let timestamp_times = if material.tlog_entries.len() > 1 && timestamps.len() > 1 {
+        verify_timestamps(raw_bundle, signer, trust)?
+    } else {
+        Vec::new()
+    };
+
+    // Entries in logs that this trust does not accept are ignored: they prove nothing.
+    let is_accepted = |entry: &&TransparencyLogEntry| {
+        !matches!(check_entry_type_and_log(trust, entry), Err((Reason::LogUnknown, _)))
+    };
+    let (accepted, ignored): (Vec<_>, Vec<_>) = material.tlog_entries.iter().partition(is_accepted);
+
+    let check = LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times: &timestamp_times };
+    let mut times = timestamp_times.clone();
+    let mut logs = BTreeSet::new();
+    let mut log_operators = Vec::new();
+    for entry in accepted {
+        check_entry_type_and_log(trust, entry)?;
+        let (verified, log) = verify_log_entry(check, entry)?;
+        times.extend(verified);
+        logs.insert(&log.key);
+        log_operators.push(log.operator.as_deref());
+    }
+
+    if logs.len() < required_logs {
+        // An ignored entry gives a more specific reason than the count.
+        if let Some(entry) = ignored.first() {
+            check_entry_type_and_log(trust, entry)?;
+        }
+
+        let found = logs.len();
+        let s = if logs.len() == 1 { "" } else { "s" };
+        return Err((
+            Reason::LogTooFew,
+            format!("the entries are in {found} log{s}, but {required_logs} are required"),
+        ));
+    }
+
+    // A log with several IDs may have several operators in the trusted root, but counts once.
+    let found = operators::count_distinct_operators(log_operators.into_iter()).min(logs.len());
+    if found < trust.required_operators {
+        let wanted = trust.required_operators;
+        let s = if found == 1 { "" } else { "s" };
+        return Err((
+            Reason::LogTooFew,
+            format!("the logs have {found} known operator{s}, but {wanted} are required"),
+        ));
+    }
+
+    Ok(times)
 }
 
 fn no_verified_time_reason() -> RejectionReason {
@@ -461,14 +504,17 @@ fn check_entry_type_and_log(
         let detail = format!("the entry type `{} {}` is not supported", kind.kind(), kind.version());
         return Err((Reason::LogEntry, detail));
     }
+
     if trust.logs_with_id(&entry.log_id).next().is_none() {
         let detail = format!("the trusted root has no log with the ID `{}`", entry.log_id.key_id);
         return Err((Reason::LogUnknown, detail));
     }
+
     if trust.requires_rekor_v2 && kind != KindVersion::HashedRekordV002 {
         let detail = "the entry is in a Rekor v1, and the policy accepts only Rekor v2".to_owned();
         return Err((Reason::LogUnknown, detail));
     }
+
     Ok(())
 }
 
@@ -490,12 +536,14 @@ fn verify_log_entry<'a>(
 ) -> Result<(Vec<Timestamp>, &'a TrustedLog), RejectionReason> {
     let trust = check.trust;
     let is_v2 = entry.kind_version == KindVersion::HashedRekordV002;
+
     // An inclusion promise does not prove that the log added the entry.
     let Some(proof) = &entry.inclusion_proof else {
         return Err((Reason::LogProof, "the entry has no inclusion proof".to_owned()));
     };
     let checkpoint = proof.checkpoint.checkpoint();
     let origin = checkpoint.map_or("nothing", sigstore_types::Checkpoint::origin);
+
     // Logs with one key differ in their names, or in the time in which the key is valid.
     let mut first_error = None;
     for log in trust.logs_with_id(&entry.log_id).filter(|log| log.is_possible_origin(origin, is_v2)) {
@@ -504,6 +552,7 @@ fn verify_log_entry<'a>(
             Err(why) => first_error = first_error.or(Some(why)),
         }
     }
+
     Err(first_error.unwrap_or_else(|| {
         let name = trust.logs_with_id(&entry.log_id).next().map_or("", TrustedLog::name);
         (Reason::LogProof, format!("the checkpoint names the log {origin:?}, not `{name}`"))
@@ -523,6 +572,7 @@ fn verify_entry_in_log(
         return Err((Reason::LogProof, "the entry has no inclusion proof".to_owned()));
     };
     let checkpoint = proof.checkpoint.checkpoint();
+
     // Verifiers differ in which of these values they use, so all must agree. Exception: in Rekor v1, the
     // entry's index counts all shards of the log, and the proof's index only one.
     let is_consistent = checkpoint.is_some_and(|checkpoint| {
@@ -534,14 +584,17 @@ fn verify_entry_in_log(
             "the proof has another index, size or root than the entry or the checkpoint".to_owned(),
         ));
     }
+
     // The verifier ignores the names in signature lines. A Rekor v2 signs under its origin.
     if is_v2 && checkpoint.is_some_and(|checkpoint| log.has_misnamed_signature(checkpoint)) {
         let detail = "the log's signature has another name than the origin of the checkpoint";
         return Err((Reason::LogProof, detail.to_owned()));
     }
+
     let max_timestamps = if timestamp_times.is_empty() { usize::MAX } else { 1 };
     let selection = ProofSelection { entry: Some(entry), max_timestamps };
     let result = run_verifier(raw_bundle, signer, trust, &log.verifier, selection)?;
+
     // For Rekor v1, the verifier accepts an entry with the certificate's key instead of the certificate, and
     // vice versa. Monitors search the log for the certificate or key that the bundle has.
     if !is_v2 && !is_signer_in_entry(entry, kind, signer, raw_bundle.inner.signing_certificate()) {
@@ -550,20 +603,26 @@ fn verify_entry_in_log(
             "the entry has another certificate or key than the bundle".to_owned(),
         ));
     }
+
     // The verifier compares only one of the two with the bundle. A monitor could read the other one.
     if is_v2 && has_key_and_certificate(entry) {
         return Err((Reason::LogEntry, "the entry has both a key and a certificate".to_owned()));
     }
+
     if !result.tlog_verified() {
         return Err((Reason::LogProof, "the log entry was not verified".to_owned()));
     }
+
     if let Some(why) = witnesses.describe_missing_cosignatures(checkpoint) {
-        let (name, wanted, known) = (log.name(), witnesses.required_count(), witnesses.trusted().len());
+        let name = log.name();
+        let wanted = witnesses.required_count();
+        let known = witnesses.trusted().len();
         return Err((
             Reason::LogUnwitnessed,
             format!("{wanted} of {known} witnesses must have cosigned the checkpoint of `{name}`; {why}"),
         ));
     }
+
     // Entries of Rekor v2 are always for P-256 keys, but the verifier does not check the type.
     let algorithm = match signer {
         Signer::Key(key) => Some(key.algorithm()),
@@ -573,6 +632,7 @@ fn verify_entry_in_log(
         let detail = "the entry claims a P-256 key, but the signer's key has another type";
         return Err((Reason::LogEntry, detail.to_owned()));
     }
+
     let times = result.verified_timestamps();
     match times.iter().chain(timestamp_times).find(|time| !log.is_valid_at(**time)) {
         Some(time) => Err((Reason::LogTime, format!("the log's key was not valid at {time}"))),
@@ -611,12 +671,14 @@ fn run_verifier(
         part.verification_material.timestamp_verification_data.rfc3161_timestamps.truncate(max_timestamps);
         Cow::Owned(part)
     };
+
     let subject = first_subject_digest(raw_bundle.payload())?;
     let run = |policy: &dyn Policy| {
         verifier
             .verify(subject, &bundle, policy)
             .map_err(|error| (reason_for_verifier_error(&error), error.to_string()))
     };
+
     match signer {
         Signer::Key(key) => {
             let policy = PublicKeyVerificationPolicy::new(DerPublicKey::new(key.to_der()));
@@ -631,6 +693,7 @@ fn run_verifier(
             if !trust.requires_sct {
                 policy = policy.skip_sct();
             }
+
             let result = run(&policy)?;
             if !result.certificate_verified() {
                 return Err((Reason::CertificateUntrusted, "the certificate was not verified".to_owned()));
@@ -639,6 +702,7 @@ fn run_verifier(
             if trust.requires_sct && !result.sct_verified() {
                 return Err((Reason::CertificateSct, "the certificate's SCT was not verified".to_owned()));
             }
+
             Ok(result)
         }
     }
@@ -650,6 +714,7 @@ fn first_subject_digest(payload: &[u8]) -> Result<Sha256Hash, RejectionReason> {
     let ambiguous = |why: String| (Reason::SubjectAmbiguous, why);
     let payload: serde_json::Value =
         serde_json::from_slice(payload).map_err(|error| (Reason::StatementMalformed, error.to_string()))?;
+
     let digest = payload.pointer("/subject/0/digest/sha256").and_then(serde_json::Value::as_str);
     let digest = digest.ok_or_else(|| ambiguous("the first subject has no SHA-256".to_owned()))?;
     Sha256Hash::from_hex(digest).map_err(|error| ambiguous(error.to_string()))
@@ -666,9 +731,11 @@ fn is_signer_in_entry(
         KindVersion::IntotoV002 => ("/spec/content/envelope/signatures", "publicKey"),
         _ => ("/spec/signatures", "verifier"),
     };
+
     let body: Option<serde_json::Value> = serde_json::from_slice(entry.canonicalized_body.as_bytes()).ok();
     let listed = body.as_ref().and_then(|body| body.pointer(signatures_pointer)?.as_array());
     let Some([signature]) = listed.map(Vec::as_slice) else { return false };
+
     let pem = signature[verifier_field]
         .as_str()
         .and_then(|text| String::from_utf8(STANDARD.decode(text).ok()?).ok());

@@ -122,29 +122,35 @@ impl VerifierKey {
         let (Some(name), Some(id), Some(key)) = (parts.next(), parts.next(), parts.next()) else {
             return Err(WitnessError::Malformed);
         };
+
         let is_forbidden = |c: char| c.is_whitespace() || c.is_control();
         if name.is_empty() || name.len() > 200 || name.contains(is_forbidden) || id.len() != 2 * KEY_ID_LEN {
             return Err(WitnessError::Malformed);
         }
+
         let id = u32::from_str_radix(id, 16).map_err(|_| WitnessError::Malformed)?.to_be_bytes();
         let key = STANDARD.decode(key).map_err(|_| WitnessError::Malformed)?;
         let Some((&found_type, point)) = key.split_first() else { return Err(WitnessError::Malformed) };
+
         let is_ml_dsa =
             (key_type, found_type, point.len()) == (WITNESS_KEY_TYPE, ML_DSA_44_KEY_TYPE, ML_DSA_44_KEY_LEN);
         if found_type != key_type && !is_ml_dsa {
             let error = if key_type == WITNESS_KEY_TYPE { WitnessError::Kind } else { WitnessError::LogKind };
             return Err(error(found_type));
         }
+
         let key_hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat());
         if !key_hash.as_bytes().starts_with(&id) {
             return Err(WitnessError::Id(name.to_owned()));
         }
+
         let key = if is_ml_dsa {
             NoteKey::MlDsa44(point.to_vec())
         } else {
             let key = PublicKey::from_ed25519(point);
             NoteKey::Ed25519(key.map_err(|error| WitnessError::Key(name.to_owned(), error))?)
         };
+
         Ok(Self { name: name.to_owned(), id, key })
     }
 
@@ -263,22 +269,22 @@ impl Witness {
         if self.0.key.as_ed25519().is_none() {
             return result;
         }
+
         for signature in self.0.find_signatures(checkpoint) {
             let Some((time, signature)) = signature.split_first_chunk::<TIMESTAMP_LEN>() else {
                 return CosignatureStatus::Invalid;
             };
             let time = u64::from_be_bytes(*time);
             let header = format!("cosignature/v1\ntime {time}\n");
-            if !self
-                .0
-                .key
-                .is_valid_signature(&[header.as_bytes(), checkpoint.signed_data()].concat(), signature)
-            {
+            let message = [header.as_bytes(), checkpoint.signed_data()].concat();
+            if !self.0.key.is_valid_signature(&message, signature) {
                 return CosignatureStatus::Invalid;
             }
+
             // The set is sorted, and each signature begins with its time: the last is the latest.
             result = CosignatureStatus::ValidAt(time);
         }
+
         result
     }
 }
@@ -298,16 +304,20 @@ impl WitnessQuorum {
         if trusted.len() > MAX_WITNESSES {
             return Err(WitnessError::TooMany);
         }
-        let (mut names, mut keys) = (BTreeSet::new(), BTreeSet::new());
+
+        let mut names = BTreeSet::new();
+        let mut keys = BTreeSet::new();
         for witness in &trusted {
             if !names.insert(&witness.0.name) || !keys.insert(witness.key()) {
                 return Err(WitnessError::Twice(witness.to_string()));
             }
         }
+
         let required_count = required_count.get();
         if required_count > trusted.len() {
             return Err(WitnessError::TooFew { wanted: required_count, known: trusted.len() });
         }
+
         Ok(Self { required_count, trusted })
     }
 
@@ -333,9 +343,9 @@ impl WitnessQuorum {
         let mut missing = Vec::new();
         for witness in &self.trusted {
             // The time of the cosignature does not matter: the witness's clock may be wrong.
-            match checkpoint
-                .map_or(CosignatureStatus::Missing, |checkpoint| witness.check_cosignatures(checkpoint))
-            {
+            let status = checkpoint
+                .map_or(CosignatureStatus::Missing, |checkpoint| witness.check_cosignatures(checkpoint));
+            match status {
                 CosignatureStatus::ValidAt(_) => {}
                 CosignatureStatus::Invalid => {
                     return Some(format!("the cosignature of {witness} is invalid"));
@@ -346,6 +356,7 @@ impl WitnessQuorum {
                 CosignatureStatus::Missing => missing.push(witness.to_string()),
             }
         }
+
         let found = self.trusted.len() - missing.len();
         (found < self.required_count).then(|| format!("it lacks: {}", missing.join(", ")))
     }
