@@ -71,10 +71,14 @@ impl<'a> ReleaseLogQuery<'a> {
         if rules.iter().find_map(|rule| rule.find_tag_kind(tag))? != TagKind::Immutable {
             return Some(TagToConfirm::Mutable(tag));
         }
+
         let (tag_version, _) = rules.iter().find_map(|rule| rule.tag_and_ref_versions(tag, None))?;
         let mut voted_versions = self.verdict.approval().into_iter().flat_map(Approval::approved_versions);
-        (!voted_versions.any(|stated| tag_version.equals_or_is_line_of(stated)))
-            .then_some(TagToConfirm::OtherVersion(tag))
+        if voted_versions.any(|stated| tag_version.equals_or_is_line_of(stated)) {
+            return None;
+        }
+
+        Some(TagToConfirm::OtherVersion(tag))
     }
 
     /// The entry of the image, as one of these proofs shows it.
@@ -95,7 +99,8 @@ impl<'a> ReleaseLogQuery<'a> {
 
     /// The refusal of an image that neither the log nor a proof has.
     pub fn refusal_for_missing_entry(&self, log: &ReleaseLog) -> Refusal {
-        let (key, count) = (self.log_rule.key(), log.releases().len());
+        let key = self.log_rule.key();
+        let count = log.releases().len();
         let detail = format!("the log `{key}` has {count} releases, but not this one");
         Refusal { reason: Reason::AnchorMissing, detail }
     }
@@ -112,6 +117,7 @@ impl<'a> ReleaseLogQuery<'a> {
         else {
             return Ok(());
         };
+
         let detail = format!(
             "the log `{}` has two results of one build: this release is entry {}, the other is entry {contradicting_index}",
             self.log_rule.key(),
@@ -134,10 +140,13 @@ impl<'a> ReleaseLogQuery<'a> {
             log.latest_checkpoint().ok_or_else(|| self.refusal_for_invalid_log("it has no checkpoint"))?;
         let witnessed_at = verify_checkpoint_time(checkpoint, self.log_rule)
             .map_err(|why| self.refusal_for_invalid_log(&why))?;
-        let (key, max_age) = (self.log_rule.key(), self.log_rule.max_age);
+
+        let key = self.log_rule.key();
+        let max_age = self.log_rule.max_age;
         if now.duration_since(witnessed_at) <= max_age {
             return Ok(());
         }
+
         let detail = format!(
             "witnesses last saw the log `{key}` at {witnessed_at}, more than {max_age:#} ago: it cannot tell whether `{tag}` \
              should name another release"
@@ -156,9 +165,12 @@ impl<'a> ReleaseLogQuery<'a> {
         };
         let releases = log.releases().iter().filter(|release| release.has_name_in(&self.repository_names));
         let releases: Vec<&ReleaseRecord> = releases.filter(has_tag_version).collect();
-        let is_tagged_image_listed =
-            releases.iter().any(|release| release.contains_image(self.verdict.digest));
-        let Some(other) = releases.first().filter(|_| !is_tagged_image_listed) else { return Ok(()) };
+
+        if releases.iter().any(|release| release.contains_image(self.verdict.digest)) {
+            return Ok(());
+        }
+        let Some(other) = releases.first() else { return Ok(()) };
+
         let detail = format!(
             "`{tag}` should name {}, according to the log `{}`",
             other.index_digest(),
@@ -184,6 +196,7 @@ impl<'a> ReleaseLogQuery<'a> {
             .into_iter()
             .max()
             .flatten();
+
         // Releases in other repositories, such as staging, do not count here.
         let is_mirror = self.is_mirror(log);
         let mut by_image: BTreeMap<Digest, NewerLogEntry<'l>> = BTreeMap::new();
@@ -196,7 +209,9 @@ impl<'a> ReleaseLogQuery<'a> {
             {
                 continue;
             }
-            let (build, quorum) = ((release.target(), release.git_ref()), release.quorum().into());
+
+            let build = (release.target(), release.git_ref());
+            let quorum = release.quorum().into();
             let order =
                 rules.iter().find_map(|rule| rule.release_order_for(tag, build, release.sequence(), quorum));
             let best_so_far = by_image
@@ -207,6 +222,7 @@ impl<'a> ReleaseLogQuery<'a> {
                 by_image.insert(release.index_digest(), NewerLogEntry { release, release_order: newness });
             }
         }
+
         let mut entries: Vec<_> = by_image.into_values().collect();
         entries.sort_by(|one, other| other.release_order.cmp(&one.release_order));
         entries
@@ -226,9 +242,11 @@ impl<'a> ReleaseLogQuery<'a> {
         current: &Verdict,
         newer: Option<&Verdict>,
     ) -> Result<Option<Refusal>, Error> {
-        let (key, release) = (self.log_rule.key(), entry.release);
+        let key = self.log_rule.key();
+        let release = entry.release;
         let git_ref = release.git_ref().map(|git_ref| format!(" ({git_ref})")).unwrap_or_default();
         let name = format!("{}{git_ref}", release.index_digest());
+
         match newer.map_or(TagWouldMove::Unknown, |newer| would_tag_move(tag, entry, current, newer)) {
             TagWouldMove::No => Ok(None),
             TagWouldMove::Yes => {
@@ -272,6 +290,7 @@ impl<'a> ReleaseLogQuery<'a> {
             images: images.collect(),
             commits: vec![release.commit()],
         };
+
         !self.policy.explain_withdrawal(rules, &release).is_empty()
     }
 
@@ -292,23 +311,9 @@ fn would_tag_move(
     newer_verdict: &Verdict,
 ) -> TagWouldMove {
     let Some(newer) = newer_verdict.approval() else {
-        // A registry can withhold votes and manifests. It cannot forge a dissent, or the content of the index.
-        let is_withheld = |refusal: &Refusal| refusal.reason == Reason::ChildAbsent;
-        let recorded = (entry.release.commit(), entry.release.sequence());
-        let is_about_the_entry =
-            newer_verdict.group.as_ref().is_some_and(|group| (&group.commit, group.sequence) == recorded);
-        return match newer_verdict.outcome {
-            VerdictOutcome::Short => TagWouldMove::Unknown,
-            // One builder can sign a dissent about a build that never happened.
-            VerdictOutcome::Dissent | VerdictOutcome::Equivocation if !is_about_the_entry => {
-                TagWouldMove::Unknown
-            }
-            VerdictOutcome::Refused if newer_verdict.refusals.iter().any(is_withheld) => {
-                TagWouldMove::Unknown
-            }
-            _ => TagWouldMove::No,
-        };
+        return would_tag_move_to_unapproved(entry, newer_verdict);
     };
+
     if let Some(kind) = newer.permitted_tag_kind(tag) {
         let can_replace = |approval, before: &Verdict| {
             moves::plan_tag_move(
@@ -321,6 +326,7 @@ fn would_tag_move(
             )
             .is_ok()
         };
+
         // If the current release may not have the tag at all, any release that may have it replaces it.
         let current_approval =
             current.approval().filter(|current_approval| current_approval.permitted_tag_kind(tag).is_some());
@@ -329,10 +335,30 @@ fn would_tag_move(
             return TagWouldMove::Yes;
         }
     }
+
     if newer.release_order_for(tag).as_ref() < Some(&entry.release_order) {
         TagWouldMove::Unknown
     } else {
         TagWouldMove::No
+    }
+}
+
+/// Decides whether a newer release without approval is really refused, or may only lack withheld votes.
+fn would_tag_move_to_unapproved(entry: &NewerLogEntry<'_>, newer_verdict: &Verdict) -> TagWouldMove {
+    // A registry can withhold votes and manifests. It cannot forge a dissent, or the content of the index.
+    let is_withheld = |refusal: &Refusal| refusal.reason == Reason::ChildAbsent;
+    let recorded = (entry.release.commit(), entry.release.sequence());
+    let is_about_the_entry =
+        newer_verdict.group.as_ref().is_some_and(|group| (&group.commit, group.sequence) == recorded);
+
+    match newer_verdict.outcome {
+        VerdictOutcome::Short => TagWouldMove::Unknown,
+        // One builder can sign a dissent about a build that never happened.
+        VerdictOutcome::Dissent | VerdictOutcome::Equivocation if !is_about_the_entry => {
+            TagWouldMove::Unknown
+        }
+        VerdictOutcome::Refused if newer_verdict.refusals.iter().any(is_withheld) => TagWouldMove::Unknown,
+        _ => TagWouldMove::No,
     }
 }
 

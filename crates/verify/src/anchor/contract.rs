@@ -57,7 +57,7 @@ struct RawBlock {
 
 /// The response to `eth_getProof` (EIP-1186).
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an account proof object")]
 struct RawAccountProof {
     balance: String,
     nonce: String,
@@ -68,6 +68,7 @@ struct RawAccountProof {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "a storage proof object")]
 struct RawStorageProof {
     value: String,
     proof: Vec<String>,
@@ -118,26 +119,15 @@ pub fn verify_state_proof(
 ) -> Result<ProvenContractState, String> {
     let raw =
         RawAccountProof::deserialize(response).map_err(|error| format!("the proof is malformed: {error}"))?;
-    let malformed = || "the proof is malformed".to_owned();
     let account = TrieAccount {
         nonce: parse_rpc_quantity(&raw.nonce)
             .and_then(|nonce| nonce.try_into().ok())
-            .ok_or_else(malformed)?,
-        balance: parse_rpc_quantity(&raw.balance).ok_or_else(malformed)?,
-        storage_root: parse_hash(&raw.storage_hash).ok_or_else(malformed)?,
-        code_hash: parse_hash(&raw.code_hash).ok_or_else(malformed)?,
+            .ok_or_else(malformed_proof)?,
+        balance: parse_rpc_quantity(&raw.balance).ok_or_else(malformed_proof)?,
+        storage_root: parse_hash(&raw.storage_hash).ok_or_else(malformed_proof)?,
+        code_hash: parse_hash(&raw.code_hash).ok_or_else(malformed_proof)?,
     };
-    let verify_trie_proof = |root, key: B256, value: Option<Vec<u8>>, nodes: &[String]| {
-        let nodes = nodes.iter().take(MAX_PROOF_NODES).map(|node| parse_hex_bytes(node).map(Bytes::from));
-        let nodes: Vec<Bytes> = nodes.collect::<Option<_>>().ok_or_else(malformed)?;
-        // `verify_proof` panics if the path is longer.
-        if nodes.iter().map(|node| max_path_length(node)).sum::<usize>() > MAX_PROOF_NODES {
-            return Err(malformed());
-        }
-        // The library's error contains the whole proof.
-        verify_proof(root, Nibbles::unpack(key), value, &nodes)
-            .map_err(|_| "the proof does not match the block's state".to_owned())
-    };
+
     let key = keccak256(contract.address);
     // Some endpoints return a hash of zeros for an absent account.
     let is_empty = account.code_hash.is_zero() || account.code_hash == KECCAK_EMPTY;
@@ -145,18 +135,20 @@ pub fn verify_state_proof(
         return Ok(ProvenContractState::Absent);
     }
     verify_trie_proof(block.state, key, Some(alloy_rlp::encode(account)), &raw.account_proof)?;
+
     if is_empty {
         return Ok(ProvenContractState::Absent);
     }
     if Some(account.code_hash) != runtime_code_hash(contract.quorum) {
         return Ok(ProvenContractState::Other(account.code_hash));
     }
+
     if raw.storage_proof.len() != release_roots.len() {
-        return Err(malformed());
+        return Err(malformed_proof());
     }
     let mut result = ProvenContractState::Nothing;
     for (root, storage) in release_roots.iter().zip(&raw.storage_proof) {
-        let time = parse_rpc_quantity(&storage.value).ok_or_else(malformed)?;
+        let time = parse_rpc_quantity(&storage.value).ok_or_else(malformed_proof)?;
         let value = (!time.is_zero()).then(|| alloy_rlp::encode(time));
         verify_trie_proof(
             account.storage_root,
@@ -168,7 +160,27 @@ pub fn verify_state_proof(
             result = ProvenContractState::Stored;
         }
     }
+
     Ok(result)
+}
+
+/// Verifies that the trie with `root` has `value` at `key`. If `value` is `None`, the key must be absent.
+fn verify_trie_proof(root: B256, key: B256, value: Option<Vec<u8>>, nodes: &[String]) -> Result<(), String> {
+    let nodes = nodes.iter().take(MAX_PROOF_NODES).map(|node| parse_hex_bytes(node).map(Bytes::from));
+    let nodes: Vec<Bytes> = nodes.collect::<Option<_>>().ok_or_else(malformed_proof)?;
+
+    // `verify_proof` panics if the path is longer.
+    if nodes.iter().map(|node| max_path_length(node)).sum::<usize>() > MAX_PROOF_NODES {
+        return Err(malformed_proof());
+    }
+
+    // The library's error contains the whole proof.
+    verify_proof(root, Nibbles::unpack(key), value, &nodes)
+        .map_err(|_| "the proof does not match the block's state".to_owned())
+}
+
+fn malformed_proof() -> String {
+    "the proof is malformed".to_owned()
 }
 
 /// The largest number of nibbles that a path can have in a node and the nodes embedded in it.
@@ -189,12 +201,9 @@ pub fn encode_release_call(first_leaf: &[u8], parts: &[(Digest, Vec<Vec<u8>>)]) 
         .iter()
         .flat_map(|(part, votes)| part.as_bytes().iter().copied().chain(votes.iter().flatten().copied()))
         .collect();
-    let encode_bytes = |bytes: &[u8]| {
-        let length = to_evm_word(bytes.len());
-        let padding = vec![0; bytes.len().next_multiple_of(WORD_BYTES) - bytes.len()];
-        [&length, bytes, &padding].concat()
-    };
-    let (head, parts) = (encode_bytes(first_leaf), encode_bytes(&parts));
+    let head = encode_bytes(first_leaf);
+    let parts = encode_bytes(&parts);
+
     [
         &function_selector(RELEASE_FUNCTION)[..],
         &to_evm_word(2 * WORD_BYTES),
@@ -203,6 +212,13 @@ pub fn encode_release_call(first_leaf: &[u8], parts: &[(Digest, Vec<Vec<u8>>)]) 
         &parts,
     ]
     .concat()
+}
+
+/// Encodes the ABI type `bytes`: the length, and the content padded to whole words.
+fn encode_bytes(bytes: &[u8]) -> Vec<u8> {
+    let length = to_evm_word(bytes.len());
+    let padding = vec![0; bytes.len().next_multiple_of(WORD_BYTES) - bytes.len()];
+    [&length, bytes, &padding].concat()
 }
 
 /// The call that returns the operator of a key. `key` has the coordinates x and y.
@@ -243,6 +259,7 @@ pub fn encode_creation_code(quorum: usize, keys: &[(&str, &PublicKey)]) -> Optio
         .map(|(name, key)| Some((hash_operator_name(name), key.p256_coordinates()?)))
         .collect::<Option<Vec<_>>>()?;
     sorted.sort_unstable();
+
     let mut data = parse_hex_bytes(compiled.get("creation")?.as_str()?)?;
     data.extend([to_evm_word(quorum), to_evm_word(2 * WORD_BYTES), to_evm_word(sorted.len())].concat());
     data.extend(sorted.into_iter().flat_map(|(operator, key)| [key, operator.as_bytes()].concat()));
@@ -256,11 +273,13 @@ fn runtime_code_hash(quorum: usize) -> Option<B256> {
         runtime: String,
         quorum: Vec<usize>,
     }
+
     let compiled: CompiledContract = serde_json::from_str(COMPILED_CONTRACT).ok()?;
     let mut code = parse_hex_bytes(&compiled.runtime)?;
     for offset in compiled.quorum {
         code.get_mut(offset..offset.checked_add(WORD_BYTES)?)?.copy_from_slice(&to_evm_word(quorum));
     }
+
     Some(keccak256(code))
 }
 

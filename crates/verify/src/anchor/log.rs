@@ -79,12 +79,14 @@ impl ReleaseLog {
         if manifest.artifact_type.as_deref() != Some(LOG) {
             return Err(ReleaseLogError::OtherType);
         }
+
         let layers = &manifest.layers;
         if layers.len() > MAX_RECORDS / RECORDS_PER_LAYER + MAX_CHECKPOINTS
             || layers.iter().any(|layer| layer.size > MAX_LAYER_BYTES)
         {
             return Err(ReleaseLogError::TooLarge);
         }
+
         Ok(layers.iter().filter(|layer| layer.data.is_none()).collect())
     }
 
@@ -99,7 +101,9 @@ impl ReleaseLog {
         policy: &LogPolicy,
     ) -> Result<Self, ReleaseLogError> {
         Self::layers_to_fetch(manifest)?;
-        let (mut log, mut record_layers) = (Self::default(), Vec::new());
+
+        let mut log = Self::default();
+        let mut record_layers = Vec::new();
         for layer in &manifest.layers {
             let bytes = layer.data.as_ref().or_else(|| blobs.get(&layer.digest));
             let bytes = bytes.ok_or(ReleaseLogError::Malformed("a layer is missing"))?;
@@ -113,6 +117,7 @@ impl ReleaseLog {
                 _ => return Err(ReleaseLogError::Malformed("a layer has an unknown media type")),
             }
         }
+
         let size =
             log.latest_checkpoint().ok_or(ReleaseLogError::Malformed("there is no checkpoint"))?.tree_size();
         let malformed = || ReleaseLogError::Malformed("a record cannot be read");
@@ -124,16 +129,19 @@ impl ReleaseLog {
                 log.append(ReleaseRecord::parse(record).map_err(|_| malformed())?);
             }
         }
+
         for note in &log.checkpoints {
             if !policy.is_signed_by_trusted_log(note.checkpoint()) {
                 return Err(ReleaseLogError::Unsigned);
             }
+
             let leaves = usize::try_from(note.tree_size()).ok().and_then(|size| log.leaf_hashes.get(..size));
             let root = leaves.map(merkle::tree_hash).ok_or(ReleaseLogError::Root)?;
             if unread_records > 0 || root.as_bytes() != note.checkpoint().root_hash().as_bytes() {
                 return Err(ReleaseLogError::Root);
             }
         }
+
         Ok(log)
     }
 
@@ -145,6 +153,7 @@ impl ReleaseLog {
         if self.releases.len() > MAX_RECORDS {
             return Err(ReleaseLogError::TooLarge);
         }
+
         let inline_descriptor = |media_type: &str, bytes: &[u8]| Descriptor {
             data: Some(bytes.to_vec()),
             ..Descriptor::from_content(media_type, bytes)
@@ -153,6 +162,7 @@ impl ReleaseLog {
             self.checkpoints.iter().map(|note| inline_descriptor(LOG_CHECKPOINT, note.text().as_bytes()));
         let mut layers: Vec<Descriptor> = checkpoints.collect();
         let mut blobs: Vec<Vec<u8>> = layers.iter().filter_map(|layer| layer.data.clone()).collect();
+
         let mut last_full_layer = None;
         for releases in self.releases.chunks(RECORDS_PER_LAYER) {
             let bytes: Vec<u8> =
@@ -167,6 +177,7 @@ impl ReleaseLog {
             }
         }
         blobs.extend(last_full_layer);
+
         Ok((Manifest::new_standalone_artifact(LOG, layers)?, blobs))
     }
 
@@ -241,7 +252,9 @@ impl ReleaseLog {
     ) -> Result<Option<ReleaseLogEntry>, String> {
         let Some(index) = self.find_index(image, names) else { return Ok(None) };
         let note = self.latest_checkpoint().ok_or("the release log has no checkpoint")?;
-        let (log, seen) = (log_rule.key().name().to_owned(), verify_checkpoint_time(note, log_rule)?);
+
+        let log = log_rule.key().name().to_owned();
+        let seen = verify_checkpoint_time(note, log_rule)?;
         Ok(Some(ReleaseLogEntry { log, index: index as u64, size: note.tree_size(), seen }))
     }
 
@@ -261,10 +274,12 @@ impl ReleaseLog {
         let position = usize::try_from(index).ok()?;
         let leaves = self.leaf_hashes.get(..usize::try_from(note.tree_size()).ok()?)?;
         let record = self.releases.get(position)?.to_bytes();
-        (position < leaves.len()).then(|| {
-            InclusionProof::new(index, merkle::inclusion_proof(leaves, position), note.clone())
-                .with_entry(record)
-        })
+        if position >= leaves.len() {
+            return None;
+        }
+
+        let hashes = merkle::inclusion_proof(leaves, position);
+        Some(InclusionProof::new(index, hashes, note.clone()).with_entry(record))
     }
 }
 
@@ -305,6 +320,7 @@ pub fn verify_release_proof(
     if !proof.proves_inclusion_of(proof.entry()) {
         return Err("the proof does not match its checkpoint".to_owned());
     }
+
     let seen = verify_checkpoint_time(proof.signed_checkpoint(), log_rule)?;
     let log = log_rule.key().name().to_owned();
     Ok(ReleaseLogEntry { log, index: proof.index(), size: proof.signed_checkpoint().tree_size(), seen })

@@ -86,7 +86,9 @@ pub struct ReleaseRecordError;
 impl ReleaseRecord {
     /// The release that a verdict approves. `None` if the quorum is not met for every platform.
     pub fn from_verdict(verdict: &Verdict) -> Option<Self> {
-        let (approval, group) = (verdict.approval()?, verdict.group.as_ref()?);
+        let approval = verdict.approval()?;
+        let group = verdict.group.as_ref()?;
+
         let mut images = BTreeMap::new();
         for row in &verdict.platforms {
             let Some(manifest) = row.digest else { continue };
@@ -96,7 +98,8 @@ impl ReleaseRecord {
             let image = RecordedImage { manifest, config: content.config_digest, nar_hash: content.nar_hash };
             images.insert(row.system?.as_str().to_owned(), image);
         }
-        let text_or_empty = |text_or_empty: &Option<String>| text_or_empty.clone().unwrap_or_default();
+
+        let text_or_empty = |text: &Option<String>| text.clone().unwrap_or_default();
         let release = Self {
             build: BuildInput {
                 name_hash: hash_repository_name(&group.name),
@@ -111,6 +114,7 @@ impl ReleaseRecord {
             git_ref: approval.git_ref().unwrap_or_default().to_owned(),
             images,
         };
+
         // A release with a text of more than 65,535 bytes has no valid record.
         Self::parse(&release.to_bytes()).ok()
     }
@@ -155,6 +159,7 @@ impl ReleaseRecord {
         let differs = |(system, ours): (&String, &RecordedImage)| {
             other.images.get(system).is_some_and(|theirs| compared_content(theirs) != compared_content(ours))
         };
+
         // Releases with the same index have the same images.
         self.build == other.build && self.index != other.index && self.images.iter().any(differs)
     }
@@ -223,6 +228,7 @@ impl ReleaseRecord {
         release.extend(encode_length(self.images.len()));
         release.extend(self.quorum.to_be_bytes());
         push_length_prefixed(&mut release, self.git_ref.as_bytes());
+
         let build = Digest::of(&build);
         let images = self.images.iter().map(|(system, image)| image.encode_leaf(&build, system));
         std::iter::once(release).chain(images).collect()
@@ -259,6 +265,7 @@ impl RecordedImage {
 /// The hash of the leaf that a build statement confirms in the record of its release. `None` for a dissent.
 pub fn hash_image_leaf(statement: &Statement) -> Option<Digest> {
     let StatementClaim::Build = statement.claim else { return None };
+
     let stated = &statement.build;
     let build = BuildInput {
         name_hash: hash_repository_name(&statement.name),
@@ -267,6 +274,7 @@ pub fn hash_image_leaf(statement: &Statement) -> Option<Digest> {
         source: stated.source_uri.as_deref().map(normalize_source).unwrap_or_default().into_owned(),
         target: stated.target.clone().unwrap_or_default(),
     };
+
     let BuildContent { nar_hash, config_digest: config } = stated.content;
     let image = RecordedImage { manifest: statement.subject, config, nar_hash };
     Some(merkle::hash_leaf(&image.encode_leaf(&Digest::of(&build.to_bytes()), stated.system.as_str())))
@@ -300,20 +308,24 @@ impl<'a> ReleaseRecordReader<'a> {
             source: first_leaf.read_string()?,
             target: first_leaf.read_string()?,
         };
-        let (index, repository_hash) = (first_leaf.read_digest()?, first_leaf.read_digest()?);
+        let index = first_leaf.read_digest()?;
+        let repository_hash = first_leaf.read_digest()?;
         let count = u16::from_be_bytes(first_leaf.read_array()?);
         let quorum = u16::from_be_bytes(first_leaf.read_array()?);
         let git_ref = first_leaf.read_string()?;
+
         let mut images = BTreeMap::new();
         for _ in 0..count {
             let mut leaf = ReleaseRecordReader(self.read_length_prefixed()?);
             leaf.expect_type(IMAGE_LEAF)?;
             // `ReleaseRecord::parse` checks the hash of the build when it compares the encodings.
             leaf.read_digest()?;
-            let (manifest, config) = (leaf.read_digest()?, leaf.read_digest()?);
+            let manifest = leaf.read_digest()?;
+            let config = leaf.read_digest()?;
             let image = RecordedImage { manifest, config, nar_hash: NarHash::from_bytes(leaf.read_array()?) };
             images.insert(leaf.read_string()?, image);
         }
+
         Some(ReleaseRecord { build, index, repository_hash, quorum, git_ref, images })
     }
 

@@ -31,6 +31,7 @@ fn parse_der_integer(der: &[u8]) -> Option<([u8; NUMBER_BYTES], &[u8])> {
     let (length, rest) = der.strip_prefix(&[0x02])?.split_first()?;
     let (digits, rest) = rest.split_at_checked((*length).into())?;
     let digits = digits.strip_prefix(&[0]).unwrap_or(digits);
+
     let mut number = [0; NUMBER_BYTES];
     number.get_mut(NUMBER_BYTES.checked_sub(digits.len())?..)?.copy_from_slice(digits);
     Some((number, rest))
@@ -39,7 +40,9 @@ fn parse_der_integer(der: &[u8]) -> Option<([u8; NUMBER_BYTES], &[u8])> {
 /// The vote of `key` for a part, as the contract accepts it: x, y, r and s. `None` if the signature is
 /// invalid.
 pub fn verify_contract_vote(encoded_signature: &str, key: &PublicKey, leaf_hash: &Digest) -> Option<Vec<u8>> {
-    let (signature, key) = (STANDARD.decode(encoded_signature).ok()?, key.p256_coordinates()?);
+    let signature = STANDARD.decode(encoded_signature).ok()?;
+    let key = key.p256_coordinates()?;
+
     let point = [&[4], key].concat();
     let result = UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point)
         .verify(&contract_vote_message(leaf_hash), &signature);
