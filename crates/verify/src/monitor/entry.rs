@@ -31,6 +31,7 @@ pub fn parse_log_entry(entry: &[u8]) -> Option<(SignedDigest, Vec<LogEntrySigner
     let body: Value = serde_json::from_slice(entry).ok()?;
     let spec = &body["spec"];
     let kind = (body["kind"].as_str()?, body["apiVersion"].as_str()?);
+
     let (signed, signers): (_, Vec<Option<LogEntrySigner>>) = match kind {
         ("hashedrekord", "0.0.2") => {
             let entry = &spec["hashedRekordV002"];
@@ -67,6 +68,7 @@ pub fn parse_log_entry(entry: &[u8]) -> Option<(SignedDigest, Vec<LogEntrySigner
         }
         _ => return None,
     };
+
     Some((signed, signers.into_iter().flatten().collect()))
 }
 

@@ -16,12 +16,14 @@ pub fn extract_checkpoints(text: &str) -> Result<Vec<String>, String> {
             Err("it is not a checkpoint".to_owned())
         };
     }
+
     let mut found = Vec::new();
     for document in Deserializer::from_str(text).into_iter::<Value>() {
         let document = document.map_err(|error| format!("it is not JSON: {error}"))?;
         let logs = document["logs"].as_array().into_iter().flatten();
         found.extend(logs.filter_map(|log| log["checkpoint"].as_str()).map(str::to_owned));
     }
+
     found.retain(|checkpoint| !checkpoint.is_empty());
     if found.is_empty() { Err("it has no checkpoint".to_owned()) } else { Ok(found) }
 }

@@ -21,30 +21,37 @@ impl SignatureRecord {
     /// When the text has neither format.
     pub fn add_file_text(&mut self, text: &str) -> Result<(), String> {
         if text.trim_start().starts_with('{') {
-            for document in Deserializer::from_str(text).into_iter::<Value>() {
-                let document = document.map_err(|error| format!("it is not JSON: {error}"))?;
-                let builds = document["builds"].as_array();
-                for build in builds.map_or(std::slice::from_ref(&document), Vec::as_slice) {
-                    let fields = FIELDS.iter().filter_map(|field| build.get(*field));
-                    let digests = fields.clone().filter_map(|field| field.as_str()?.parse::<Digest>().ok());
-                    self.0.extend(digests);
-                    // An `attest` that failed early, or whose build differs, signed nothing.
-                    let signed_nothing = build.get("error").is_some() || build["outcome"] == "differs";
-                    if fields.count() == 0 && !signed_nothing {
-                        return Err(
-                            "it is not the output of `attest -o json`: it has no `message`".to_owned()
-                        );
-                    }
-                }
-            }
-            return Ok(());
+            return self.add_attest_output(text);
         }
+
         for (number, line) in (1..).zip(text.lines()) {
             let first = line.split_whitespace().next().filter(|word| !word.starts_with('#'));
             let Some(word) = first.map(str::to_ascii_lowercase) else { continue };
             let digest = word.parse::<Digest>().or_else(|_| Digest::from_hex(&word));
             self.0.insert(digest.map_err(|error| format!("line {number}: {error}"))?);
         }
+
+        Ok(())
+    }
+
+    /// Adds the digests in one or more JSON documents from `attest -o json`.
+    fn add_attest_output(&mut self, text: &str) -> Result<(), String> {
+        for document in Deserializer::from_str(text).into_iter::<Value>() {
+            let document = document.map_err(|error| format!("it is not JSON: {error}"))?;
+            let builds = document["builds"].as_array();
+            for build in builds.map_or(std::slice::from_ref(&document), Vec::as_slice) {
+                let fields = FIELDS.iter().filter_map(|field| build.get(*field));
+                let digests = fields.clone().filter_map(|field| field.as_str()?.parse::<Digest>().ok());
+                self.0.extend(digests);
+
+                // An `attest` that failed early, or whose build differs, signed nothing.
+                let signed_nothing = build.get("error").is_some() || build["outcome"] == "differs";
+                if fields.count() == 0 && !signed_nothing {
+                    return Err("it is not the output of `attest -o json`: it has no `message`".to_owned());
+                }
+            }
+        }
+
         Ok(())
     }
 

@@ -69,7 +69,7 @@ impl TreeProgress {
 
 /// A signature of a builder that is not accounted for yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "an open signature object")]
 pub struct OpenSignature {
     /// The name of the log.
     pub log: String,
@@ -128,7 +128,7 @@ impl OpenSignature {
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "a monitor state object")]
 struct RawMonitorState {
     media_type: String,
     time: Timestamp,
@@ -142,7 +142,7 @@ struct RawMonitorState {
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "a log tree object")]
 struct RawTreeProgress {
     log: String,
     origin: String,
@@ -162,33 +162,17 @@ impl MonitorState {
         if !is_v2 && value["mediaType"] != MEDIA_TYPE {
             return Err(format!("its `mediaType` is neither `{MEDIA_TYPE}` nor `{MEDIA_TYPE_V2}`"));
         }
+
         let raw: RawMonitorState = serde_json::from_value(value).map_err(|error| error.to_string())?;
-        let parse_tree = |parse_tree: RawTreeProgress| {
-            let frontier = MerkleFrontier::new(parse_tree.size, parse_tree.nodes).ok_or_else(|| {
-                format!(
-                    "a tree of {} entries has the wrong number of nodes: `{}`",
-                    parse_tree.size, parse_tree.origin
-                )
-            })?;
-            let origin = stable_tree_name(&parse_tree.origin).to_owned();
-            let tree =
-                TreeProgress { log: parse_tree.log, origin, frontier, checkpoint: parse_tree.checkpoint };
-            let (size, root) = tree
-                .checkpoint_size_and_root()
-                .ok_or_else(|| format!("`{}` has no checkpoint", tree.origin))?;
-            let is_partial = is_v2 && tree.frontier.size() < size;
-            if !is_partial && (size, root) != (tree.frontier.size(), tree.frontier.root()) {
-                return Err(format!("its tree of `{}` does not match its checkpoint", tree.origin));
-            }
-            Ok::<_, String>(tree)
-        };
-        let trees = raw.trees.into_iter().map(parse_tree).collect::<Result<_, _>>()?;
+        let trees = raw.trees.into_iter().map(|tree| parse_tree(tree, is_v2)).collect::<Result<_, _>>()?;
+
         let ids = STANDARD.decode(&raw.searched).map_err(|error| format!("`searched`: {error}"))?;
         let (ids, rest) = ids.as_chunks();
         if !rest.is_empty() || !is_v2 && !ids.is_empty() {
             return Err("`searched` is not a list of entry IDs".to_owned());
         }
         let searched = ids.iter().copied().collect();
+
         let RawMonitorState { time, open, left_out, told, .. } = raw;
         Ok(Self { time, trees, open, left_out, told, searched })
     }
@@ -200,6 +184,7 @@ impl MonitorState {
             tree.checkpoint_size_and_root().is_none_or(|(size, _)| size != tree.frontier.size())
         };
         let is_v2 = !self.searched.is_empty() || self.trees.iter().any(is_partial);
+
         let raw = RawMonitorState {
             media_type: if is_v2 { MEDIA_TYPE_V2 } else { MEDIA_TYPE }.to_owned(),
             time: self.time,
@@ -219,6 +204,7 @@ impl MonitorState {
             told: self.told.clone(),
             searched: STANDARD.encode(self.searched.iter().flatten().copied().collect::<Vec<u8>>()),
         };
+
         let mut bytes = serde_json::to_vec_pretty(&raw).unwrap_or_default();
         bytes.push(b'\n');
         bytes
@@ -228,6 +214,24 @@ impl MonitorState {
     pub fn find_tree(&self, log: &str, origin: &str) -> Option<&TreeProgress> {
         self.trees.iter().find(|tree| tree.log == log && tree.origin == origin)
     }
+}
+
+/// Parses one tree of a state file, and checks it against its checkpoint.
+fn parse_tree(raw: RawTreeProgress, is_v2: bool) -> Result<TreeProgress, String> {
+    let RawTreeProgress { log, origin, size, nodes, checkpoint } = raw;
+    let frontier = MerkleFrontier::new(size, nodes)
+        .ok_or_else(|| format!("a tree of {size} entries has the wrong number of nodes: `{origin}`"))?;
+    let origin = stable_tree_name(&origin).to_owned();
+    let tree = TreeProgress { log, origin, frontier, checkpoint };
+
+    let (size, root) =
+        tree.checkpoint_size_and_root().ok_or_else(|| format!("`{}` has no checkpoint", tree.origin))?;
+    let is_partial = is_v2 && tree.frontier.size() < size;
+    if !is_partial && (size, root) != (tree.frontier.size(), tree.frontier.root()) {
+        return Err(format!("its tree of `{}` does not match its checkpoint", tree.origin));
+    }
+
+    Ok(tree)
 }
 
 mod image {

@@ -40,7 +40,8 @@ pub struct BuilderSignature {
 impl BuilderWatchList {
     /// Looks for all builders of a policy.
     pub fn new(policy: &Policy) -> Self {
-        let (mut keys, mut identities) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut identities = Vec::new();
         for builder in policy.builders() {
             for credential in &builder.credentials {
                 let watched =
@@ -59,13 +60,18 @@ impl BuilderWatchList {
                 }
             }
         }
+
         Self { keys, identities }
     }
 
     /// The first signature of a builder in a log entry.
     pub fn find_builder_signature(&self, entry: &[u8]) -> Option<BuilderSignature> {
         let (signed, signers) = entry::parse_log_entry(entry)?;
-        signers.into_iter().find_map(|by| match by {
+        signers.into_iter().find_map(|signer| self.match_signer(signer, signed))
+    }
+
+    fn match_signer(&self, signer: LogEntrySigner, signed: SignedDigest) -> Option<BuilderSignature> {
+        match signer {
             LogEntrySigner::Key(key) => {
                 let (_, who) = self.keys.iter().find(|(known, _)| *known == key)?;
                 Some(BuilderSignature { who: who.clone(), signed, certificate: None })
@@ -76,10 +82,11 @@ impl BuilderWatchList {
                 let mut candidates =
                     self.identities.iter().filter(|(_, _, part)| is_in_certificate(part)).peekable();
                 candidates.peek()?;
+
                 let signer = Signer::Certificate(Box::new(CertificateIdentity::from_der(&certificate).ok()?));
                 let (_, who, _) = candidates.find(|(may, ..)| may.accepts(&signer))?;
                 Some(BuilderSignature { who: who.clone(), signed, certificate: Some(certificate) })
             }
-        })
+        }
     }
 }
