@@ -35,6 +35,7 @@ impl MerkleFrontier {
             let Some(left) = self.nodes.pop() else { break };
             node = hash_children(&left, &node);
         }
+
         self.nodes.push(node);
         self.size += 1;
     }
@@ -48,6 +49,7 @@ impl MerkleFrontier {
 /// The inclusion proof for the leaf at `index`, lowest hash first (RFC 6962, section 2.1.1).
 pub fn inclusion_proof(leaves: &[Digest], index: usize) -> Vec<Digest> {
     let Some((left, right)) = split_into_subtrees(leaves) else { return Vec::new() };
+
     let (mut proof, other) = match index.checked_sub(left.len()) {
         None => (inclusion_proof(left, index), right),
         Some(index) => (inclusion_proof(right, index), left),
@@ -65,9 +67,11 @@ pub fn consistency_proof(leaves: &[Digest], old_size: usize) -> Vec<Digest> {
 /// `SUBPROOF` of RFC 6962, section 2.1.2. If `is_root_known`, the verifier has the root of the first `size`
 /// leaves.
 fn consistency_subproof(leaves: &[Digest], size: usize, is_root_known: bool) -> Vec<Digest> {
-    let Some((left, right)) = split_into_subtrees(leaves).filter(|_| size < leaves.len()) else {
+    let subtrees = if size < leaves.len() { split_into_subtrees(leaves) } else { None };
+    let Some((left, right)) = subtrees else {
         return if is_root_known { Vec::new() } else { vec![tree_hash(leaves)] };
     };
+
     let (mut proof, other) = match size.checked_sub(left.len()).filter(|rest| *rest > 0) {
         None => (consistency_subproof(left, size, is_root_known), right),
         Some(rest) => (consistency_subproof(right, rest, false), left),
@@ -125,18 +129,23 @@ struct ProofSibling {
 
 /// The siblings in an inclusion proof, from the leaf to the root (RFC 9162, section 2.1.3.2).
 fn classify_proof_siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<ProofSibling>> {
-    let (mut node, mut last) = (index, size.checked_sub(1).filter(|last| index <= *last)?);
+    let mut node = index;
+    let mut last = size.checked_sub(1).filter(|last| index <= *last)?;
     let mut siblings = Vec::new();
     for hash in proof {
         if last == 0 {
             return None;
         }
+
         let is_left = node & 1 == 1 || node == last;
         siblings.push(ProofSibling { is_left, hash: *hash });
+
         // On the right edge, a node without a sibling moves up unchanged.
         let skipped = if is_left && node != 0 { node.trailing_zeros() } else { 0 };
-        (node, last) = (node >> skipped >> 1, last >> skipped >> 1);
+        node = node >> skipped >> 1;
+        last = last >> skipped >> 1;
     }
+
     (last == 0).then_some(siblings)
 }
 

@@ -20,8 +20,11 @@ pub struct SignedCheckpoint {
 impl SignedCheckpoint {
     /// Parses a checkpoint. `None` if the text is malformed, not in its canonical form, or too long.
     pub fn parse(text: &str) -> Option<Self> {
-        let checkpoint =
-            Some(text).filter(|text| text.len() <= MAX_NOTE_BYTES).map(Checkpoint::from_text)?.ok()?;
+        if text.len() > MAX_NOTE_BYTES {
+            return None;
+        }
+        let checkpoint = Checkpoint::from_text(text).ok()?;
+
         let lines = checkpoint.signatures().iter().map(|line| {
             let signature = [&line.key_id.as_bytes()[..], line.signature.as_bytes()].concat();
             format!("\u{2014} {} {}\n", line.name, STANDARD.encode(signature))
@@ -29,6 +32,7 @@ impl SignedCheckpoint {
         let body = std::str::from_utf8(checkpoint.signed_data()).ok()?;
         let is_canonical = format!("{body}\n{}", lines.collect::<String>()) == text;
         let is_text = !text.contains(|c: char| c.is_control() && c != '\n');
+
         (is_canonical && is_text).then(|| Self { text: text.to_owned(), checkpoint })
     }
 
@@ -61,6 +65,7 @@ impl SignedCheckpoint {
             with_line_only.is_some_and(|note| witness.cosigned_at(&note.checkpoint).is_some())
         };
         let line = response.lines().take(MAX_RESPONSE_LINES).find(is_valid)?;
+
         Self::parse(&format!("{}{line}\n", self.text))
     }
 }

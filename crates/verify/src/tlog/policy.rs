@@ -95,7 +95,9 @@ impl LogPolicy {
         if !self.requires_witnesses() {
             return Ok(None);
         }
-        let (mut times, mut missing) = (Vec::new(), Vec::new());
+
+        let mut times = Vec::new();
+        let mut missing = Vec::new();
         for PolicyWitness { witness, .. } in &self.witnesses {
             let time = match witness.check_cosignatures(checkpoint) {
                 CosignatureStatus::ValidAt(time) => Some(time),
@@ -107,6 +109,7 @@ impl LogPolicy {
             }
             times.push(time);
         }
+
         let time = self
             .quorum_time(&times)
             .ok_or_else(|| format!("too few witnesses cosigned it; it lacks: {}", missing.join(", ")))?;
@@ -126,6 +129,7 @@ impl LogPolicy {
             };
             times.get(index).copied().flatten()
         };
+
         for group in &self.groups {
             let members = group.members.iter();
             let mut times: Vec<u64> = members.filter_map(|member| time_of(&group_times, *member)).collect();
@@ -133,6 +137,7 @@ impl LogPolicy {
             let kth_latest = times.len().checked_sub(group.threshold);
             group_times.push(kth_latest.and_then(|index| times.get(index).copied()));
         }
+
         time_of(&group_times, self.quorum)
     }
 
@@ -143,6 +148,7 @@ impl LogPolicy {
         if count > MAX_WITNESSES_TO_ENUMERATE {
             return None;
         }
+
         (0..1_u32 << count).filter(|subset| self.is_quorum(*subset)).map(u32::count_ones).min()
     }
 
@@ -178,11 +184,13 @@ impl FromStr for LogPolicy {
     type Err = LogPolicyError;
 
     fn from_str(text: &str) -> Result<Self, LogPolicyError> {
-        let (mut parser, mut last_line) = (LogPolicyParser::default(), 0);
+        let mut parser = LogPolicyParser::default();
+        let mut last_line = 0;
         for (line, text) in (1..).zip(text.strip_prefix('\u{feff}').unwrap_or(text).lines()) {
             parser.parse_line(text).map_err(|why| LogPolicyError { line, why })?;
             last_line = line;
         }
+
         let error_at_end = |why: &str| LogPolicyError { line: last_line + 1, why: why.to_owned() };
         if parser.logs.is_empty() {
             return Err(error_at_end("the file has no log: add a line `log KEY`"));
@@ -190,6 +198,7 @@ impl FromStr for LogPolicy {
         let LogPolicyParser { logs, witnesses, groups, quorum, .. } = parser;
         let quorum =
             quorum.ok_or_else(|| error_at_end("the file has no quorum: add a line `quorum NAME`"))?;
+
         Ok(Self { logs, witnesses, groups, quorum })
     }
 }
@@ -199,56 +208,68 @@ impl<'a> LogPolicyParser<'a> {
         if text.contains(|c: char| c.is_ascii_control() && c != '\t') {
             return Err("the line has a control character".to_owned());
         }
+
         let words: Vec<&str> = text.split([' ', '\t']).filter(|word| !word.is_empty()).collect();
         match words[..] {
             [] => Ok(()),
             [first, ..] if first.starts_with('#') => Ok(()),
-            ["log", key] | ["log", key, _] => {
-                let log: LogKey = key.parse().map_err(error_to_string)?;
-                if self.logs.iter().any(|known| known.key() == log.key()) {
-                    return Err(format!("the key of `{log}` is listed twice"));
-                }
-                self.logs.push(log);
-                check_count("logs", self.logs.len())
-            }
+            ["log", key] | ["log", key, _] => self.add_log(key),
             ["witness", name, key] => self.add_witness(name, key, None),
             ["witness", name, key, url] => self.add_witness(name, key, Some(url.to_owned())),
             ["group", name, threshold, ref members @ ..] if !members.is_empty() => {
-                let threshold = match threshold {
-                    "any" => Some(1),
-                    "all" => Some(members.len()),
-                    number => number.parse().ok().filter(|read| (1..=members.len()).contains(read)),
-                };
-                let threshold = threshold.ok_or(
-                    "a group needs a threshold: `any`, `all`, or a number up to that of its members",
-                )?;
-                let members = members.iter().map(|name| {
-                    let member =
-                        self.members_by_name.get(name).ok_or_else(|| describe_undefined_name(name))?;
-                    if !self.grouped_names.insert(*name) {
-                        return Err(format!("`{name}` is already in a group"));
-                    }
-                    Ok(*member)
-                });
-                let members = members.collect::<Result<_, _>>()?;
-                self.define_name(name, WitnessGroupMember::Group(self.groups.len()))?;
-                self.groups.push(WitnessGroup { threshold, members });
-                check_count("groups", self.groups.len())
+                self.add_group(name, threshold, members)
             }
-            ["quorum", name] => {
-                let member = self.members_by_name.get(name).copied();
-                let quorum = member
-                    .or((name == NO_WITNESSES_QUORUM).then_some(WitnessGroupMember::None))
-                    .ok_or_else(|| describe_undefined_name(name))?;
-                match self.quorum.replace(quorum) {
-                    None => Ok(()),
-                    Some(_) => Err("the file has a second quorum".to_owned()),
-                }
-            }
+            ["quorum", name] => self.set_quorum(name),
             _ => {
                 Err("not a `log KEY`, `witness NAME KEY`, `group NAME THRESHOLD NAME…` or `quorum NAME` line"
                     .to_owned())
             }
+        }
+    }
+
+    fn add_log(&mut self, key: &str) -> Result<(), String> {
+        let log: LogKey = key.parse().map_err(error_to_string)?;
+        if self.logs.iter().any(|known| known.key() == log.key()) {
+            return Err(format!("the key of `{log}` is listed twice"));
+        }
+
+        self.logs.push(log);
+        check_count("logs", self.logs.len())
+    }
+
+    fn add_group(&mut self, name: &'a str, threshold: &str, member_names: &[&'a str]) -> Result<(), String> {
+        let threshold = match threshold {
+            "any" => Some(1),
+            "all" => Some(member_names.len()),
+            number => number.parse().ok().filter(|read| (1..=member_names.len()).contains(read)),
+        };
+        let threshold = threshold
+            .ok_or("a group needs a threshold: `any`, `all`, or a number up to that of its members")?;
+
+        let mut members = Vec::new();
+        for name in member_names {
+            let member = self.members_by_name.get(name).ok_or_else(|| describe_undefined_name(name))?;
+            if !self.grouped_names.insert(*name) {
+                return Err(format!("`{name}` is already in a group"));
+            }
+            members.push(*member);
+        }
+
+        self.define_name(name, WitnessGroupMember::Group(self.groups.len()))?;
+        self.groups.push(WitnessGroup { threshold, members });
+        check_count("groups", self.groups.len())
+    }
+
+    fn set_quorum(&mut self, name: &str) -> Result<(), String> {
+        let quorum = match self.members_by_name.get(name) {
+            Some(member) => *member,
+            None if name == NO_WITNESSES_QUORUM => WitnessGroupMember::None,
+            None => return Err(describe_undefined_name(name)),
+        };
+
+        match self.quorum.replace(quorum) {
+            None => Ok(()),
+            Some(_) => Err("the file has a second quorum".to_owned()),
         }
     }
 
@@ -260,9 +281,11 @@ impl<'a> LogPolicyParser<'a> {
             return Err(format!("`{url}` is not an `https://` URL"));
         }
         let url = url.map(|url| url.strip_suffix("/add-checkpoint").unwrap_or(&url).to_owned());
+
         if self.witnesses.iter().any(|known| known.witness.key() == witness.key()) {
             return Err(format!("the key of `{witness}` is listed twice"));
         }
+
         self.define_name(name, WitnessGroupMember::Witness(self.witnesses.len()))?;
         self.witnesses.push(PolicyWitness { witness, url });
         check_count("witnesses", self.witnesses.len())

@@ -82,22 +82,27 @@ impl FromStr for InclusionProof {
         if text.len() > MAX_PROOF_BYTES {
             return Err(InclusionProofError("the text is too long"));
         }
+
         let (head, checkpoint) =
             text.split_once("\n\n").ok_or(InclusionProofError("the checkpoint is missing"))?;
         let mut lines = head.split('\n').peekable();
         if lines.next() != Some(PROOF_HEADER) {
             return Err(InclusionProofError("the first line must be `c2sp.org/tlog-proof@v1`"));
         }
+
         let extra = lines.next_if(|line| line.starts_with("extra "));
         let extra = extra.and_then(|line| line.strip_prefix("extra ")).map(|line| STANDARD.decode(line));
         let extra = extra.transpose().map_err(|_| InclusionProofError("the `extra` line is not base64"))?;
+
         let index = lines.next().and_then(|line| line.strip_prefix("index "));
         let index = index.and_then(|index| index.parse().ok().filter(|read: &u64| read.to_string() == index));
         let index = index.ok_or(InclusionProofError("the `index` line is missing or malformed"))?;
+
         let parse_hash = |line| STANDARD.decode(line).ok()?.try_into().ok().map(Digest::from_bytes);
         let hashes: Option<Vec<Digest>> = lines.take(MAX_HASHES + 1).map(parse_hash).collect();
         let hashes = hashes.filter(|hashes| hashes.len() <= MAX_HASHES);
         let hashes = hashes.ok_or(InclusionProofError("a hash is malformed, or there are too many"))?;
+
         let note =
             SignedCheckpoint::parse(checkpoint).ok_or(InclusionProofError("the checkpoint is malformed"))?;
         Ok(Self::new(index, hashes, note).with_entry(extra.unwrap_or_default()))
@@ -114,6 +119,7 @@ impl fmt::Display for InclusionProof {
         for hash in &self.hashes {
             writeln!(f, "{}", STANDARD.encode(hash.as_bytes()))?;
         }
+
         write!(f, "\n{}", self.note.text())
     }
 }

@@ -29,6 +29,7 @@ impl Tile {
             Some(level) => format!("tile/{level}/"),
             None => "tile/entries/".to_owned(),
         };
+
         // Groups of three digits. All but the last begin with `x`.
         let digits = self.index.to_string();
         let digits = format!("{digits:0>width$}", width = digits.len().div_ceil(3) * 3);
@@ -37,6 +38,7 @@ impl Tile {
             let digits = digits.get(3 * group..3 * group + 3).unwrap_or_default();
             let _ = if group < last { write!(path, "x{digits}/") } else { write!(path, "{digits}") };
         }
+
         if self.width < TILE_WIDTH {
             let _ = write!(path, ".p/{}", self.width);
         }
@@ -74,11 +76,8 @@ impl Tile {
 
 /// The tiles with the entries `from..to`, in a log with `to` entries.
 pub fn list_entry_tiles(from: u64, to: u64) -> impl Iterator<Item = Tile> {
-    (from / TILE_WIDTH..to.div_ceil(TILE_WIDTH)).filter(move |_| from < to).map(move |index| Tile {
-        level: None,
-        index,
-        width: (to - index * TILE_WIDTH).min(TILE_WIDTH),
-    })
+    let indexes = if from < to { from / TILE_WIDTH..to.div_ceil(TILE_WIDTH) } else { 0..0 };
+    indexes.map(move |index| Tile { level: None, index, width: (to - index * TILE_WIDTH).min(TILE_WIDTH) })
 }
 
 /// The tiles with the right edge of a tree of `size`, highest first.
@@ -100,6 +99,7 @@ pub fn frontier_from_tiles(size: u64, tiles: &[Vec<u8>]) -> Option<MerkleFrontie
             .chunks_exact(HASH_BYTES)
             .filter_map(|hash| Some(Digest::from_bytes(hash.try_into().ok()?)))
             .collect();
+
         let mut rest = hashes.get(..usize::try_from(tile.width).ok()?)?;
         for power in (0..TILE_HEIGHT).rev().filter(|power| tile.width >> power & 1 == 1) {
             let (subtree, after) = rest.split_at_checked(1 << power)?;
@@ -107,6 +107,7 @@ pub fn frontier_from_tiles(size: u64, tiles: &[Vec<u8>]) -> Option<MerkleFrontie
             rest = after;
         }
     }
+
     MerkleFrontier::new(size, nodes)
 }
 
@@ -148,13 +149,16 @@ pub fn inclusion_proof_from_tiles(index: u64, size: u64, tiles: &[(Tile, Vec<u8>
     let sibling_hash = |parts: &Vec<TileSubtree>| {
         fold_subtree_roots(&parts.iter().map(subtree_root).collect::<Option<Vec<_>>>()?)
     };
+
     list_sibling_subtrees(index, size).iter().map(sibling_hash).collect()
 }
 
 /// The siblings of the nodes on the path from the entry to the root, lowest first. Each sibling is given as complete
 /// subtrees, from left to right.
 fn list_sibling_subtrees(index: u64, size: u64) -> Vec<Vec<TileSubtree>> {
-    let (mut from, mut to, mut path) = (0, size, Vec::new());
+    let mut from = 0;
+    let mut to = size;
+    let mut path = Vec::new();
     while index < to && to - from > 1 {
         let middle = from + (to - from).next_power_of_two() / 2;
         if index < middle {
@@ -165,6 +169,7 @@ fn list_sibling_subtrees(index: u64, size: u64) -> Vec<Vec<TileSubtree>> {
             from = middle;
         }
     }
+
     path.reverse();
     path
 }
@@ -174,10 +179,12 @@ fn list_complete_subtrees(mut from: u64, to: u64, size: u64) -> Vec<TileSubtree>
     let mut parts = Vec::new();
     while from < to {
         let height = from.trailing_zeros().min((to - from).ilog2());
-        let (level, count) = (height / TILE_HEIGHT, 1 << (height % TILE_HEIGHT));
+        let level = height / TILE_HEIGHT;
+        let count = 1 << (height % TILE_HEIGHT);
         let first = from >> (TILE_HEIGHT * level);
         let tile =
             Tile { level: Some(level), index: first / TILE_WIDTH, width: TILE_WIDTH }.for_tree_size(size);
+
         parts.push(TileSubtree {
             tile,
             offset: usize::try_from(first % TILE_WIDTH).unwrap_or_default(),
@@ -185,6 +192,7 @@ fn list_complete_subtrees(mut from: u64, to: u64, size: u64) -> Vec<TileSubtree>
         });
         from += 1 << height;
     }
+
     parts
 }
 
