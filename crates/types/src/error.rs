@@ -98,7 +98,9 @@ impl Error {
     pub fn duplicate(&self) -> Self {
         let mut copy = Self::new(self.kind, &*self.message);
         let causes = self.causes().join(": ");
-        copy.source = (!causes.is_empty()).then(|| causes.into());
+        if !causes.is_empty() {
+            copy.source = Some(causes.into());
+        }
         copy.hint.clone_from(&self.hint);
         copy.is_outage = self.is_outage();
         copy
@@ -140,6 +142,7 @@ impl Error {
             }
             next = cause.source();
         }
+
         causes
     }
 }
@@ -150,6 +153,7 @@ impl Clone for Error {
         let source = self.causes().into_iter().rev().fold(None, |source, message| {
             Some(Box::new(Self { source, ..Self::new(self.kind, message) }) as _)
         });
+
         Self {
             kind: self.kind,
             message: self.message.clone(),

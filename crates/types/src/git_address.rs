@@ -33,10 +33,13 @@ impl GitHost {
     }
 
     fn parse(text: &str) -> Result<Self, GitAddressError> {
-        let (name, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
-            Some((name, port)) => (name, Some(port.parse().map_err(|_| GitAddressError::Host)?)),
-            None => (text, None),
+        let (name, port) = match text.rsplit_once(':') {
+            Some((name, port)) if !text.ends_with(']') => {
+                (name, Some(port.parse().map_err(|_| GitAddressError::Host)?))
+            }
+            _ => (text, None),
         };
+
         let is_valid = match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')) {
             Some(address) => address.parse::<core::net::Ipv6Addr>().is_ok(),
             None => is_alphanumeric_or_allowed(name, "._-"),
@@ -51,7 +54,7 @@ impl FromStr for GitHost {
     /// Reads a host, or the host of an address.
     fn from_str(text: &str) -> Result<Self, GitAddressError> {
         let of_address = || text.parse::<GitAddress>().ok()?.host().cloned();
-        let before_path = text.split('/').next().filter(|_| !text.contains("://")).unwrap_or(text);
+        let before_path = if text.contains("://") { text } else { text.split('/').next().unwrap_or(text) };
         Self::parse(before_path).or_else(|error| of_address().ok_or(error))
     }
 }
@@ -101,11 +104,13 @@ impl GitServer {
     fn parse(scheme: GitScheme, authority: &str) -> Result<Self, GitAddressError> {
         let (login, host) =
             authority.split_once('@').map_or((None, authority), |(login, host)| (Some(login), host));
+
         // For ssh, git decodes `%` before it looks for the host.
         let allowed_signs = if scheme.is_web() { "._-~+=!*$&,;:%" } else { "._-+" };
         if login.is_some_and(|login| !is_alphanumeric_or_allowed(login, allowed_signs)) {
             return Err(GitAddressError::Host);
         }
+
         Ok(Self { scheme, login: login.map(str::to_owned), host: GitHost::parse(host)? })
     }
 }
@@ -126,6 +131,7 @@ impl GitAddress {
         if path.contains(char::is_control) || server.is_some() && (hides_host || climbs || is_odd) {
             return Err(GitAddressError::Path);
         }
+
         Ok(Self { server, path: path.to_owned() })
     }
 
@@ -147,14 +153,17 @@ impl GitAddress {
         if reference.starts_with("./") || reference.starts_with("../") {
             return self.resolve_relative(reference);
         }
+
         let other: Self = reference.parse()?;
         let Some((own, named)) = self.server.as_ref().zip(other.server.as_ref()) else { return Ok(other) };
+
         let is_ssh_on_own_host =
             matches!(named.scheme, GitScheme::Ssh | GitScheme::Scp) && named.host.name == own.host.name;
         let lacks_own_login = (named.scheme, &named.host, &named.login) == (own.scheme, &own.host, &None);
         if own.scheme.is_web() && (is_ssh_on_own_host || lacks_own_login) {
             return Self::new(self.server.clone(), &format!("/{}", other.path.trim_start_matches('/')));
         }
+
         Ok(other)
     }
 
@@ -167,6 +176,7 @@ impl GitAddress {
                 name => parts.push(name),
             }
         }
+
         let is_url = self.server.as_ref().is_some_and(|server| server.scheme != GitScheme::Scp);
         let root = if is_url || self.path.starts_with('/') { "/" } else { "" };
         Self::new(self.server.clone(), &format!("{root}{}", parts.join("/")))
@@ -175,6 +185,7 @@ impl GitAddress {
     fn to_text(&self, login: Option<&str>) -> String {
         let path = &self.path;
         let Some(GitServer { scheme, host, .. }) = &self.server else { return path.clone() };
+
         let login = login.map(|login| format!("{login}@")).unwrap_or_default();
         match GitScheme::OF_URLS.iter().find(|(known, ..)| known == scheme) {
             Some((_, prefix, _)) => format!("{prefix}{login}{host}{path}"),
@@ -191,6 +202,7 @@ impl FromStr for GitAddress {
         if local.starts_with('/') {
             return Self::new(None, local);
         }
+
         for (scheme, prefix, default_port) in GitScheme::OF_URLS {
             if let Some(rest) = text.strip_prefix(prefix) {
                 let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -199,10 +211,12 @@ impl FromStr for GitAddress {
                 return Self::new(Some(server), path);
             }
         }
-        match text.split_once(':').filter(|_| !text.contains("://") && !text.contains("::")) {
-            Some((authority, path)) => Self::new(Some(GitServer::parse(GitScheme::Scp, authority)?), path),
-            None => Err(GitAddressError::GitScheme),
+
+        if text.contains("://") || text.contains("::") {
+            return Err(GitAddressError::GitScheme);
         }
+        let (authority, path) = text.split_once(':').ok_or(GitAddressError::GitScheme)?;
+        Self::new(Some(GitServer::parse(GitScheme::Scp, authority)?), path)
     }
 }
 

@@ -18,6 +18,7 @@ impl Glob {
         let Some(mut text) = text.strip_prefix(first) else {
             return false;
         };
+
         let mut parts: Vec<&str> = rest.split('*').collect();
         // The part after the last star must end the text. The other parts match at the first possible
         // position.
@@ -28,6 +29,7 @@ impl Glob {
                 None => return false,
             }
         }
+
         text.ends_with(last)
     }
 
@@ -49,8 +51,9 @@ impl Glob {
 
     /// Whether some text matches both patterns.
     pub fn overlaps(&self, other: &Self) -> bool {
-        let (own_chars, other_chars): (Vec<char>, Vec<char>) =
-            (self.0.chars().collect(), other.0.chars().collect());
+        let own_chars: Vec<char> = self.0.chars().collect();
+        let other_chars: Vec<char> = other.0.chars().collect();
+
         // `row[j]` tells whether the rest of `own_chars` and `other_chars[j..]` have a common match.
         // Both are compared from their ends.
         let mut next_row: Vec<bool> = Vec::new();
@@ -60,6 +63,7 @@ impl Glob {
                 let down = next_row.get(j).copied().unwrap_or(false);
                 let right = row.get(j + 1).copied().unwrap_or(false);
                 let both = next_row.get(j + 1).copied().unwrap_or(false);
+
                 let has_common_match = match (own_chars.get(i), other_chars.get(j)) {
                     (None, None) => true,
                     // The star ends here, or matches one more character of the other pattern.
@@ -75,6 +79,7 @@ impl Glob {
             }
             next_row = row;
         }
+
         next_row.first().copied().unwrap_or(false)
     }
 }

@@ -37,6 +37,7 @@ pub fn decode_byte_order_mark(mut bytes: Vec<u8>) -> Vec<u8> {
         let units: Vec<u16> = bytes[2..].chunks_exact(2).map(|pair| to_unit([pair[0], pair[1]])).collect();
         String::from_utf16(&units).map(String::into_bytes).ok()
     };
+
     let decoded = match bytes[..] {
         [0xff, 0xfe, ..] => decode_utf_16(u16::from_le_bytes),
         [0xfe, 0xff, ..] => decode_utf_16(u16::from_be_bytes),

@@ -53,6 +53,7 @@ impl FromStr for NarHash {
                 _ => None,
             }
         };
+
         bytes
             .and_then(|bytes| bytes.try_into().ok())
             .map(Self)

@@ -69,7 +69,7 @@ pub enum DescriptorError {
 
 /// The JSON of a descriptor. The keys have the order of the specification.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a descriptor object")]
 pub struct RawDescriptor {
     pub media_type: String,
     pub digest: Digest,
@@ -88,6 +88,7 @@ pub struct RawDescriptor {
 
 /// The JSON of a descriptor's platform.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(expecting = "a platform object")]
 pub struct RawPlatform {
     #[serde(default)]
     pub architecture: String,
@@ -130,18 +131,9 @@ impl TryFrom<RawDescriptor> for Descriptor {
     type Error = DescriptorError;
 
     fn try_from(raw: RawDescriptor) -> Result<Self, DescriptorError> {
-        let data = raw
-            .data
-            .map(|text| {
-                let data = STANDARD.decode(text).map_err(|_| DescriptorError::Data(raw.digest))?;
-                if data.len() as u64 == raw.size && Digest::of(&data) == raw.digest {
-                    Ok(data)
-                } else {
-                    Err(DescriptorError::Data(raw.digest))
-                }
-            })
-            .transpose()?;
+        let data = raw.data.map(|text| decode_inline_data(&text, raw.digest, raw.size)).transpose()?;
         let platform = raw.platform.map(|platform| platform.to_platform()).transpose()?.flatten();
+
         Ok(Self {
             media_type: raw.media_type,
             digest: raw.digest,
@@ -153,6 +145,16 @@ impl TryFrom<RawDescriptor> for Descriptor {
             has_urls: raw.urls.is_some_and(|urls| !urls.is_empty()),
         })
     }
+}
+
+/// Decodes the `data` of a descriptor, and checks it against the descriptor's digest and size.
+fn decode_inline_data(text: &str, digest: Digest, size: u64) -> Result<Vec<u8>, DescriptorError> {
+    let data = STANDARD.decode(text).map_err(|_| DescriptorError::Data(digest))?;
+    if data.len() as u64 != size || Digest::of(&data) != digest {
+        return Err(DescriptorError::Data(digest));
+    }
+
+    Ok(data)
 }
 
 impl From<&Descriptor> for RawDescriptor {

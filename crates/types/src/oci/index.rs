@@ -75,7 +75,7 @@ pub enum IndexError {
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an image index object")]
 struct RawImageIndex {
     schema_version: u64,
     #[serde(default = "default_media_type")]
@@ -117,12 +117,14 @@ impl ImageIndex {
         let value = json::parse_strict(&bytes, &INDEX_SHAPE)?;
         let raw: RawImageIndex =
             serde_json::from_value(value).map_err(|error| IndexError::Malformed(error.to_string()))?;
+
         if raw.schema_version != 2 {
             return Err(IndexError::SchemaVersion(raw.schema_version));
         }
         if !media_type::is_index(&raw.media_type) {
             return Err(IndexError::MediaType(raw.media_type));
         }
+
         let manifests = raw.manifests.into_iter().map(Descriptor::try_from).collect::<Result<_, _>>()?;
         Ok(Self {
             digest: Digest::of(&bytes),
@@ -147,7 +149,9 @@ impl ImageIndex {
         if children.is_empty() {
             return Err(IndexError::Empty);
         }
+
         children.sort_by(|a, b| (&a.platform, a.digest).cmp(&(&b.platform, b.digest)));
+
         let mut platforms = BTreeSet::new();
         let mut digests = BTreeSet::new();
         for child in &children {
@@ -159,6 +163,7 @@ impl ImageIndex {
                 return Err(IndexError::DuplicatePlatform(platform));
             }
         }
+
         Self::from_manifests(media_type::INDEX, children, annotations)
     }
 
@@ -171,6 +176,7 @@ impl ImageIndex {
         if let Some((key, _)) = self.annotations.iter().chain(child_annotations).next() {
             return Err(IndexError::Annotated(key.clone()));
         }
+
         Self::from_manifests(media_type::DOCKER_INDEX, self.manifests.clone(), BTreeMap::new())
     }
 
@@ -187,6 +193,7 @@ impl ImageIndex {
             subject: None,
             annotations: annotations.clone(),
         };
+
         let bytes = serde_json::to_vec(&raw).map_err(|error| IndexError::Malformed(error.to_string()))?;
         Ok(Self { digest: Digest::of(&bytes), bytes, media_type: raw.media_type, manifests, annotations })
     }

@@ -76,11 +76,13 @@ pub fn parse_strict(bytes: &[u8], shape: &JsonShape) -> Result<Value, JsonError>
     if bytes.len() > MAX_VALUES && value_starts.nth(MAX_VALUES).is_some() {
         return Err(JsonError::Syntax(format!("more than {MAX_VALUES} values")));
     }
+
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
     let value = UniqueKeysVisitor
         .deserialize(&mut deserializer)
         .and_then(|value| deserializer.end().map(|()| value))
         .map_err(|error| JsonError::Syntax(error.to_string()))?;
+
     check_shape(&value, shape)?;
     Ok(value)
 }
@@ -200,6 +202,7 @@ impl<'de> Visitor<'de> for UniqueKeysVisitor {
                 }
             };
         }
+
         Ok(Value::Object(object))
     }
 }

@@ -42,6 +42,7 @@ impl ElfMachine {
     fn from_elf_header(head: &[u8]) -> Option<Self> {
         let [0x7f, b'E', b'L', b'F', class, data, ..] = *head else { return None };
         let number: [u8; 2] = head.get(18..20)?.try_into().ok()?;
+
         let little = match data {
             1 => true,
             2 => false,
@@ -83,8 +84,10 @@ struct ElfMachineVisitor {
 
 impl Visit for ElfMachineVisitor {
     fn entry(&mut self, entry: TarEntry) {
-        self.current_file =
-            (entry.kind == TarEntryKind::File { executable: true }).then(|| (entry.path, Vec::new()));
+        self.current_file = match entry.kind {
+            TarEntryKind::File { executable: true } => Some((entry.path, Vec::new())),
+            _ => None,
+        };
     }
 
     fn content(&mut self, bytes: &[u8]) {

@@ -102,7 +102,7 @@ pub enum ManifestError {
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an image manifest object")]
 struct RawImageManifest {
     schema_version: u64,
     #[serde(default = "default_media_type")]
@@ -129,12 +129,14 @@ impl Manifest {
         let value = json::parse_strict(&bytes, &MANIFEST_SHAPE)?;
         let raw: RawImageManifest = serde_json::from_value(value)
             .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
+
         if raw.schema_version != 2 {
             return Err(ManifestError::SchemaVersion(raw.schema_version));
         }
         if !media_type::is_manifest(&raw.media_type) {
             return Err(ManifestError::MediaType(raw.media_type));
         }
+
         Ok(Self {
             digest: Digest::of(&bytes),
             bytes,
@@ -160,6 +162,7 @@ impl Manifest {
         };
         let bytes = serde_json::to_vec(&raw)
             .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
+
         Ok(Self {
             digest: Digest::of(&bytes),
             bytes,
@@ -209,6 +212,7 @@ impl Manifest {
     ) -> Result<Self, ManifestError> {
         let mut config = Descriptor::from_content(media_type::EMPTY, b"{}");
         config.data = Some(b"{}".to_vec());
+
         let raw = RawImageManifest {
             schema_version: 2,
             media_type: media_type::MANIFEST.to_owned(),
@@ -220,6 +224,7 @@ impl Manifest {
         };
         let bytes = serde_json::to_vec(&raw)
             .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
+
         Ok(Self {
             digest: Digest::of(&bytes),
             bytes,
@@ -262,7 +267,7 @@ impl ImageConfig {
     /// systems.
     pub fn system(&self) -> Option<NixSystem> {
         let is_ambiguous = self.platform.architecture() == "arm" && !self.has_variant;
-        NixSystem::for_platform(&self.platform).filter(|_| !is_ambiguous)
+        if is_ambiguous { None } else { NixSystem::for_platform(&self.platform) }
     }
 
     /// The maximum size of a configuration: 4 MiB.
@@ -272,16 +277,15 @@ impl ImageConfig {
     pub fn parse(bytes: &[u8]) -> Result<Self, ManifestError> {
         let malformed = |why: String| ManifestError::Malformed { what: "configuration", why };
         let value = json::parse_strict(bytes, &CONFIG_SHAPE)?;
-        if let Some(field) = ["architecture", "os"].into_iter().find(|field| match value.get(field) {
-            Some(serde_json::Value::String(text)) => text.is_empty(),
-            found => found.is_none_or(serde_json::Value::is_null),
-        }) {
+        if let Some(field) = ["architecture", "os"].into_iter().find(|field| is_unstated(&value, field)) {
             return Err(ManifestError::Unstated(field));
         }
+
         let config: ImageConfiguration =
             serde_json::from_value(value).map_err(|error| malformed(error.to_string()))?;
         let variant = config.variant().as_deref().filter(|v| !v.is_empty());
         let platform = Platform::new(&config.os().to_string(), &config.architecture().to_string(), variant)?;
+
         let diff_ids = config
             .rootfs()
             .diff_ids()
@@ -294,6 +298,7 @@ impl ImageConfig {
             .and_then(|c| c.labels().as_ref())
             .map(|labels| labels.iter().map(|(k, v)| (k.clone(), v.clone())).collect())
             .unwrap_or_default();
+
         Ok(Self { digest: Digest::of(bytes), platform, has_variant: variant.is_some(), diff_ids, labels })
     }
 
@@ -304,6 +309,14 @@ impl ImageConfig {
             || (!self.has_variant
                 && self.platform.os() == platform.os()
                 && self.platform.architecture() == platform.architecture())
+    }
+}
+
+/// Whether a field of an image config is missing, null or empty.
+fn is_unstated(config: &serde_json::Value, field: &str) -> bool {
+    match config.get(field) {
+        Some(serde_json::Value::String(text)) => text.is_empty(),
+        found => found.is_none_or(serde_json::Value::is_null),
     }
 }
 

@@ -88,18 +88,20 @@ pub enum MediaTypeError {
 /// If the fields do not identify the type.
 pub fn detect_media_type(bytes: &[u8]) -> Result<String, MediaTypeError> {
     #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
+    #[serde(rename_all = "camelCase", expecting = "a manifest or index object")]
     struct MediaTypeFields {
         media_type: Option<String>,
         manifests: Option<IgnoredAny>,
         config: Option<IgnoredAny>,
         layers: Option<IgnoredAny>,
     }
+
     let document: MediaTypeFields =
         serde_json::from_slice(bytes).map_err(|error| MediaTypeError::Malformed(error.to_string()))?;
     if let Some(stated) = document.media_type {
         return Ok(stated);
     }
+
     match (document.manifests.is_some(), document.config.is_some(), document.layers.is_some()) {
         (true, false, false) => Ok(INDEX.to_owned()),
         (false, true, true) => Ok(MANIFEST.to_owned()),

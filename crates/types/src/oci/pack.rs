@@ -119,6 +119,7 @@ impl ImageParts {
             data: Some(bytes.to_vec()),
             ..Descriptor::from_content(media_type, bytes)
         };
+
         let root = inlined(&self.root.media_type, &self.root.bytes);
         let subject = root.to_subject();
         let children = self.children.values().map(|part| inlined(&part.media_type, &part.bytes));
@@ -127,6 +128,7 @@ impl ImageParts {
         if layers.len() > MAX_PARTS {
             return Err(PackError::TooMany(layers.len()));
         }
+
         let manifest = Manifest::new_referrer_with_layers(PACK, layers, &subject, BTreeMap::new())?;
         match manifest.bytes().len() {
             length if length > MAX_BYTES => Err(PackError::TooLarge(length)),
@@ -142,6 +144,7 @@ impl ImageParts {
         if bytes.len() > MAX_BYTES {
             return Err(PackError::TooLarge(bytes.len()));
         }
+
         let manifest = Manifest::parse(bytes)?;
         if manifest.artifact_type.as_deref() != Some(PACK) {
             return Err(PackError::OtherType);
@@ -149,9 +152,11 @@ impl ImageParts {
         if manifest.layers.len() > MAX_PARTS {
             return Err(PackError::TooMany(manifest.layers.len()));
         }
+
         let image_digest = manifest.subject.ok_or(PackError::NoImage)?.digest;
         let mut root = None;
-        let (mut children, mut bundles) = (BTreeMap::new(), BTreeMap::new());
+        let mut children = BTreeMap::new();
+        let mut bundles = BTreeMap::new();
         for layer in manifest.layers {
             let bytes = layer.data.ok_or(PackError::NotInlined(layer.digest))?;
             if layer.digest == image_digest {
@@ -162,6 +167,7 @@ impl ImageParts {
                 children.insert(layer.digest, ImagePart { media_type: layer.media_type, bytes });
             }
         }
+
         Ok(Self { root: root.ok_or(PackError::NoImage)?, children, bundles })
     }
 }

@@ -151,11 +151,6 @@ impl Platform {
     /// # Errors
     /// When a part is empty, or has characters that no GOOS, GOARCH or variant has.
     pub fn new(os: &str, architecture: &str, variant: Option<&str>) -> Result<Self, PlatformError> {
-        let is_valid_part = |s: &str| {
-            !s.is_empty()
-                && s.len() <= 32
-                && s.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'.')
-        };
         let variant = variant.filter(|v| !v.is_empty());
         if !is_valid_part(os) || !is_valid_part(architecture) || !variant.is_none_or(is_valid_part) {
             let mut written = format!("{os}/{architecture}");
@@ -164,6 +159,7 @@ impl Platform {
             }
             return Err(PlatformError::Platform(written.chars().take(100).collect()));
         }
+
         let variant = match (architecture, variant) {
             ("arm64", Some("v8" | "8")) | ("amd64", Some("v1")) => None,
             ("arm", None | Some("7")) => Some("v7"),
@@ -171,6 +167,7 @@ impl Platform {
             ("arm", Some("5")) => Some("v5"),
             (_, variant) => variant,
         };
+
         Ok(Self {
             os: os.to_owned(),
             architecture: architecture.to_owned(),
@@ -190,11 +187,13 @@ impl Platform {
         if let Some(row) = SYSTEMS.iter().find(has_name) {
             return Ok(NixSystem(row).platform());
         }
+
         let parsed: Result<Self, _> = text.parse();
         let is_known = |platform: &Self| NixSystem::for_platform(platform).is_some();
         if parsed.as_ref().is_ok_and(is_known) {
             return parsed;
         }
+
         // `arm/v7`
         format!("linux/{text}").parse().ok().filter(is_known).map_or(parsed, Ok)
     }
@@ -213,6 +212,13 @@ impl Platform {
     pub fn variant(&self) -> Option<&str> {
         self.variant.as_deref()
     }
+}
+
+/// Whether `part` can be the operating system, architecture or variant of a platform.
+fn is_valid_part(part: &str) -> bool {
+    !part.is_empty()
+        && part.len() <= 32
+        && part.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'.')
 }
 
 impl FromStr for NixSystem {

@@ -106,6 +106,7 @@ impl FromStr for Repository {
                 ReferenceError::NoHost(truncate_input(text))
             }
         })?;
+
         let path = if host == "docker.io" && !path.contains('/') {
             format!("library/{path}")
         } else {
@@ -114,6 +115,7 @@ impl FromStr for Repository {
         if path.len() > 255 || !path.split('/').all(is_path_component) {
             return Err(ReferenceError::Path(truncate_input(&path)));
         }
+
         Ok(Self { host, path })
     }
 }
@@ -137,33 +139,12 @@ fn normalize_host(host: &str) -> Option<String> {
             None => (host.clone(), None),
         },
     };
-    if let Some(port) = port
-        && (port.is_empty()
-            || !port.bytes().all(|b| b.is_ascii_digit())
-            || port.starts_with('0')
-            || port.parse::<u16>().is_err())
-    {
+
+    if !port.is_none_or(is_valid_port) {
         return None;
     }
     if !name.starts_with('[') {
-        let is_label = |l: &str| {
-            !l.is_empty()
-                && l.len() <= 63
-                && !l.starts_with('-')
-                && !l.ends_with('-')
-                && l.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-')
-        };
-        if !name.split('.').all(is_label) || name.len() > 253 {
-            return None;
-        }
-        // URL parsers read a host that ends in a number as an IPv4 address, in many notations. Only the usual
-        // one is accepted.
-        let last_label = name.rsplit('.').next().unwrap_or_default();
-        let ends_in_number = last_label.strip_prefix("0x").map_or_else(
-            || last_label.bytes().all(|b| b.is_ascii_digit()),
-            |hex| hex.bytes().all(|b| b.is_ascii_hexdigit()),
-        );
-        if ends_in_number && name.parse::<Ipv4Addr>().is_err() {
+        if !is_dns_name_or_ipv4(&name) {
             return None;
         }
         // Without a dot or port, the first part belongs to the path: `acme/app`.
@@ -171,16 +152,45 @@ fn normalize_host(host: &str) -> Option<String> {
             return None;
         }
     }
+
     let name = match name.as_str() {
         "index.docker.io" | "registry-1.docker.io" => "docker.io".to_owned(),
         _ => name,
     };
+
     // Loopback hosts use plain http, where 443 is not the default port.
     let is_default = |port: &str| port == "443" && !is_loopback_host(&name);
     Some(match port.filter(|port| !is_default(port)) {
         None => name,
         Some(port) => format!("{name}:{port}"),
     })
+}
+
+fn is_valid_port(port: &str) -> bool {
+    port.bytes().all(|b| b.is_ascii_digit()) && !port.starts_with('0') && port.parse::<u16>().is_ok()
+}
+
+fn is_dns_name_or_ipv4(name: &str) -> bool {
+    if !name.split('.').all(is_dns_label) || name.len() > 253 {
+        return false;
+    }
+
+    // URL parsers read a host that ends in a number as an IPv4 address, in many notations. Only the usual
+    // one is accepted.
+    let last_label = name.rsplit('.').next().unwrap_or_default();
+    let ends_in_number = last_label.strip_prefix("0x").map_or_else(
+        || last_label.bytes().all(|b| b.is_ascii_digit()),
+        |hex| hex.bytes().all(|b| b.is_ascii_hexdigit()),
+    );
+    !ends_in_number || name.parse::<Ipv4Addr>().is_ok()
+}
+
+fn is_dns_label(label: &str) -> bool {
+    !label.is_empty()
+        && label.len() <= 63
+        && !label.starts_with('-')
+        && !label.ends_with('-')
+        && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-')
 }
 
 /// Whether a host is this machine, by a loopback address or `localhost`. The host can have a port: `name`,
@@ -191,6 +201,7 @@ pub fn is_loopback_host(host: &str) -> bool {
         // Several colons: an IPv6 address without brackets.
         None => host.split_once(':').filter(|(_, port)| !port.contains(':')).map_or(host, |(name, _)| name),
     };
+
     let address = name.parse::<IpAddr>();
     name == "localhost" || name.ends_with(".localhost") || address.is_ok_and(|address| address.is_loopback())
 }
@@ -204,6 +215,7 @@ fn is_path_component(text: &str) -> bool {
     {
         return false;
     }
+
     bytes
         .split(|b| is_alphanumeric(*b))
         .filter(|separator| !separator.is_empty())
@@ -223,6 +235,7 @@ impl FromStr for Tag {
     fn from_str(text: &str) -> Result<Self, ReferenceError> {
         let is_valid_first = |b: u8| b.is_ascii_alphanumeric() || b == b'_';
         let is_valid_rest = |b: u8| is_valid_first(b) || b == b'.' || b == b'-';
+
         let bytes = text.as_bytes();
         if bytes.len() <= 128
             && bytes.first().copied().is_some_and(is_valid_first)
@@ -243,6 +256,7 @@ impl FromStr for Reference {
             Some((name, digest)) => (name, Some(digest.parse::<Digest>()?)),
             None => (text, None),
         };
+
         // A colon after the last slash begins a tag. An earlier one begins a port.
         let (repository, tag) = match name.rsplit_once(':') {
             Some((repository, tag)) if !tag.contains('/') && repository.contains('/') => {
@@ -250,12 +264,14 @@ impl FromStr for Reference {
             }
             _ => (name, None),
         };
+
         let repository: Repository = repository.parse()?;
         let target = match (digest, tag) {
             (Some(digest), _) => TagOrDigest::Digest(digest),
             (None, Some(tag)) => TagOrDigest::Tag(tag),
             (None, None) => return Err(ReferenceError::NoTarget(truncate_input(text))),
         };
+
         Ok(Self { repository, target })
     }
 }

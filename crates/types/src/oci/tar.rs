@@ -155,6 +155,7 @@ impl<V: Visit> TarReader<V> {
                     self.buffer.extend_from_slice(piece);
                     self.position += piece.len() as u64;
                     bytes = rest;
+
                     if self.buffer.len() == TAR_BLOCK_BYTES {
                         let header = std::mem::take(&mut self.buffer);
                         self.state = self.read_header(&header)?;
@@ -170,9 +171,11 @@ impl<V: Visit> TarReader<V> {
                             self.buffer.extend_from_slice(piece);
                         }
                     }
+
                     *remaining -= piece.len() as u64;
                     self.position += piece.len() as u64;
                     bytes = rest;
+
                     if *remaining == 0 {
                         let skip = usize::try_from(*padding).unwrap_or(usize::MAX).min(bytes.len());
                         *padding -= skip as u64;
@@ -187,6 +190,7 @@ impl<V: Visit> TarReader<V> {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -196,6 +200,7 @@ impl<V: Visit> TarReader<V> {
         let TarReaderState::Body { kind: TarBodyKind::Entry, remaining, .. } = &mut self.state else {
             return 0;
         };
+
         let skipped = remaining.saturating_sub(1).min(max_bytes);
         *remaining -= skipped;
         self.position += skipped;
@@ -218,6 +223,7 @@ impl<V: Visit> TarReader<V> {
         if header.iter().all(|byte| *byte == 0) {
             return Ok(TarReaderState::End);
         }
+
         let field = |from: usize, to: usize| header.get(from..to).unwrap_or_default();
         let checksum: u64 = header
             .iter()
@@ -227,6 +233,7 @@ impl<V: Visit> TarReader<V> {
         if parse_octal_field(field(148, 156)) != Some(checksum) {
             return Err(TarError("a header has a wrong checksum"));
         }
+
         let stated_size = parse_numeric_field(field(124, 136)).ok_or(TarError("a header has no size"))?;
         let type_flag = header.get(156).copied().unwrap_or_default();
         let extended = match type_flag {
@@ -242,48 +249,9 @@ impl<V: Visit> TarReader<V> {
             }
             (stated_size, body)
         } else {
-            let (path, link, size) = (self.next_path.take(), self.next_link.take(), self.next_size.take());
-            let size = match type_flag {
-                // Links, devices and directories have no content, even if their headers state a size.
-                b'1'..=b'6' => 0,
-                _ => size.unwrap_or(stated_size),
-            };
-            let path = path.unwrap_or_else(|| {
-                let name = parse_text_field(field(0, 100));
-                // A GNU header has two times at the place of the prefix. Go before 1.8 wrote a prefix there too, and
-                // Go still reads it if the fields are not times.
-                let is_time = |time: &[u8]| time.first() >= Some(&0x80) || parse_octal_field(time).is_some();
-                let has_path_prefix = match field(257, 263) {
-                    b"ustar\0" => true,
-                    b"ustar " => !is_time(field(345, 357)) || !is_time(field(357, 369)),
-                    _ => false,
-                };
-                let prefix = if has_path_prefix { parse_text_field(field(345, 500)) } else { String::new() };
-                if prefix.is_empty() { name } else { format!("{prefix}/{name}") }
-            });
-            let link = link.unwrap_or_else(|| parse_text_field(field(157, 257)));
-            let kind = match type_flag {
-                b'0' | 0 | b'7' => TarEntryKind::File {
-                    executable: parse_octal_field(field(100, 108)).is_some_and(|mode| mode & 0o111 != 0),
-                },
-                b'1' => TarEntryKind::Link(link),
-                b'2' => TarEntryKind::Symlink(link),
-                _ => TarEntryKind::Other,
-            };
-            let (user, group) = std::mem::take(&mut self.next_owner);
-            let number_field = |from, to| parse_numeric_field(field(from, to)).unwrap_or_default();
-            let attributes = TarAttributes {
-                mode: number_field(100, 108),
-                owner: (
-                    user.unwrap_or_else(|| number_field(108, 116)),
-                    group.unwrap_or_else(|| number_field(116, 124)),
-                ),
-                mtime: self.next_mtime.take().unwrap_or_else(|| number_field(136, 148).to_string()),
-            };
-            self.visitor.header(HeaderPart::Block(header));
-            self.visitor.entry(TarEntry { path, kind, size, offset: self.position, attributes });
-            (size, TarBodyKind::Entry)
+            (self.begin_entry(header, type_flag, stated_size), TarBodyKind::Entry)
         };
+
         if size == 0 {
             self.finish_body(body)?;
             return Ok(TarReaderState::Header);
@@ -295,11 +263,51 @@ impl<V: Visit> TarReader<V> {
         })
     }
 
+    /// Passes an entry to the visitor, with the fields of its extended headers. Returns the size of its content.
+    fn begin_entry(&mut self, header: &[u8], type_flag: u8, stated_size: u64) -> u64 {
+        let field = |from: usize, to: usize| header.get(from..to).unwrap_or_default();
+        let path = self.next_path.take();
+        let link = self.next_link.take();
+        let size = self.next_size.take();
+
+        let size = match type_flag {
+            // Links, devices and directories have no content, even if their headers state a size.
+            b'1'..=b'6' => 0,
+            _ => size.unwrap_or(stated_size),
+        };
+        let path = path.unwrap_or_else(|| parse_header_path(header));
+        let link = link.unwrap_or_else(|| parse_text_field(field(157, 257)));
+        let kind = match type_flag {
+            b'0' | 0 | b'7' => TarEntryKind::File {
+                executable: parse_octal_field(field(100, 108)).is_some_and(|mode| mode & 0o111 != 0),
+            },
+            b'1' => TarEntryKind::Link(link),
+            b'2' => TarEntryKind::Symlink(link),
+            _ => TarEntryKind::Other,
+        };
+
+        let (user, group) = std::mem::take(&mut self.next_owner);
+        let number_field = |from, to| parse_numeric_field(field(from, to)).unwrap_or_default();
+        let attributes = TarAttributes {
+            mode: number_field(100, 108),
+            owner: (
+                user.unwrap_or_else(|| number_field(108, 116)),
+                group.unwrap_or_else(|| number_field(116, 124)),
+            ),
+            mtime: self.next_mtime.take().unwrap_or_else(|| number_field(136, 148).to_string()),
+        };
+
+        self.visitor.header(HeaderPart::Block(header));
+        self.visitor.entry(TarEntry { path, kind, size, offset: self.position, attributes });
+        size
+    }
+
     fn finish_body(&mut self, body: TarBodyKind) -> Result<(), TarError> {
         let buffer = std::mem::take(&mut self.buffer);
         if matches!(body, TarBodyKind::GnuPath | TarBodyKind::GnuLink) {
             self.visitor.header(HeaderPart::LongName(&buffer));
         }
+
         match body {
             TarBodyKind::Entry => self.visitor.end(),
             TarBodyKind::Ignored => {}
@@ -313,12 +321,14 @@ impl<V: Visit> TarReader<V> {
     /// Reads the records of a pax header: `LENGTH KEY=VALUE\n`.
     fn read_pax_records(&mut self, mut bytes: &[u8]) -> Result<(), TarError> {
         const MALFORMED_PAX_HEADER: TarError = TarError("a pax header is malformed");
+
         while !bytes.is_empty() {
             let space = bytes.iter().position(|byte| *byte == b' ').ok_or(MALFORMED_PAX_HEADER)?;
             let length = std::str::from_utf8(bytes.get(..space).unwrap_or_default()).ok();
             let length: usize = length.and_then(|length| length.parse().ok()).ok_or(MALFORMED_PAX_HEADER)?;
             let record = bytes.get(space + 1..length).and_then(|record| record.strip_suffix(b"\n"));
             let record = record.ok_or(MALFORMED_PAX_HEADER)?;
+
             self.visitor.header(HeaderPart::PaxRecord(record));
             if let Some(path) = record.strip_prefix(b"path=") {
                 self.next_path = Some(parse_text_field(path));
@@ -334,10 +344,30 @@ impl<V: Visit> TarReader<V> {
             } else if let Some(group) = record.strip_prefix(b"gid=") {
                 self.next_owner.1 = parse_text_field(group).parse().ok();
             }
+
             bytes = bytes.get(length..).unwrap_or_default();
         }
+
         Ok(())
     }
+}
+
+/// Returns the path in a header block: the prefix, if the format has one, and the name.
+fn parse_header_path(header: &[u8]) -> String {
+    let field = |from: usize, to: usize| header.get(from..to).unwrap_or_default();
+    let name = parse_text_field(field(0, 100));
+
+    // A GNU header has two times at the place of the prefix. Go before 1.8 wrote a prefix there too, and
+    // Go still reads it if the fields are not times.
+    let is_time = |time: &[u8]| time.first() >= Some(&0x80) || parse_octal_field(time).is_some();
+    let has_path_prefix = match field(257, 263) {
+        b"ustar\0" => true,
+        b"ustar " => !is_time(field(345, 357)) || !is_time(field(357, 369)),
+        _ => false,
+    };
+
+    let prefix = if has_path_prefix { parse_text_field(field(345, 500)) } else { String::new() };
+    if prefix.is_empty() { name } else { format!("{prefix}/{name}") }
 }
 
 /// Reads a number in a header: octal digits, or GNU's base 256.
