@@ -85,6 +85,7 @@ impl KeylessSigner {
         {
             return Ok(certified.clone());
         }
+
         let token = self.token_source.obtain_token(service, &self.audience).await?;
         let certified = Arc::new(request_certificate(service, &self.fulcio_url, &token).await?);
         *current = Some(certified.clone());
@@ -128,6 +129,7 @@ async fn request_certificate(
             "proofOfPossession": STANDARD.encode(proof),
         },
     });
+
     let url = join_url(fulcio, "api/v2/signingCert")?;
     let bytes = request.to_string().into_bytes();
     let body = RequestBody { content_type: "application/json", accept: "application/json", bytes };
@@ -139,41 +141,60 @@ async fn request_certificate(
             "the token is from the issuer `{issuer}`; if this Fulcio does not know it, `--key FILE` signs with a key"
         )));
     }
+
+    parse_certified_key(&response.bytes, pair, fulcio, token)
+}
+
+/// Parses Fulcio's response, and checks the key, the identity and the validity period of the certificate.
+fn parse_certified_key(
+    response: &[u8],
+    pair: KeyPair,
+    fulcio: &Url,
+    token: &IdentityToken,
+) -> Result<CertifiedKey, Error> {
     let unusable = |why: String| {
         ServiceFailureKind::Malformed
             .to_error(format!("the certificate from {fulcio} cannot be used: {why}"))
             .hint("ask the operator of this Fulcio; `--key FILE` signs with a key")
     };
-    let issued: RawSigningCertificate = serde_json::from_slice(&response.bytes)
-        .map_err(|_| unusable("the answer has no certificate".to_owned()))?;
+
+    let issued: RawSigningCertificate =
+        serde_json::from_slice(response).map_err(|_| unusable("the answer has no certificate".to_owned()))?;
     let has_embedded_sct = issued.signed_certificate_embedded_sct.is_some();
     let chain = issued.signed_certificate_embedded_sct.or(issued.signed_certificate_detached_sct);
     let pem = chain.and_then(|issued| issued.chain.certificates.into_iter().next());
     let pem = pem.ok_or_else(|| unusable("the answer has no certificate".to_owned()))?;
     let certificate = DerCertificate::from_pem(&pem).map_err(|error| unusable(error.to_string()))?;
+
     let info = parse_certificate_info(&certificate).map_err(|error| unusable(error.to_string()))?;
     if info.public_key.as_bytes() != pair.public().to_der() {
         return Err(unusable("it is for another key".to_owned()));
     }
+
     let identity = CertificateIdentity::from_der(certificate.as_bytes())
         .map_err(|(reason, detail)| unusable(format!("{detail} ({})", reason.code())))?;
     if !token.matches_identity(&identity) {
         return Err(unusable(format!("it names {identity}, and not the bearer of the token")));
     }
+
     let now = clock::now();
     if now.duration_since(info.not_after) > MAX_CLOCK_SKEW
         || info.not_before.duration_since(now) > MAX_CLOCK_SKEW
     {
-        let (start, end) = (info.not_before, info.not_after);
+        let start = info.not_before;
+        let end = info.not_after;
         return Err(unusable(format!("it is valid from {start} to {end}, and it is {now}")));
     }
-    let (certificate, not_after) = (certificate.as_bytes().to_vec(), info.not_after);
+
+    let certificate = certificate.as_bytes().to_vec();
+    let not_after = info.not_after;
     Ok(CertifiedKey { pair, certificate, identity, has_embedded_sct, not_after })
 }
 
 /// Replaces an error that contains a part of the token.
 fn redact_token_in_error(token: &IdentityToken, url: &Url, error: Error) -> Error {
-    let (message, token) = (error.to_string(), token.expose().as_bytes());
+    let message = error.to_string();
+    let token = token.expose().as_bytes();
     let has_token = message
         .as_bytes()
         .windows(LEAKED_TOKEN_BYTES)
@@ -183,5 +204,6 @@ fn redact_token_in_error(token: &IdentityToken, url: &Url, error: Error) -> Erro
             "{url} refused the request; the response is not shown because it contains the token"
         ));
     }
+
     error
 }

@@ -51,7 +51,7 @@ impl KeySource {
     /// The file name, if no such file exists.
     fn missing_file_name(&self) -> Option<&str> {
         let Self::File(path) = self else { return None };
-        path.to_str().filter(|_| !path.is_file())
+        if path.is_file() { None } else { path.to_str() }
     }
 
     /// Whether the file name is empty, for example because a shell variable was not set.
@@ -70,6 +70,7 @@ impl KeySource {
     pub(super) fn read_secret(&self) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
         let read_text_file =
             |path: &Path| Ok(pem::decode_key_file(files::read_file(path)?).ok_or("it is not text")?);
+
         match self {
             Self::File(path) => read_text_file(path),
             Self::Environment(name) => {
@@ -106,10 +107,12 @@ pub(super) fn extract_token(text: &str) -> String {
     let unquote = |text: &str| {
         text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\'')).to_owned()
     };
+
     let text = unquote(text);
     if let Ok(serde_json::Value::Object(answer)) = serde_json::from_str(&text) {
         return answer.get("value").and_then(|value| value.as_str()).map_or(text, unquote);
     }
+
     let decoded = if text.contains('.') { None } else { pem::decode_lenient_base64(&text) };
     let decoded = decoded.and_then(|bytes| String::from_utf8(bytes).ok()).map(|token| unquote(&token));
     decoded.filter(|token| looks_like_token(token)).unwrap_or(text)

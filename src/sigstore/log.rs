@@ -106,10 +106,12 @@ pub(crate) async fn fetch_entry_from_tiles(
         ServiceFailureKind::Malformed
             .to_error(format!("cannot read the entry {index} of the log {base}: {why}"))
     };
+
     for attempt in 0..MAX_CHECKPOINT_READS {
         if attempt > 0 {
             tokio::time::sleep(CHECKPOINT_READ_INTERVAL.min(service.time_left())).await;
         }
+
         let tree = reader.fetch_tree_heads().await?.pop().ok_or_else(|| malformed("the log has no tree"))?;
         let checkpoint = Checkpoint::from_text(&tree.checkpoint)
             .map_err(|error| malformed("the checkpoint is malformed").caused_by(error))?;
@@ -117,10 +119,12 @@ pub(crate) async fn fetch_entry_from_tiles(
         if size <= index {
             continue;
         }
+
         let id = find_log_id(&checkpoint).ok_or_else(|| malformed("the checkpoint is of another log"))?;
         let included = reader.fetch_entry_with_proof(&tree, index, size).await?;
         let hashes: Vec<String> =
             included.hashes.iter().map(|hash| STANDARD.encode(hash.as_bytes())).collect();
+
         let entry = json!({
             "logIndex": index.to_string(),
             "logId": id,
@@ -137,6 +141,7 @@ pub(crate) async fn fetch_entry_from_tiles(
         return serde_json::from_value(entry)
             .map_err(|error| malformed("the entry is malformed").caused_by(error));
     }
+
     Err(malformed("no checkpoint includes the entry"))
 }
 
@@ -149,7 +154,8 @@ pub(crate) async fn submit_hashedrekord(
     signature: &[u8],
 ) -> Result<LogSubmission, Error> {
     let url = join_url(base, "api/v2/log/entries")?;
-    let (digest, details) = (sha256(message), RekorV2KeyDetails::PkixEcdsaP256Sha256);
+    let digest = sha256(message);
+    let details = RekorV2KeyDetails::PkixEcdsaP256Sha256;
     let signature = &SignatureBytes::from_bytes(signature);
     let request = match verifier {
         EntryVerifier::Key(key) => {
@@ -160,6 +166,7 @@ pub(crate) async fn submit_hashedrekord(
             HashedRekordV2::new_with_certificate(&digest, signature, &certificate, details)
         }
     };
+
     let response = post_json(service, &url, &request).await?;
     match response.status {
         200 | 201 => {}
@@ -176,6 +183,7 @@ pub(crate) async fn submit_hashedrekord(
         }
         status => return Err(unexpected_response_error(&url, status, &response.bytes)),
     }
+
     serde_json::from_slice(&response.bytes)
         .map(|entry| LogSubmission::Entry(Box::new(entry)))
         .map_err(|error| unexpected_response_error(&url, response.status, &response.bytes).caused_by(error))
@@ -193,6 +201,7 @@ async fn submit_dsse_entry(
         // Verifiers compare the PEM text, and expect LF line endings.
         EntryVerifier::Certificate(der) => DerCertificate::new(der.to_vec()).to_pem().replace("\r\n", "\n"),
     };
+
     let unserializable = |error| Error::undecided("cannot write the log request").caused_by(error);
     let request = json!({
         "apiVersion": "0.0.1",
@@ -202,6 +211,7 @@ async fn submit_dsse_entry(
             "verifiers": [STANDARD.encode(verifier_pem)],
         }},
     });
+
     let mut response = post_json(service, &url, &request).await?;
     if response.status == 409 {
         // Use only the entry ID from `Location`, so that the request cannot go to another host.
@@ -213,10 +223,12 @@ async fn submit_dsse_entry(
             entry_id.ok_or_else(|| unexpected_response_error(&url, response.status, &response.bytes))?;
         response = service.get_json(&join_url(&url, entry_id)?, None).await?;
     }
+
     let malformed = || unexpected_response_error(&url, response.status, &response.bytes);
     if !matches!(response.status, 200 | 201) {
         return Err(malformed());
     }
+
     // The answer is an object with one member: the entry, under its id.
     let entries: HashMap<String, LogEntry> =
         serde_json::from_slice(&response.bytes).map_err(|error| malformed().caused_by(error))?;

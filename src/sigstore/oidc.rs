@@ -98,6 +98,7 @@ impl IdentityTokenSource {
             }
             Self::Job => fetch_ci_job_token(service, audience).await?,
         };
+
         IdentityToken::parse(text, clock::now(), audience).map_err(|why| {
             Error::invalid_request(format!("the identity token from {description} cannot be used: {why}"))
                 .hint(format!("request a new token with the audience `{audience}`; {USE_KEY_HINT}"))
@@ -115,16 +116,19 @@ impl IdentityToken {
         if token.len() > MAX_TOKEN_BYTES {
             return Err(format!("it has more than {MAX_TOKEN_BYTES} bytes"));
         }
+
         let parts: Vec<&str> = token.split('.').collect();
         let [_, claims, _] = parts[..] else {
             return Err("it is not a signed JSON web token".to_owned());
         };
+
         // No cause is shown: a parser's error may quote what it parsed.
         let claims: TokenClaims = URL_SAFE_NO_PAD
             .decode(claims)
             .ok()
             .and_then(|json| serde_json::from_slice(&json).ok())
             .ok_or("its claims cannot be read")?;
+
         let audiences = match &claims.aud {
             AudienceClaim::One(one) => std::slice::from_ref(one),
             AudienceClaim::Many(many) => many,
@@ -132,15 +136,18 @@ impl IdentityToken {
         if !audiences.iter().any(|name| name == audience) {
             return Err(format!("it is for {audiences:?}, not for `{audience}`"));
         }
+
         let expires_at =
             Timestamp::from_second(claims.exp).map_err(|_| "its `exp` is not a valid time".to_owned())?;
         if now.saturating_add(MIN_TOKEN_LIFETIME).is_ok_and(|soon| soon >= expires_at) {
             return Err(format!("it expires at {expires_at}"));
         }
+
         let token = Self { text, claims };
         if token.challenge().is_empty() {
             return Err("it names no subject".to_owned());
         }
+
         Ok(token)
     }
 
@@ -166,6 +173,7 @@ impl IdentityToken {
         let claims = &self.claims;
         let connector = claims.federated.as_ref().and_then(|other| other.connector_id.as_ref());
         let issuer_matches = identity.issuer == claims.iss || Some(&identity.issuer) == connector;
+
         let name_matches = match (&identity.san, &claims.email) {
             (SubjectAlternativeName::Email(name), Some(email)) => name == email,
             (SubjectAlternativeName::Uri(name), None) => {
@@ -179,6 +187,7 @@ impl IdentityToken {
             }
             _ => false,
         };
+
         issuer_matches && name_matches
     }
 }
@@ -192,30 +201,29 @@ fn non_empty_variable(name: &str) -> Option<String> {
 async fn fetch_ci_job_token(service: &ServiceClient, audience: &str) -> Result<(String, Secret), Error> {
     let no_token =
         |why: &str, hint: &str| Error::invalid_request(why).hint(format!("{hint}; {USE_KEY_HINT}"));
+
     if let Some(token) = non_empty_variable("SIGSTORE_ID_TOKEN") {
         return Ok(("`SIGSTORE_ID_TOKEN`".to_owned(), Secret::new(extract_token(&token))));
     }
-    match (
-        non_empty_variable("ACTIONS_ID_TOKEN_REQUEST_URL"),
-        non_empty_variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN"),
-    ) {
-        (Some(url), Some(bearer)) => {
-            return fetch_actions_token(service, &url, &Secret::new(bearer), audience).await;
-        }
-        _ if non_empty_variable("FORGEJO_ACTIONS").or(non_empty_variable("GITEA_ACTIONS")).is_some() => {
-            return Err(no_token(
-                "this job may not ask for an identity token",
-                "with Forgejo 15 or later, add `enable-openid-connect: true` at the top of the workflow; few Fulcios \
-                 accept Forgejo's tokens, and Gitea issues no tokens",
-            ));
-        }
-        _ if non_empty_variable("GITHUB_ACTIONS").is_some() => {
-            return Err(no_token(
-                "this job may not ask for an identity token",
-                "add `permissions: {id-token: write}` to the job",
-            ));
-        }
-        _ => {}
+
+    if let Some(url) = non_empty_variable("ACTIONS_ID_TOKEN_REQUEST_URL")
+        && let Some(bearer) = non_empty_variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN")
+    {
+        return fetch_actions_token(service, &url, &Secret::new(bearer), audience).await;
+    }
+
+    if non_empty_variable("FORGEJO_ACTIONS").or(non_empty_variable("GITEA_ACTIONS")).is_some() {
+        return Err(no_token(
+            "this job may not ask for an identity token",
+            "with Forgejo 15 or later, add `enable-openid-connect: true` at the top of the workflow; few Fulcios \
+             accept Forgejo's tokens, and Gitea issues no tokens",
+        ));
+    }
+    if non_empty_variable("GITHUB_ACTIONS").is_some() {
+        return Err(no_token(
+            "this job may not ask for an identity token",
+            "add `permissions: {id-token: write}` to the job",
+        ));
     }
     if non_empty_variable("GITLAB_CI").is_some() {
         return Err(no_token(
@@ -225,30 +233,36 @@ async fn fetch_ci_job_token(service: &ServiceClient, audience: &str) -> Result<(
             ),
         ));
     }
-    let run_token_program = async |program: &'static str, arguments: &[&str]| {
-        let token = program::read_secret_from_program(program, arguments).await.map_err(|why| {
-            Error::undecided("this job got no identity token").caused_by(why).hint(USE_KEY_HINT)
-        })?;
-        Ok((format!("`{program}`"), token))
-    };
+
     if non_empty_variable("BUILDKITE").is_some() {
         return run_token_program("buildkite-agent", &["oidc", "request-token", "--audience", audience])
             .await;
     }
+
     if let Some(token) = non_empty_variable("CIRCLE_OIDC_TOKEN_V2") {
         // By default, the audience of this token is the organisation.
         let token = Secret::new(token.trim());
         if IdentityToken::parse(token.clone(), clock::now(), audience).is_ok() {
             return Ok(("`CIRCLE_OIDC_TOKEN_V2`".to_owned(), token));
         }
+
         let claims = serde_json::json!({"aud": audience}).to_string();
         return run_token_program("circleci", &["run", "oidc", "get", "--claims", &claims]).await;
     }
+
     Err(no_token(
         "there is neither a key nor an identity token to sign with",
         "in a job of GitHub Actions, GitLab, Buildkite or CircleCI the token is found; elsewhere give \
          `--identity-token FILE`",
     ))
+}
+
+/// Runs a CI service's program that prints a token. Returns a description of the source, and the token.
+async fn run_token_program(program: &'static str, arguments: &[&str]) -> Result<(String, Secret), Error> {
+    let token = program::read_secret_from_program(program, arguments).await.map_err(|why| {
+        Error::undecided("this job got no identity token").caused_by(why).hint(USE_KEY_HINT)
+    })?;
+    Ok((format!("`{program}`"), token))
 }
 
 /// Requests a token from GitHub Actions or a compatible runner.
@@ -262,6 +276,7 @@ async fn fetch_actions_token(
     struct RawRunnerToken {
         value: String,
     }
+
     let description = "`ACTIONS_ID_TOKEN_REQUEST_URL`";
     let mut url: Url = url
         .parse()
@@ -271,17 +286,20 @@ async fn fetch_actions_token(
             "{description} is not https, but the request contains a secret"
         )));
     }
+
     url.query_pairs_mut().append_pair("audience", audience);
     let response = service.get_json(&url, Some(bearer)).await?;
+
     // The response may contain a token, so errors do not show it.
-    let given =
-        serde_json::from_slice::<RawRunnerToken>(&response.bytes).ok().filter(|_| response.status == 200);
+    let given: Option<RawRunnerToken> =
+        if response.status == 200 { serde_json::from_slice(&response.bytes).ok() } else { None };
     let given = given.ok_or_else(|| {
         let status = response.status;
         ServiceFailureKind::from_status(status)
             .to_error(format!("the runner gave no identity token: {description} answered {status}"))
             .hint(USE_KEY_HINT)
     })?;
+
     Ok((description.to_owned(), Secret::new(given.value)))
 }
 

@@ -38,6 +38,7 @@ impl SigningProgram {
     /// When the program cannot be run, fails, or has no P-256 key.
     pub async fn new(path: &Path) -> Result<Self, Error> {
         let printed = run_signing_program(path, "public", &[]).await?;
+
         let shown_path = path.display();
         let no_public_key = |why: String| {
             Error::invalid_request(format!("`{shown_path} public` did not print the public key: {why}"))
@@ -48,6 +49,7 @@ impl SigningProgram {
         if public.algorithm() != KeyAlgorithm::EcdsaP256 {
             return Err(no_public_key("it is not an ECDSA P-256 key".to_owned()));
         }
+
         Ok(Self { path: path.to_owned(), public })
     }
 
@@ -62,9 +64,11 @@ impl SigningProgram {
     /// When the program fails, or signs something else or with another key.
     pub async fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
         let printed = run_signing_program(&self.path, "sign", Digest::of(message).as_bytes()).await?;
+
         let is_valid = |signature: &Vec<u8>| self.public.is_valid_signature(message, signature);
         possible_der_signatures(&printed).into_iter().find(is_valid).ok_or_else(|| {
-            let (shown_path, key) = (self.path.display(), self.public.fingerprint());
+            let shown_path = self.path.display();
+            let key = self.public.fingerprint();
             Error::undecided(format!(
                 "the output of `{shown_path} sign` is not a signature of the digest by its key {key}"
             ))
@@ -83,6 +87,7 @@ fn possible_der_signatures(printed: &[u8]) -> Vec<Vec<u8>> {
         candidates.extend(pem::decode_lenient_base64(text));
         candidates.extend(HEXLOWER_PERMISSIVE.decode(text.as_bytes()));
     }
+
     let numbers: Vec<_> = candidates.iter().filter_map(|bytes| raw_signature_to_der(bytes)).collect();
     candidates.extend(numbers);
     candidates
@@ -91,23 +96,27 @@ fn possible_der_signatures(printed: &[u8]) -> Vec<Vec<u8>> {
 /// Converts a signature from `r || s` to DER (RFC 3279, section 2.2.3).
 fn raw_signature_to_der(bytes: &[u8]) -> Option<Vec<u8>> {
     let (r, s) = bytes.split_at_checked(SCALAR_BYTES).filter(|(_, s)| s.len() == SCALAR_BYTES)?;
-    let integer = |number: &[u8]| {
-        let zeros = number.iter().take_while(|byte| **byte == 0).count().min(SCALAR_BYTES - 1);
-        let digits = &number[zeros..];
-        // In DER, an integer whose first bit is set is negative.
-        let sign: &[u8] = if digits[0] >= 0x80 { &[0] } else { &[] };
-        let length = u8::try_from(sign.len() + digits.len()).unwrap_or_default();
-        [&[0x02, length], sign, digits].concat()
-    };
-    let numbers = [integer(r), integer(s)].concat();
+    let numbers = [encode_der_integer(r), encode_der_integer(s)].concat();
     let length = u8::try_from(numbers.len()).ok()?;
     Some([&[0x30, length], &numbers[..]].concat())
+}
+
+/// Encodes an unsigned big-endian number of `SCALAR_BYTES` bytes as a DER integer.
+fn encode_der_integer(number: &[u8]) -> Vec<u8> {
+    let zeros = number.iter().take_while(|byte| **byte == 0).count().min(SCALAR_BYTES - 1);
+    let digits = &number[zeros..];
+
+    // In DER, an integer whose first bit is set is negative.
+    let sign: &[u8] = if digits[0] >= 0x80 { &[0] } else { &[] };
+    let length = u8::try_from(sign.len() + digits.len()).unwrap_or_default();
+    [&[0x02, length], sign, digits].concat()
 }
 
 /// Runs the program without a shell, and returns its stdout. Its stderr goes to the user.
 async fn run_signing_program(path: &Path, task: &str, input: &[u8]) -> Result<Vec<u8>, Error> {
     let shown_path = path.display();
     let failed = |why: String| Error::undecided(format!("`{shown_path} {task}` {why}")).hint(PROTOCOL_HINT);
+
     let mut command = new_command(path);
     let run = ProgramRun::new(command.arg(task), PROGRAM_TIMEOUT).with_input(input);
     match run.capture_output(MAX_OUTPUT_BYTES).await {

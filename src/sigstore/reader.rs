@@ -77,7 +77,7 @@ pub struct EntryBatch {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a log information object")]
 struct RawLogInfo {
     signed_tree_head: String,
     #[serde(default)]
@@ -85,7 +85,7 @@ struct RawLogInfo {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a log shard object")]
 struct RawInactiveShard {
     signed_tree_head: String,
     tree_size: u64,
@@ -93,7 +93,7 @@ struct RawInactiveShard {
 
 /// An entry as a Rekor v1 returns it.
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a log entry object")]
 struct RawRekorEntry {
     body: String,
     log_index: u64,
@@ -102,13 +102,13 @@ struct RawRekorEntry {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "a verification object")]
 struct RawEntryVerification {
     inclusion_proof: Option<RawInclusionProof>,
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", expecting = "an inclusion proof object")]
 struct RawInclusionProof {
     tree_size: u64,
     hashes: Vec<String>,
@@ -154,10 +154,14 @@ impl RekorReader {
         may_be_tiles_url: bool,
         may_be_v1: bool,
     ) -> Result<Self, Error> {
+        let mut bases = Vec::new();
+        if may_be_tiles_url {
+            bases.push(address.clone());
+        }
+        bases.push(join_url(address, V2_API_PATH)?);
+
         let mut refusal = None;
-        for base in
-            may_be_tiles_url.then(|| address.clone()).into_iter().chain([join_url(address, V2_API_PATH)?])
-        {
+        for base in bases {
             let url = join_url(&base, "checkpoint")?;
             let response = service.fetch(&url, MAX_CHECKPOINT_BYTES).await?;
             let text = std::str::from_utf8(&response.bytes).unwrap_or_default();
@@ -166,6 +170,7 @@ impl RekorReader {
             }
             refusal = Some(unexpected_response_error(&url, response.status, &response.bytes));
         }
+
         match refusal {
             Some(refusal) if !may_be_v1 => {
                 Err(refusal.hint("set the URL of the log's `checkpoint` and tiles: `--log-url NAME=URL`"))
@@ -190,8 +195,10 @@ impl RekorReader {
                 .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
             return Ok(vec![UnverifiedTreeHead { checkpoint, before: 0, grows: true }]);
         }
+
         let log: RawLogInfo = serde_json::from_slice(&self.get("api/v1/log", MAX_CHECKPOINT_BYTES).await?)
             .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
+
         let mut before = 0_u64;
         let mut trees = Vec::new();
         for shard in log.inactive_shards {
@@ -199,6 +206,7 @@ impl RekorReader {
             before = before.saturating_add(shard.tree_size);
         }
         trees.push(UnverifiedTreeHead { checkpoint: log.signed_tree_head, before, grows: true });
+
         Ok(trees)
     }
 
@@ -215,6 +223,7 @@ impl RekorReader {
             ServiceFailureKind::Malformed
                 .to_error("the log returned too few hashes to prove its earlier state")
         };
+
         if self.is_v2 {
             let current_size =
                 Checkpoint::from_text(&tree_head.checkpoint).map_or(size, |signed| signed.tree_size());
@@ -224,6 +233,7 @@ impl RekorReader {
             }
             return tiles::frontier_from_tiles(size, &edge).ok_or_else(too_few_hashes);
         }
+
         let Some(last) = size.checked_sub(1) else { return Ok(MerkleFrontier::default()) };
         let found = self.fetch_entry_with_proof(tree_head, last, size).await?;
         let mut edge =
@@ -252,6 +262,7 @@ impl RekorReader {
             };
             return Box::new(tiles::list_entry_tiles(from, to).map(batch));
         }
+
         let starts = (0..to.saturating_sub(from).div_ceil(V1_BATCH_SIZE))
             .map(move |batch| from + batch * V1_BATCH_SIZE);
         Box::new(starts.map(move |first| EntryBatch {
@@ -272,11 +283,13 @@ impl RekorReader {
     ) -> Result<Vec<Vec<u8>>, Error> {
         let incomplete =
             || ServiceFailureKind::Malformed.to_error("the log returned fewer entries than it has");
+
         if let Some(tile) = batch.tile {
             let bytes = self.fetch_tile(tile).await?;
             let entries = tiles::split_tile_entries(&bytes, batch.count).ok_or_else(incomplete)?;
             return Ok(entries.into_iter().map(<[u8]>::to_vec).collect());
         }
+
         let found = self.fetch_entry_range(tree_head, batch.first, batch.count).await?;
         let entries: Option<Vec<_>> = found.iter().map(RawRekorEntry::decode_body).collect();
         entries.filter(|all| all.len() as u64 == batch.count).ok_or_else(incomplete)
@@ -294,6 +307,7 @@ impl RekorReader {
     ) -> Result<EntryWithProof, Error> {
         let incomplete =
             || ServiceFailureKind::Malformed.to_error("the log returned no complete proof for an entry");
+
         if !self.is_v2 {
             let found = self.fetch_entry_range(tree_head, index, 1).await?;
             let found = found.first().ok_or_else(incomplete)?;
@@ -309,6 +323,7 @@ impl RekorReader {
                 checkpoint: Some(proof.checkpoint.clone()),
             });
         }
+
         let tile = tiles::list_entry_tiles(index, size).next().ok_or_else(incomplete)?;
         let bytes = self.fetch_tile(tile).await?;
         let entries = tiles::split_tile_entries(&bytes, tile.width()).ok_or_else(incomplete)?;
@@ -316,11 +331,13 @@ impl RekorReader {
             .ok()
             .and_then(|at| entries.get(at))
             .ok_or_else(incomplete)?;
+
         let mut proof_tiles = Vec::new();
         for tile in tiles::list_inclusion_proof_tiles(index, size) {
             proof_tiles.push((tile, self.fetch_tile(tile).await?));
         }
         let hashes = tiles::inclusion_proof_from_tiles(index, size, &proof_tiles).ok_or_else(incomplete)?;
+
         Ok(EntryWithProof { entry: entry.to_vec(), tree_size: size, hashes, checkpoint: None })
     }
 
@@ -338,11 +355,13 @@ impl RekorReader {
         struct RawConsistencyProof {
             hashes: Vec<String>,
         }
+
         let mut url = join_url(&self.base, "api/v1/log/proof")?;
         url.query_pairs_mut()
             .append_pair("firstSize", &from.to_string())
             .append_pair("lastSize", &to.to_string())
             .append_pair("treeID", tree_id);
+
         let response = self.service.fetch(&url, MAX_CHECKPOINT_BYTES).await?;
         let read = serde_json::from_slice::<RawConsistencyProof>(&response.bytes)
             .ok()
@@ -378,6 +397,7 @@ impl RekorReader {
         };
         let found = serde_json::from_slice::<Vec<String>>(&response)
             .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
+
         // The ID of the tree may be in front of the hash.
         let is_id = |id: &String| matches!(id.len(), 64 | 80) && id.bytes().all(|b| b.is_ascii_hexdigit());
         if found.iter().all(is_id) {
@@ -422,6 +442,7 @@ impl RekorReader {
         let first = tree_head.before.saturating_add(first);
         let wanted: Vec<u64> = (first..first.saturating_add(count)).collect();
         let mut entries = self.retrieve_entries(&wanted, "logIndexes").await?;
+
         entries.retain(|entry| wanted.contains(&entry.log_index));
         entries.sort_by_key(|entry| entry.log_index);
         entries.dedup_by_key(|entry| entry.log_index);
@@ -438,6 +459,7 @@ impl RekorReader {
         if let Some(response) = self.post(MAX_BATCH_BYTES, &url, &json!({ query_field: wanted })).await? {
             return parse_v1_entries(&response);
         }
+
         let _lock = self.large_entry_lock.lock().await;
         let mut entries = Vec::new();
         for one in wanted {
@@ -448,12 +470,14 @@ impl RekorReader {
             })?;
             entries.extend(parse_v1_entries(&response)?);
         }
+
         Ok(entries)
     }
 
     async fn post(&self, limit: usize, url: &Url, query: &Value) -> Result<Option<Vec<u8>>, Error> {
         let bytes = query.to_string().into_bytes();
         let body = RequestBody { content_type: "application/json", accept: "application/json", bytes };
+
         match self.service.post_up_to(limit, url, &body).await? {
             Some(response) if response.status != StatusCode::OK.as_u16() => {
                 Err(unexpected_response_error(url, response.status, &response.bytes))

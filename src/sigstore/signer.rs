@@ -77,19 +77,27 @@ impl KeyPair {
             };
             return Err(Error::invalid_request(format!("the key `{source}` is not a file")).hint(hint));
         }
+
         let text = source.read_secret().map_err(|error| {
             Error::invalid_request(format!("cannot read the key `{source}`"))
                 .caused_by(error)
                 .hint("`--key` takes a key file, or `env:NAME` for a variable")
         })?;
         let text = pem::normalize_pem_block(&text, PKCS8_LABEL);
+
+        Self::from_pem_text(&text, source, passphrase_variable)
+    }
+
+    /// Parses a private key in PEM, and decrypts it if necessary. `source` names the key in errors.
+    fn from_pem_text(text: &str, source: &KeySource, passphrase_variable: &str) -> Result<Self, Error> {
         let refused = |why: &str| {
             Error::invalid_request(format!("the key `{source}` cannot be used: {why}"))
                 .hint("`quorate key generate` creates a key; `openssl pkcs8 -topk8` converts other formats")
         };
         let broken_base64 = |_| refused("its base64 is broken");
         let unsupported_key = "it is neither an ECDSA P-256 key with its public key inside, nor Ed25519";
-        if let Some(encrypted) = decode_pem_block(&text, ENCRYPTED_PKCS8_LABEL) {
+
+        if let Some(encrypted) = decode_pem_block(text, ENCRYPTED_PKCS8_LABEL) {
             let secret = read_secret_variable(passphrase_variable).map_err(|why| {
                 Error::invalid_request(format!("the key `{source}` is encrypted, and {why}")).hint(
                     "put the passphrase into that variable, or name another: `--key-passphrase-env NAME`",
@@ -98,16 +106,19 @@ impl KeyPair {
             let pkcs8 = decrypt_pkcs8(&encrypted.map_err(broken_base64)?, &secret).map_err(refused)?;
             return Self::from_pkcs8(&pkcs8).ok_or_else(|| refused(unsupported_key));
         }
-        if let Some(plain) = decode_pem_block(&text, PKCS8_LABEL) {
+
+        if let Some(plain) = decode_pem_block(text, PKCS8_LABEL) {
             return Self::from_pkcs8(&plain.map_err(broken_base64)?).ok_or_else(|| refused(unsupported_key));
         }
-        if let Some(sec1) = decode_pem_block(&text, SEC1_LABEL) {
+
+        if let Some(sec1) = decode_pem_block(text, SEC1_LABEL) {
             let pkcs8 = sec1.ok().and_then(|sec1| sec1_to_pkcs8(&sec1));
             return pkcs8.and_then(|pkcs8| Self::from_pkcs8(&pkcs8)).ok_or_else(|| {
                 refused("it is SEC 1, but not an unencrypted ECDSA P-256 key with its public key inside")
             });
         }
-        Err(match &*text {
+
+        Err(match text {
             text if text.trim().is_empty() => refused("it is empty, and has no `PRIVATE KEY` block"),
             text if text.contains("ENCRYPTED SIGSTORE PRIVATE KEY") => refused(
                 "it is encrypted in cosign's own format",
@@ -129,6 +140,7 @@ impl KeyPair {
             let public = PublicKey::from_p256_point(pair.public_key().as_ref()).ok()?;
             return Some(Self { pair: RingKeyPair::P256(pair), public });
         }
+
         // OpenSSL omits the public key, which can be derived.
         let pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(pkcs8).ok()?;
         let public = PublicKey::from_ed25519(pair.public_key().as_ref()).ok()?;
@@ -174,6 +186,7 @@ fn decrypt_pkcs8(der: &[u8], passphrase: &str) -> Result<Vec<u8>, &'static str> 
     let EncryptionScheme::Pbes2(scheme) = &encrypted.encryption_algorithm else {
         return Err("its encryption is not supported; use PBES2");
     };
+
     let is_within_limits = match &scheme.kdf {
         Kdf::Pbkdf2(work) => work.iteration_count <= MAX_PBKDF2_ITERATIONS,
         Kdf::Scrypt(work) => {
@@ -185,6 +198,7 @@ fn decrypt_pkcs8(der: &[u8], passphrase: &str) -> Result<Vec<u8>, &'static str> 
     if !is_within_limits {
         return Err("decrypting it would take too much time or memory");
     }
+
     // Files and secret stores add a newline, which is rarely part of the passphrase.
     let trimmed = passphrase.trim_end_matches(['\r', '\n']);
     let mut decrypted = encrypted.decrypt(trimmed);

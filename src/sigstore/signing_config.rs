@@ -75,6 +75,7 @@ impl SigningServices {
             select_services(services, versions, &parse_service_count(config)?, now)
                 .map_err(|why| format!("{what}: {why}"))
         };
+
         let logs = if config.rekor_tlog_urls.is_empty() {
             Vec::new()
         } else {
@@ -88,17 +89,20 @@ impl SigningServices {
                 version: if version == 1 { RekorVersion::V1 } else { RekorVersion::V2 },
             })
             .collect();
+
         let tsas = if config.tsa_urls.is_empty() {
             Vec::new()
         } else {
             pick("tsaUrls", &config.tsa_urls, &[1], &config.tsa_config).map_err(unusable)?
         };
+
         let fulcio = if config.ca_urls.is_empty() {
             None
         } else {
             let found = select_services(&config.ca_urls, &[1], &ServiceCount::One, now);
             found.map_err(|why| unusable(format!("caUrls: {why}")))?.into_iter().next().map(|(url, _)| url)
         };
+
         Ok(Self { fulcio, logs, tsas: tsas.into_iter().map(|(url, _)| url).collect() })
     }
 
@@ -145,6 +149,7 @@ impl SigningServices {
             )
             .hint("name a timestamp authority: `--tsa-url URL`"));
         }
+
         Ok(self)
     }
 }
@@ -174,13 +179,16 @@ fn select_services(
         .filter(|service| service.valid_for.contains(now) && versions.contains(&service.major_api_version))
         .collect();
     matching.sort_by_key(|service| std::cmp::Reverse((service.major_api_version, service.valid_for.start)));
-    if let (ServiceCount::All, Some(highest)) =
-        (wanted, matching.first().map(|service| service.major_api_version))
+
+    if matches!(wanted, ServiceCount::All)
+        && let Some(highest) = matching.first().map(|service| service.major_api_version)
     {
         matching.retain(|service| service.major_api_version == highest);
     }
+
     let mut operators = BTreeSet::new();
     matching.retain(|service| service.operator.is_none() || operators.insert(service.operator.as_deref()));
+
     let count = match wanted {
         ServiceCount::One => 1,
         ServiceCount::All => matching.len().max(1),
@@ -195,6 +203,7 @@ fn select_services(
     if count > MAX_SERVICES {
         return Err(format!("the selector requires {count}, but the limit is {MAX_SERVICES}"));
     }
+
     let url = |service: &ServiceEndpoint| {
         let url = service.url.parse().map_err(|error| format!("`{}`: {error}", service.url))?;
         Ok((url, service.major_api_version))

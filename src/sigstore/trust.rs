@@ -74,6 +74,7 @@ impl TrustedRootLocation {
             Self::Tuf { url, root } => (url.clone(), root.as_slice()),
             Self::File(_) | Self::Json(_) => return None,
         };
+
         let key = Digest::of(&[url.as_str().as_bytes(), initial_root].concat()).to_hex();
         Some(format!("{}-{}", url.host_str().unwrap_or_default(), key.get(..16).unwrap_or_default()))
     }
@@ -240,6 +241,7 @@ impl TrustedRootLoader {
         let only_root = |root: Vec<u8>, from: String| {
             Ok(TrustFiles { trusted_root: root, signing_config: None, description: from })
         };
+
         let (url, initial_root) = match source {
             TrustedRootLocation::File(path) => {
                 let shown = path.display();
@@ -254,9 +256,11 @@ impl TrustedRootLoader {
             }
             TrustedRootLocation::Tuf { url, root } => (url.clone(), root.clone()),
         };
+
         let cache = self.cache.as_deref().zip(source.cache_folder_name());
         let cache = cache.map(|(folder, name)| TufCache::new(&folder.join(name)));
         let filled_cache = cache.as_ref().filter(|cache| cache.is_filled());
+
         let (root, signing_config) = match (self.offline, filled_cache, source) {
             (false, Some(cache), _) if self.cache_lifetime.is_some() => {
                 self.read_cache_or_fetch(&url, &initial_root, cache).await?
@@ -287,6 +291,7 @@ impl TrustedRootLoader {
                     .hint("run the command once without `--offline`, or give `--trusted-root`"));
             }
         };
+
         Ok(TrustFiles { trusted_root: root, signing_config, description: format!("of {url}") })
     }
 
@@ -301,6 +306,7 @@ impl TrustedRootLoader {
         if is_recent && let Ok(cached) = read_cached_targets(cache, root, None).await {
             return Ok(cached);
         }
+
         let service = ServiceClient::with_client(&self.http).with_few_retries();
         match self.fetch_targets(service, url, root, Some(cache), None).await {
             Err(error) => read_cached_targets(cache, root, None).await.map_err(|_| error),
@@ -318,6 +324,7 @@ impl TrustedRootLoader {
     ) -> Result<TufTargets, Error> {
         let failed = || Error::undecided(format!("cannot get the trusted root from {url}"));
         let hint = "`--offline` uses the cache until it expires; `--trusted-root` uses a file";
+
         let remote = RemoteTufRepository { service, base: with_trailing_slash(url)? };
         let work = async {
             let updater = new_tuf_updater(remote, root)?;
@@ -327,9 +334,13 @@ impl TrustedRootLoader {
             };
             refresh_and_get_targets(updater, config_target).await
         };
+
         // The deadline of the run limits each request.
         let targets = work.await.map_err(|error| failed().caused_by(error).hint(hint))?;
-        cache.inspect(|cache| cache.record_fetch());
+        if let Some(cache) = cache {
+            cache.record_fetch();
+        }
+
         Ok(targets)
     }
 }
@@ -346,6 +357,7 @@ impl TrustFiles {
             SigstoreTrust::with_operators(&self.trusted_root, transparency, operators).map_err(|error| {
                 Error::undecided(format!("the trusted root {from} cannot be used")).caused_by(error)
             })?;
+
         for entry in trust.ignored_entries() {
             note(&format!("an entry of the trusted root {from} cannot be read and is ignored: {entry}"));
         }
@@ -363,6 +375,7 @@ async fn read_cached_targets(
         let updater = new_tuf_updater(StoreRepository::new(cache.clone()), root)?;
         refresh_and_get_targets(updater.with_store(cache.clone()), config_target).await
     };
+
     work.await.map_err(|error| {
         Error::undecided(format!("the cached TUF repository is invalid: `{}`", cache.folder.display()))
             .caused_by(error)
@@ -385,6 +398,7 @@ async fn refresh_and_get_targets(
 ) -> sigstore_tuf::Result<TufTargets> {
     let now = clock::now();
     updater.refresh(now).await?;
+
     let root = updater.get_target(TRUSTED_ROOT_TARGET, now).await?;
     let signing_config = match config_target {
         Some(name) if updater.get_target_info(name, now).await?.is_some() => {
@@ -392,6 +406,7 @@ async fn refresh_and_get_targets(
         }
         _ => None,
     };
+
     Ok((root, signing_config))
 }
 
@@ -406,6 +421,7 @@ impl RemoteTufRepository {
         let url = self.base.join(path).map_err(|error| {
             sigstore_tuf::Error::transport_with_source(format!("no URL for {path:?}"), error)
         })?;
+
         let limit = usize::try_from(max_bytes.min(MAX_TUF_FILE_BYTES)).unwrap_or(usize::MAX);
         let response = self.service.fetch(&url, limit).await.map_err(|error| {
             sigstore_tuf::Error::transport_with_source(
@@ -413,6 +429,7 @@ impl RemoteTufRepository {
                 error,
             )
         })?;
+
         match response.status {
             200 => Ok(Some(response.bytes)),
             404 => Ok(None),
@@ -428,7 +445,8 @@ impl RemoteTufRepository {
 
 /// Whether a response is the `AccessDenied` that S3-compatible stores return for a missing object.
 fn is_object_store_denial(response: &[u8]) -> bool {
-    let (code, start) = (b"<Code>AccessDenied</Code>", &response[..response.len().min(1024)]);
+    let code = b"<Code>AccessDenied</Code>";
+    let start = &response[..response.len().min(1024)];
     start.windows(code.len()).any(|part| part == code)
 }
 

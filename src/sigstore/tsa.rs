@@ -28,9 +28,11 @@ pub async fn fetch_timestamp(service: &ServiceClient, url: &Url, signature: &[u8
         accept: "application/timestamp-reply",
         bytes,
     };
+
     let response = service.post(url, &body).await?;
     if !matches!(response.status, 200 | 201) {
         return Err(unexpected_response_error(url, response.status, &response.bytes));
     }
+
     Ok(response.bytes)
 }

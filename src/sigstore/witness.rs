@@ -39,16 +39,12 @@ pub async fn request_cosignature(
         .parse()
         .map_err(|error| Error::invalid_request(format!("the witness `{name}` has no valid URL: {error}")))?;
     let url = join_url(&url, "add-checkpoint")?;
+
     let mut old_size = log.size_cosigned_by(&witness.witness);
     for _ in 0..MAX_ATTEMPTS {
-        let proof: String = usize::try_from(old_size)
-            .map(|old| log.consistency_proof(old))
-            .unwrap_or_default()
-            .iter()
-            .map(|hash| STANDARD.encode(hash.as_bytes()) + "\n")
-            .collect();
-        let bytes = format!("old {old_size}\n{proof}\n{}", note.text()).into_bytes();
+        let bytes = encode_request(log, old_size, note);
         let body = RequestBody { content_type: "text/plain; charset=utf-8", accept: "*/*", bytes };
+
         let response = service.post(&url, &body).await?;
         let text = String::from_utf8_lossy(&response.bytes);
         match response.status {
@@ -75,5 +71,18 @@ pub async fn request_cosignature(
             status => return Err(unexpected_response_error(&url, status, &response.bytes)),
         }
     }
+
     Ok(WitnessResponse::Elsewhere(None))
+}
+
+/// Encodes an `add-checkpoint` request: the old size, the consistency proof from that size, and the checkpoint.
+fn encode_request(log: &ReleaseLog, old_size: u64, note: &SignedCheckpoint) -> Vec<u8> {
+    let proof: String = usize::try_from(old_size)
+        .map(|old| log.consistency_proof(old))
+        .unwrap_or_default()
+        .iter()
+        .map(|hash| STANDARD.encode(hash.as_bytes()) + "\n")
+        .collect();
+
+    format!("old {old_size}\n{proof}\n{}", note.text()).into_bytes()
 }
