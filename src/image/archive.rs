@@ -34,6 +34,7 @@ pub(super) fn read_image_archive(
 ) -> Result<ArchivedImage, ImageReadError> {
     let sink = ArchiveSink { reader: ArchiveReader::default(), length: 0, scratch };
     let mut unpacker = Decompressor::new(packing, sink);
+
     let mut buffer = vec![0; READ_SIZE];
     loop {
         let read = input.read(&mut buffer)?;
@@ -42,6 +43,7 @@ pub(super) fn read_image_archive(
         }
         unpacker.write_all(buffer.get(..read).unwrap_or_default())?;
     }
+
     select_archived_image(unpacker.finish()?.reader, wanted)
 }
 
@@ -59,14 +61,19 @@ pub(super) fn scan_uncompressed_archive(
     if length > MAX_ARCHIVE_BYTES {
         return Err(TOO_LARGE_MESSAGE.into());
     }
-    let (mut reader, mut buffer, mut offset) = (ArchiveReader::default(), vec![0; SCAN_READ_SIZE], 0);
+
+    let mut reader = ArchiveReader::default();
+    let mut buffer = vec![0; SCAN_READ_SIZE];
+    let mut offset = 0;
     loop {
         let read = file.read(&mut buffer)?;
         if read == 0 {
             return select_archived_image(reader, wanted);
         }
+
         reader.feed(buffer.get(..read).unwrap_or_default())?;
         offset += read as u64;
+
         let skipped_bytes = reader.skip_layer_bytes(length.saturating_sub(offset));
         if skipped_bytes > 0 {
             offset = file.seek(SeekFrom::Start(offset + skipped_bytes))?;
@@ -79,12 +86,14 @@ fn select_archived_image(
     wanted: &ArchiveSelection,
 ) -> Result<ArchivedImage, ImageReadError> {
     let archived = reader.finish_with_selection(wanted)?;
+
     // A docker-archive has no manifest, so there is nothing to check.
     let manifest_layers = archived.manifest.iter().flat_map(|manifest| &manifest.layers);
     for (layer, diff_id) in manifest_layers.zip(&archived.config.diff_ids) {
         layers::check_layer_descriptor(layer, *diff_id)
             .map_err(|mismatch| format!("{} ({})", mismatch.detail, mismatch.reason))?;
     }
+
     Ok(archived)
 }
 
@@ -100,10 +109,12 @@ impl Write for ArchiveSink<'_> {
         if self.length > MAX_ARCHIVE_BYTES {
             return Err(io::Error::other(TOO_LARGE_MESSAGE));
         }
+
         self.reader.feed(bytes).map_err(io::Error::other)?;
         if let Some(mut scratch) = self.scratch {
             scratch.write_all(bytes)?;
         }
+
         Ok(bytes.len())
     }
 

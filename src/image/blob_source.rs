@@ -102,7 +102,9 @@ impl BlobSource {
             Self::StorePaths(paths, root) => store_layer::write_store_layer(paths, root, &mut hashing),
         };
         written.map_err(|error| unreadable_blob_error(descriptor.digest, error))?;
-        let (digest, length) = (hashing.digest(), hashing.length());
+
+        let digest = hashing.digest();
+        let length = hashing.length();
         if let Self::Archived(path, ..) = self
             && digest != descriptor.digest
         {
@@ -113,24 +115,32 @@ impl BlobSource {
                 ))
                 .hint("the archive is damaged, or changed while it was read: make or copy it again"));
         }
+
         if (digest, length) != (descriptor.digest, descriptor.size) {
-            let error = Error::refusal(format!(
-                "a layer differs from its digest in the image ({})",
-                PushCode::LayerDiffers
-            ))
-            .caused_by(format!(
-                "the layer is {digest} of {length} bytes, and the image names {} of {} bytes",
-                descriptor.digest, descriptor.size
-            ));
-            return Err(match self {
-                Self::StorePaths(paths, _) => error.hint(damaged_store_hint(paths)),
-                Self::Reused(..) => {
-                    error.hint("the layer cache names another blob: push again with `--no-reuse`")
-                }
-                _ => error.hint("the file changed since the image was built: build the image again"),
-            });
+            return Err(self.layer_differs_error(descriptor, digest, length));
         }
+
         Ok(())
+    }
+
+    /// The error for a blob whose actual `digest` or `length` differs from its descriptor.
+    fn layer_differs_error(&self, descriptor: &Descriptor, digest: Digest, length: u64) -> Error {
+        let error = Error::refusal(format!(
+            "a layer differs from its digest in the image ({})",
+            PushCode::LayerDiffers
+        ))
+        .caused_by(format!(
+            "the layer is {digest} of {length} bytes, and the image names {} of {} bytes",
+            descriptor.digest, descriptor.size
+        ));
+
+        match self {
+            Self::StorePaths(paths, _) => error.hint(damaged_store_hint(paths)),
+            Self::Reused(..) => {
+                error.hint("the layer cache names another blob: push again with `--no-reuse`")
+            }
+            _ => error.hint("the file changed since the image was built: build the image again"),
+        }
     }
 }
 
@@ -139,6 +149,7 @@ fn damaged_store_hint(paths: &[StorePath]) -> String {
     let shown: Vec<&str> = paths.iter().take(MAX_LISTED_PATHS).map(|path| path.path.as_str()).collect();
     let more = paths.len().saturating_sub(MAX_LISTED_PATHS);
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+
     format!(
         "a file in the Nix store may be damaged, and `nix build` would not notice. The layer is made of {}{more}. \
          `nix-store --verify --check-contents --repair` repairs the store. If it finds no damage, another version of \

@@ -120,6 +120,7 @@ impl BuildOutput {
         system: NixSystem,
     ) -> Result<Option<Digest>, Error> {
         let Some(config) = self.read_config(registry, Some(system)).await? else { return Ok(None) };
+
         if !config.matches_platform(&system.platform()) {
             return Err(Error::invalid_request(format!(
                 "the image in `{self}` is for {}, and `--system {system}` is {}",
@@ -127,6 +128,7 @@ impl BuildOutput {
                 system.platform()
             )));
         }
+
         Ok(Some(config.digest))
     }
 
@@ -145,6 +147,7 @@ impl BuildOutput {
                 .caused_by(error)
                 .hint(format!("it must be {SUPPORTED_FORMATS}"))
         };
+
         let selector = self.image_selector(system);
         Ok(Some(match self.detect_format().map_err(|error| malformed(error.into()))? {
             BuildOutputFormat::ImageJson => files::read_file(self.path())
@@ -195,8 +198,10 @@ fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
     if !metadata.is_file() {
         return Ok(BuildOutputFormat::Other);
     }
+
     let mut head = Vec::new();
     File::open(path)?.take(FORMAT_PROBE_BYTES).read_to_end(&mut head)?;
+
     Ok(match (CompressionFormat::detect(&head), head.as_slice()) {
         (CompressionFormat::Uncompressed, [b'#', b'!', ..]) => BuildOutputFormat::Script,
         (CompressionFormat::Uncompressed, [b'{', ..]) => BuildOutputFormat::ImageJson,
@@ -221,10 +226,12 @@ pub(super) async fn read_image_in_layout(
     let malformed = |error: &dyn std::fmt::Display| {
         Error::invalid_request(format!("the image `{layout}{}` cannot be used: {error}", selector.entry))
     };
+
     let listed = layout.matching_entries(&selector.entry)?;
     if listed.is_empty() {
         return Err(malformed(&"the layout does not have it").hint(layout.naming_hint()?));
     }
+
     let read_manifest = |named: &Descriptor| match layout.read_manifest(named.digest) {
         Ok(found) => Ok(found.map(|raw| raw.bytes)),
         Err(error) => Err(error.to_string_with_causes()),
@@ -240,10 +247,12 @@ pub(super) async fn read_image_in_layout(
         }
         error
     })?;
+
     let config_descriptor = &manifest.config;
     let bytes = layout.read_blob(config_descriptor.digest, ImageConfig::MAX_BYTES)?;
     let bytes = bytes.ok_or_else(|| malformed(&ImageSelectionError::Absent(config_descriptor.digest)))?;
     let config = ImageConfig::parse(&bytes).map_err(|error| malformed(&error))?;
+
     let store = ImageStore::Layout(folder.to_owned());
     match layers::check_layers(registry, &store, &manifest, &config, LayerCheckDepth::Bind).await? {
         LayerCheck::Matches(_) => Ok((manifest, config)),

@@ -52,12 +52,14 @@ impl<'a> CompressionPlan<'a> {
         if !self.image.made {
             return Ok(self.image.clone());
         }
+
         let (finished, mut queue) = mpsc::unbounded_channel();
         let upload = async {
             let Some(upload) = early_upload else { return Ok(None) };
             Ok(Some(upload.send_blobs(stream::poll_fn(|context| queue.poll_recv(context))).await))
         };
         let (blobs, stored_blobs) = try_join(self.compress_blobs(finished), upload).await?;
+
         let uncompressed_blobs = self.image.blobs.clone();
         OutgoingImage { uncompressed_blobs, stored_blobs, ..self.image.clone() }.with_blobs(blobs)
     }
@@ -74,6 +76,7 @@ impl<'a> CompressionPlan<'a> {
         };
         let distinct: BTreeMap<_, _> =
             self.image.blobs.iter().map(|blob| (sort_key(blob), blob.clone())).collect();
+
         let finished = &finished;
         // A closure with a borrowed argument would keep this future from being `Send`.
         let compressions = distinct.into_iter().map(|(key, blob)| async move {
@@ -84,8 +87,10 @@ impl<'a> CompressionPlan<'a> {
         });
         let compressed: BTreeMap<_, _> =
             stream::iter(compressions).buffer_unordered(MAX_BLOBS_IN_PROGRESS).try_collect().await?;
-        let blobs = self.image.blobs.iter().map(|blob| {
-            compressed.get(&sort_key(blob)).filter(|_| blob.is_uncompressed_layer()).unwrap_or(blob).clone()
+
+        let blobs = self.image.blobs.iter().map(|blob| match compressed.get(&sort_key(blob)) {
+            Some(layer) if blob.is_uncompressed_layer() => layer.clone(),
+            _ => blob.clone(),
         });
         Ok(blobs.collect())
     }
@@ -94,11 +99,13 @@ impl<'a> CompressionPlan<'a> {
         if !blob.is_uncompressed_layer() {
             return Ok(blob);
         }
+
         let layer = blob.descriptor.clone();
         if let Some(cached) = self.cached_blobs.get(&layer.digest) {
             let source = BlobSource::Reused(self.compressor, Arc::new(blob));
             return Ok(OutgoingBlob { descriptor: cached.clone(), source });
         }
+
         let compressed = self.compressor.compress_layer(blob).await?;
         self.cache.record_compressed(&layer, self.compressor, &compressed.descriptor);
         Ok(compressed)
@@ -128,6 +135,7 @@ impl OutgoingImage {
         let compressed = CompressionPlan::new(&self, Compressor::Gzip, &LayerCache::default())
             .compress(early_upload)
             .await?;
+
         // A caller may keep the image for a long time, so `send_blobs` asks for every blob again.
         Ok(Self { stored_blobs: None, ..compressed })
     }
@@ -150,11 +158,13 @@ impl OutgoingImage {
                 .await
                 .map(|found| found.is_some())
         };
+
         let mut blobs = self.uncompressed_blobs.clone();
         let mut layers: Vec<_> = blobs.iter_mut().filter(|blob| blob.is_uncompressed_layer()).collect();
         if layers.is_empty() || has_manifest(&self.manifest).await? {
             return Ok(self);
         }
+
         // If the registry does not have the smallest layer in that form, the larger ones are not compressed
         // again.
         layers.sort_by_key(|layer| layer.descriptor.size);
@@ -164,6 +174,7 @@ impl OutgoingImage {
                 return Ok(self);
             }
         }
+
         match self.clone().with_blobs(blobs) {
             Ok(first_form) if has_manifest(&first_form.manifest).await? => Ok(first_form),
             _ => Ok(self),
@@ -177,6 +188,7 @@ impl OutgoingImage {
         self.manifest = Manifest::new_image(config, layers).map_err(|error| {
             Error::undecided("cannot create a manifest for the compressed layers").caused_by(error)
         })?;
+
         self.blobs = blobs;
         Ok(self)
     }

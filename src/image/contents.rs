@@ -41,9 +41,11 @@ pub(crate) async fn list_stored_layer(
     let Some(read) = task.await.map_err(|_| Error::undecided("interrupted"))?? else {
         return Ok(None);
     };
+
     if read.hash.digest() != layer {
         return Err(Error::undecided(format!("the registry returned other content for the layer {layer}")));
     }
+
     read.writer
         .and_then(LayerFileLister::finish)
         .map(Some)
@@ -83,11 +85,13 @@ pub async fn fetch_config_bytes(
     else {
         return Ok(None);
     };
+
     if read.hash.digest() != digest {
         return Err(Error::undecided(format!(
             "the registry returned other content for the configuration {digest}"
         )));
     }
+
     Ok(read.writer.ok())
 }
 
@@ -110,6 +114,7 @@ impl LayerFileLister {
         if self.archive.is_some() {
             return self.unpack(bytes);
         }
+
         self.head.extend_from_slice(bytes);
         if self.head.len() >= CompressionFormat::MAGIC_BYTES {
             self.start_unpacking();
@@ -137,6 +142,7 @@ impl LayerFileLister {
         if self.archive.is_none() {
             self.start_unpacking();
         }
+
         let archive =
             self.archive.unwrap_or_else(|| Ok(Decompressor::Uncompressed(TarFileLister::default())));
         archive
@@ -169,6 +175,7 @@ impl Write for TarFileLister {
         if self.length > MAX_LAYER_BYTES {
             return Err(io::Error::other(format!("it contains more than {MAX_LAYER_BYTES} bytes")));
         }
+
         progress::BYTES_COMPARED.add(bytes.len());
         self.contents.feed(bytes).map_err(io::Error::other)?;
         Ok(bytes.len())

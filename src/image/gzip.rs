@@ -58,7 +58,8 @@ impl<W: Write> ParallelGzipEncoder<W> {
 
     fn with_threads(mut output: W, max_threads: usize) -> io::Result<Self> {
         output.write_all(&GZIP_HEADER)?;
-        let (block, running_threads) = (Block::default(), VecDeque::new());
+        let block = Block::default();
+        let running_threads = VecDeque::new();
         Ok(Self { output, block, running_threads, max_threads, crc: Crc::new(), length: 0 })
     }
 
@@ -71,6 +72,7 @@ impl<W: Write> ParallelGzipEncoder<W> {
         while let Some(block) = self.running_threads.pop_front() {
             self.write_block(block)?;
         }
+
         self.output.write_all(&self.crc.sum().to_le_bytes())?;
         // The length modulo 2^32 (RFC 1952).
         let length = self.length.to_le_bytes();
@@ -86,9 +88,11 @@ impl<W: Write> ParallelGzipEncoder<W> {
         {
             next = self.write_block(first)?;
         }
+
         let input = &self.block.input;
         input[input.len().saturating_sub(WINDOW_BYTES)..].clone_into(&mut next.window);
         next.input.clear();
+
         let block = std::mem::replace(&mut self.block, next);
         self.running_threads.push_back(thread::Builder::new().spawn(move || block.compress(flush))?);
         Ok(())
@@ -110,6 +114,7 @@ impl<W: Write> Write for ParallelGzipEncoder<W> {
         self.block.input.reserve_exact(room);
         self.block.input.extend_from_slice(&bytes[..taken]);
         self.length += taken as u64;
+
         if taken == room {
             self.start_block(DeflateFlush::SyncFlush)?;
         }
@@ -124,20 +129,24 @@ impl<W: Write> Write for ParallelGzipEncoder<W> {
 impl Block {
     fn compress(mut self, flush: DeflateFlush) -> io::Result<Self> {
         let failed = |error: DeflateError| io::Error::other(error.as_str());
+
         // A new state for each block: the output must not depend on what a thread has compressed before.
         let mut deflate = Deflate::new(COMPRESSION_LEVEL, false, WINDOW_BITS);
         if !self.window.is_empty() {
             deflate.set_dictionary(&self.window).map_err(failed)?;
         }
+
         let max_length = compress_bound(self.input.len()) + END_MARKER_BYTES;
         if self.output.len() < max_length {
             self.output = vec![0; max_length];
         }
+
         deflate.compress(&self.input, &mut self.output[..max_length], flush).map_err(failed)?;
         self.output_length = usize::try_from(deflate.total_out()).map_err(io::Error::other)?;
         if deflate.total_in() != self.input.len() as u64 || self.output_length == max_length {
             return Err(io::Error::other("the compression buffer is too small"));
         }
+
         self.crc.reset();
         self.crc.update(&self.input);
         Ok(self)

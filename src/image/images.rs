@@ -131,6 +131,7 @@ pub(super) async fn stream_blob_into<W: Write + Send + 'static>(
 ) -> Result<Option<StreamedBlob<W>>, Error> {
     let start_attempt = move || StreamedBlob { hash: HashingWriter::default(), writer: new_writer() };
     let streamed = Arc::new(Mutex::new(Some(start_attempt())));
+
     let shared = streamed.clone();
     let sink = move |piece: Option<&[u8]>| match (piece, &mut *lock(&shared)) {
         (Some(bytes), Some(StreamedBlob { hash, writer: content })) => {
@@ -143,8 +144,10 @@ pub(super) async fn stream_blob_into<W: Write + Send + 'static>(
         }
         (_, attempt) => *attempt = Some(start_attempt()),
     };
+
     let found = stream_blob_pieces(registry, store, descriptor, Arc::new(Mutex::new(sink))).await?;
-    Ok(lock(&streamed).take().filter(|_| found))
+    let last_attempt = lock(&streamed).take();
+    if found { Ok(last_attempt) } else { Ok(None) }
 }
 
 /// Passes the pieces of a blob to `sink`, and `None` before each attempt. `false` if the store does not have the blob.
@@ -160,24 +163,29 @@ async fn stream_blob_pieces(
         }
         ImageStore::Layout(path) => {
             let Some(file) = ImageLayout::open(path)?.open_blob(descriptor.digest)? else { return Ok(false) };
+
             // One more byte shows that the blob is larger than its descriptor.
-            let mut file = file.take(descriptor.size.saturating_add(1));
-            let reading = run_blocking(move || {
-                let mut sink = lock(&sink);
-                let mut piece = vec![0; READ_SIZE];
-                sink(None);
-                loop {
-                    match file.read(&mut piece)? {
-                        0 => return Ok(()),
-                        length => sink(Some(piece.get(..length).unwrap_or_default())),
-                    }
-                }
-            });
+            let file = file.take(descriptor.size.saturating_add(1));
+            let reading = run_blocking(move || read_into_sink(file, &sink));
+
             reading.await.map_err(|error| {
                 Error::undecided(format!("cannot read the blob {} in `{store}`", descriptor.digest))
                     .caused_by(error)
             })?;
             Ok(true)
+        }
+    }
+}
+
+fn read_into_sink(mut file: io::Take<File>, sink: &BodySink) -> io::Result<()> {
+    let mut sink = lock(sink);
+    sink(None);
+
+    let mut piece = vec![0; READ_SIZE];
+    loop {
+        match file.read(&mut piece)? {
+            0 => return Ok(()),
+            length => sink(Some(piece.get(..length).unwrap_or_default())),
         }
     }
 }
@@ -198,11 +206,13 @@ pub async fn copy_images(
         .flat_map(|(from, image)| image.layers.iter().chain([&image.config]).map(move |blob| (from, blob)))
         .map(|(from, blob)| (blob.digest, (from, blob)))
         .collect();
+
     let copies: Vec<_> = blobs
         .into_values()
         .map(|(from, blob)| Box::pin(copy_blob(registry, from, destination, blob)))
         .collect();
     stream::iter(copies).buffer_unordered(MAX_BLOBS_IN_PROGRESS).try_collect::<()>().await?;
+
     match destination {
         ImageStore::Repository(repository) => {
             let pushes = images
@@ -212,9 +222,12 @@ pub async fn copy_images(
         }
         ImageStore::Layout(path) => {
             let layout = ImageLayout::create(path)?;
-            images.iter().try_for_each(|(_, image)| layout.write_blob(image.bytes()).map(|_| ()))?;
+            for (_, image) in images {
+                layout.write_blob(image.bytes())?;
+            }
         }
     }
+
     Ok(())
 }
 
@@ -234,24 +247,29 @@ async fn copy_blob(
         (_, ImageStore::Layout(path)) if ImageLayout::create(path)?.has_blob(blob) => return Ok(()),
         _ => {}
     }
+
     let _work = progress::COPYING.add_work(blob.size);
     let _turn = registry.wait_for_transfer_turn(blob.size).await;
+
     if let (ImageStore::Repository(from), ImageStore::Repository(to)) = (from, to)
         && from.host() != to.host()
         && registry.relay_blob(from, to, blob).await?
     {
         return Ok(());
     }
+
     let file = fetch_to_temporary_file(registry, from, blob).await?;
     match to {
         ImageStore::Repository(to) => registry.upload_file(to, file, 0..blob.size, blob.digest).await?,
         ImageStore::Layout(path) => {
-            let (layout, digest) = (ImageLayout::create(path)?, blob.digest);
+            let layout = ImageLayout::create(path)?;
+            let digest = blob.digest;
             run_blocking(move || layout.copy_file_to_blob(file, digest)).await.map_err(|error| {
                 Error::undecided(format!("cannot write the blob {digest} to `{to}`")).caused_by(error)
             })?;
         }
     }
+
     Ok(())
 }
 
@@ -265,17 +283,21 @@ async fn fetch_to_temporary_file(
         Error::undecided(format!("cannot store the blob {} in a temporary file", blob.digest))
             .caused_by(error)
     };
+
     let Some(file) = stream_blob_into(registry, from, blob, tempfile::tempfile).await? else {
         return Err(Error::invalid_request(format!("`{from}` does not have the blob {}", blob.digest))
             .hint("push the image there again"));
     };
-    let (length, digest) = (file.hash.length(), file.hash.digest());
+
+    let length = file.hash.length();
+    let digest = file.hash.digest();
     if length != blob.size || digest != blob.digest {
         return Err(Error::undecided(format!(
             "`{from}` returned {length} bytes with digest {digest} for the blob {} of {} bytes",
             blob.digest, blob.size
         )));
     }
+
     file.writer.map_err(failed)
 }
 

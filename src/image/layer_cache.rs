@@ -80,7 +80,9 @@ impl LayerCache {
         if self.0.is_none() || !Self::is_worth_an_entry(layer) {
             return None;
         }
-        let (version, fingerprint) = (env!("CARGO_PKG_VERSION"), compressor.fingerprint()?);
+
+        let version = env!("CARGO_PKG_VERSION");
+        let fingerprint = compressor.fingerprint()?;
         Some(format!("blob for {} {} by {version} {fingerprint}", layer.digest, layer.size))
     }
 
@@ -116,11 +118,13 @@ fn read_private_file(path: &Path) -> io::Result<String> {
     // Without `NONBLOCK`, opening a named pipe would wait for a writer.
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+
     let metadata = file.metadata()?;
     let is_own = metadata.uid() == rustix::process::geteuid().as_raw();
     if !metadata.is_file() || !is_own || metadata.mode() & GROUP_AND_OTHER_BITS != 0 {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
+
     io::read_to_string(file.take(MAX_ENTRY_BYTES))
 }
 

@@ -140,21 +140,27 @@ pub(crate) async fn check_layers_with_cache(
             ),
         )));
     }
+
     // Decoding needs the CPU, so each layer has its own task. Dropping the set ends them.
     let mut tasks = JoinSet::new();
     for (layer_index, (layer, diff_id)) in manifest.layers.iter().zip(&config.diff_ids).enumerate() {
-        let (registry, store, layer, diff_id) = (registry.clone(), store.clone(), layer.clone(), *diff_id);
+        let registry = registry.clone();
+        let store = store.clone();
+        let layer = layer.clone();
+        let diff_id = *diff_id;
         let cache = cache.clone();
         tasks.spawn(async move {
             let _work = progress::CHECKING.add_work(layer.size);
             (layer_index, check_layer(&registry, &store, &layer, diff_id, depth, &cache).await)
         });
     }
+
     let mut checked = BTreeMap::new();
     while let Some(layer) = tasks.join_next().await {
         let (layer_index, found) = layer.map_err(|_| Error::undecided("interrupted"))?;
         checked.insert(layer_index, found?);
     }
+
     let mut machines = ProgramsByMachine::new();
     for layer in checked.into_values() {
         match layer {
@@ -166,6 +172,7 @@ pub(crate) async fn check_layers_with_cache(
             LayerCheck::Differs(_) => return Ok(layer),
         }
     }
+
     Ok(LayerCheck::Matches(machines))
 }
 
@@ -185,16 +192,19 @@ pub(super) fn check_layer_descriptor(
             "sends readers to other addresses (`urls`)",
         ));
     }
+
     let is_table = |key: &&String| TABLE_OF_CONTENTS_ANNOTATIONS.iter().any(|table| key.starts_with(table));
     if let Some(table) = layer.annotations.keys().find(is_table) {
         let why = format!("has the annotation `{table}`, which lazy pullers would trust");
         return Err(layer_mismatch(layer, diff_id, BuildMismatchCode::LayerTable, why));
     }
+
     // The digest proves that the layer is not compressed. skopeo states gzip for a plain layer that the
     // registry already had.
     if layer.digest == diff_id && media_type::is_layer(&layer.media_type) {
         return Ok(CompressionFormat::Uncompressed);
     }
+
     match compression_of_media_type(&layer.media_type) {
         Some(CompressionFormat::Uncompressed) => Err(layer_mismatch(
             layer,
@@ -234,6 +244,7 @@ async fn check_layer(
     cache: &LayerCache,
 ) -> Result<LayerCheck, Error> {
     let differs = |kind, why: String| Ok(LayerCheck::Differs(layer_mismatch(layer, diff_id, kind, why)));
+
     let packing = match check_layer_descriptor(layer, diff_id) {
         Ok(CompressionFormat::Uncompressed) if depth == LayerCheckDepth::Bind => {
             return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
@@ -241,6 +252,7 @@ async fn check_layer(
         Ok(packing) => packing,
         Err(mismatch) => return Ok(LayerCheck::Differs(mismatch)),
     };
+
     if let ImageStore::Repository(repository) = store
         && depth == LayerCheckDepth::Bind
         && cache.is_checked(layer, packing, diff_id)
@@ -248,6 +260,7 @@ async fn check_layer(
     {
         return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
     }
+
     let _permit = if packing == CompressionFormat::Zstd { Some(acquire_zstd_permit().await?) } else { None };
     let new_writer = move || {
         let programs = ProgramScanner(Ok((depth == LayerCheckDepth::Read).then(ElfMachineScanner::default)));
@@ -256,6 +269,7 @@ async fn check_layer(
     let Some(streamed) = images::stream_blob_into(registry, store, layer, new_writer).await? else {
         return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
     };
+
     let length = streamed.hash.length();
     // A blob that a registry cut off is no fault of the image. Of a blob that is too long, only a part was read.
     if streamed.hash.digest() != layer.digest && length <= layer.size {
@@ -271,6 +285,7 @@ async fn check_layer(
             format!("has {length} bytes, its descriptor states {}", layer.size),
         );
     }
+
     match streamed.writer.and_then(Decompressor::finish) {
         Err(error) => {
             differs(BuildMismatchCode::LayerMalformed, format!("is not valid {}: {error}", packing.name()))

@@ -46,12 +46,14 @@ impl ImageLayout {
                     .to_owned()
             }))
         };
+
         let marker = layout.read_file("oci-layout", 4096).map_err(|error| not_a_layout().caused_by(error))?;
         let version: Value =
             serde_json::from_slice(&marker).map_err(|error| not_a_layout().caused_by(error))?;
         if version["imageLayoutVersion"] != "1.0.0" {
             return Err(not_a_layout().caused_by(format!("its version is {}", version["imageLayoutVersion"])));
         }
+
         Ok(layout)
     }
 
@@ -65,6 +67,7 @@ impl ImageLayout {
             Error::invalid_request(format!("cannot write to the layout `{}`", root.display()))
                 .caused_by(error)
         };
+
         if !layout.root.join("oci-layout").exists() {
             if fs::read_dir(root).is_ok_and(|mut found| found.next().is_some()) {
                 return Err(Error::invalid_request(format!(
@@ -75,6 +78,7 @@ impl ImageLayout {
             fs::create_dir_all(root.join("blobs/sha256")).map_err(unwritable)?;
             layout.write_file("oci-layout", OCI_LAYOUT_FILE_CONTENT.as_bytes()).map_err(unwritable)?;
         }
+
         Self::open(root)
     }
 
@@ -90,6 +94,7 @@ impl ImageLayout {
             // The layout may also list signatures and other artifacts.
             found.retain(|listed| self.is_image(listed));
         }
+
         if found.len() > 1 {
             return Err(Error::invalid_request(format!(
                 "`{self}` contains {} images that match",
@@ -97,6 +102,7 @@ impl ImageLayout {
             ))
             .hint(self.naming_hint()?));
         }
+
         Ok(found.pop())
     }
 
@@ -114,6 +120,7 @@ impl ImageLayout {
             let Some(bytes) = self.read_blob(*digest, MAX_MANIFEST_BYTES)? else { return Ok(Vec::new()) };
             return Ok(vec![Descriptor::from_content(&self.detect_media_type(*digest, &bytes)?, &bytes)]);
         }
+
         let mut all = self.read_index_entries()?;
         all.retain(|listed| entry.selects(listed));
         all.sort_by_key(|listed| listed.digest);
@@ -140,6 +147,7 @@ impl ImageLayout {
         if !media_type::is_index(&media_type) && !media_type::is_manifest(&media_type) {
             return Err(self.bad_blob_error(digest, "is neither a manifest nor an index"));
         }
+
         Ok(Some(RawManifest { bytes, digest, media_type }))
     }
 
@@ -159,6 +167,7 @@ impl ImageLayout {
             );
             return Err(self.bad_blob_error(named.digest, &why));
         }
+
         Ok(Some(raw))
     }
 
@@ -178,9 +187,11 @@ impl ImageLayout {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(self.bad_blob_error(digest, "cannot be read").caused_by(error)),
         };
+
         if Digest::of(&bytes) != digest {
             return Err(self.bad_blob_error(digest, "has other content"));
         }
+
         Ok(Some(bytes))
     }
 
@@ -230,16 +241,19 @@ impl ImageLayout {
     /// When `index.json` is malformed, or cannot be written.
     pub fn add_to_index(&self, image: &Descriptor, name: Option<&Tag>) -> Result<(), Error> {
         let mut index = self.read_index()?;
+
         let mut entry = json!({ "mediaType": image.media_type, "digest": image.digest, "size": image.size });
         if let Some(name) = name {
             entry["annotations"] = json!({ REF_NAME: name.as_str() });
         }
+
         let entries = index["manifests"].as_array().cloned().unwrap_or_default();
         let kept = entries.into_iter().filter(|other| match name {
             Some(name) => other["annotations"][REF_NAME] != name.as_str(),
             None => other["digest"] != entry["digest"],
         });
         index["manifests"] = kept.chain([entry.clone()]).collect();
+
         self.write_file("index.json", index.to_string().as_bytes())
             .map_err(|error| self.unwritable_error(error))
     }
@@ -263,6 +277,7 @@ impl ImageLayout {
             }
             Err(error) => return Err(malformed().caused_by(error)),
         };
+
         if index.is_object() { Ok(index) } else { Err(malformed()) }
     }
 
@@ -283,6 +298,7 @@ impl ImageLayout {
                 format!("it has more than {limit} bytes"),
             ));
         }
+
         Ok(bytes)
     }
 
@@ -307,10 +323,12 @@ impl ImageLayout {
 /// The next step if a folder has the `dir:` format of skopeo, which only related tools read.
 pub(super) fn skopeo_dir_hint(folder: &Path) -> Option<String> {
     let is_dir = folder.join("version").is_file() && folder.join("manifest.json").is_file();
+    if !is_dir {
+        return None;
+    }
+
     let shown = folder.display();
-    is_dir.then(|| {
-        format!("it is a `dir:` folder of skopeo: `skopeo copy dir:{shown} oci:{shown}-oci` converts it")
-    })
+    Some(format!("it is a `dir:` folder of skopeo: `skopeo copy dir:{shown} oci:{shown}-oci` converts it"))
 }
 
 /// Opens a regular file. A pipe could block, and a link could lead out of the layout.

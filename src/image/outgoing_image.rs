@@ -71,12 +71,14 @@ impl OutgoingImage {
         let output_format =
             source.detect_format().map_err(|error| unusable_image_error(source, error.into()))?;
         let selector = source.image_selector(options.system);
+
         if matches!(output_format, BuildOutputFormat::Layout) {
             if options.gzip {
                 return Err(not_compressible_error(source));
             }
             return Self::from_layout(registry, &path, &selector).await;
         }
+
         // The program is killed if this future is dropped.
         let (mut program, program_output) = match output_format {
             BuildOutputFormat::Script if options.run => {
@@ -91,33 +93,26 @@ impl OutgoingImage {
             }
             _ => (None, None),
         };
-        let (settings, from) = (options.clone(), source.clone());
+
+        let settings = options.clone();
+        let from = source.clone();
         let read = tokio::task::spawn_blocking(move || {
-            let outgoing = match (output_format, program_output) {
-                (_, Some(printed)) => {
-                    from_unpacked_archive(printed, CompressionFormat::Uncompressed, &selector)
-                }
-                (BuildOutputFormat::ImageJson, None) => from_nix2container(&path, &settings.store_root),
-                (BuildOutputFormat::Archive(CompressionFormat::Uncompressed), None) => {
-                    archive::scan_uncompressed_archive(&path, &selector)
-                        .and_then(|found| from_archive(found, &path, None))
-                }
-                (BuildOutputFormat::Archive(packing), None) => build_output::open_buffered(&path)
-                    .and_then(|file| from_unpacked_archive(file, packing, &selector)),
-                (BuildOutputFormat::Script | BuildOutputFormat::Layout | BuildOutputFormat::Other, None) => {
-                    Err("it is not a known image format".into())
-                }
+            let outgoing = match program_output {
+                Some(printed) => from_unpacked_archive(printed, CompressionFormat::Uncompressed, &selector),
+                None => from_file(&path, &output_format, &selector, &settings.store_root),
             };
             let outgoing = outgoing.map_err(|error| unusable_image_error(&from, error))?;
             if settings.gzip && !outgoing.made { Err(not_compressible_error(&from)) } else { Ok(outgoing) }
         });
         let outgoing = read.await.map_err(|_| Error::undecided("interrupted"))??;
+
         if let Some(program) = &mut program {
             let status = program.wait().await.map_err(|error| unusable_image_error(source, error.into()))?;
             if !status.success() {
                 return Err(unusable_image_error(source, format!("the program failed: {status}").into()));
             }
         }
+
         if options.gzip { outgoing.compress_with_gzip(None).await } else { Ok(outgoing) }
     }
 
@@ -127,12 +122,14 @@ impl OutgoingImage {
         selector: &ArchiveSelection,
     ) -> Result<Self, Error> {
         let (manifest, config) = build_output::read_image_in_layout(registry, folder, selector).await?;
+
         let folder = folder.join("blobs/sha256");
         let blobs = manifest.layers.iter().chain([&manifest.config]);
         let blobs = blobs.map(|blob| OutgoingBlob {
             descriptor: blob.clone(),
             source: BlobSource::FileRange(folder.join(blob.digest.to_hex()), 0),
         });
+
         Ok(Self {
             blobs: blobs.collect(),
             uncompressed_blobs: Vec::new(),
@@ -168,9 +165,32 @@ impl OutgoingImage {
     }
 }
 
+fn from_file(
+    path: &Path,
+    format: &BuildOutputFormat,
+    selector: &ArchiveSelection,
+    store_root: &Path,
+) -> Result<OutgoingImage, ImageReadError> {
+    match format {
+        BuildOutputFormat::ImageJson => from_nix2container(path, store_root),
+        BuildOutputFormat::Archive(CompressionFormat::Uncompressed) => {
+            let archived = archive::scan_uncompressed_archive(path, selector)?;
+            from_archive(archived, path, None)
+        }
+        BuildOutputFormat::Archive(packing) => {
+            let file = build_output::open_buffered(path)?;
+            from_unpacked_archive(file, *packing, selector)
+        }
+        BuildOutputFormat::Script | BuildOutputFormat::Layout | BuildOutputFormat::Other => {
+            Err("it is not a known image format".into())
+        }
+    }
+}
+
 /// Reads the image JSON of nix2container.
 fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageReadError> {
     let parsed = image::parse_nix_image(&files::read_file(path)?)?;
+
     let mut blobs = Vec::new();
     for layer in parsed.layers {
         let (source, size) = match layer.content {
@@ -188,10 +208,12 @@ fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageRe
                 (BlobSource::FileRange(file, 0), layer.size.unwrap_or(metadata.len()))
             }
         };
+
         let descriptor =
             Descriptor { digest: layer.digest, size, ..Descriptor::from_content(&layer.media_type, b"") };
         blobs.push(OutgoingBlob { descriptor, source });
     }
+
     with_new_manifest(parsed.config, parsed.config_bytes, blobs, None)
 }
 
@@ -224,6 +246,7 @@ fn from_archive(
             source: BlobSource::Archived(archive_path.to_owned(), layer.offset, layer.crc),
         }
     });
+
     let with_own_manifest =
         with_new_manifest(archived.config, archived.config_bytes, blobs.collect(), scratch)?;
     Ok(match archived.manifest {
@@ -252,6 +275,7 @@ fn with_new_manifest(
     let descriptor = Descriptor::from_content(media_type::CONFIG, &config_bytes);
     let layers = blobs.iter().map(|layer| layer.descriptor.clone()).collect();
     let manifest = Manifest::new_image(descriptor.clone(), layers)?;
+
     blobs.push(OutgoingBlob { descriptor, source: BlobSource::Bytes(config_bytes.into()) });
     Ok(OutgoingImage {
         manifest,

@@ -27,11 +27,13 @@ pub async fn fetch_pushed_config_digest(
 ) -> Result<Digest, Error> {
     let shown_path = path.display();
     let unusable = || Error::invalid_request(format!("`{shown_path}` cannot be used"));
+
     let bytes = files::read_file(path).map_err(|error| unusable().caused_by(error))?;
     let (digest, names) = match PushedImageId::parse(bytes).map_err(|error| unusable().caused_by(error))? {
         PushedImageId::Config(digest) => return Ok(digest),
         PushedImageId::Manifest(digest, names) => (digest, names),
     };
+
     let Some(repository) = names.into_iter().find(|name| !released.contains(name)) else {
         return Err(Error::invalid_request(format!(
             "`{shown_path}` does not contain the digest of the built configuration"
@@ -39,11 +41,13 @@ pub async fn fetch_pushed_config_digest(
         .caused_by("it only names the image in the repository of the release, and anyone could read that")
         .hint("build with `--provenance=false`, for one platform, or push to a repository of your own"));
     };
+
     registry.announce_access(&repository, Access::Pull)?;
     let absent = || {
         Error::invalid_request(format!("`{repository}` does not have {digest}, which `{shown_path}` names"))
     };
     let raw = registry.fetch_manifest(&repository.at_digest(digest)).await?.ok_or_else(absent)?;
+
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes).map_err(|error| unusable().caused_by(error))?;
         let child =
@@ -52,13 +56,15 @@ pub async fn fetch_pushed_config_digest(
     } else {
         raw
     };
+
     let manifest = Manifest::parse(raw.bytes).map_err(|error| unusable().caused_by(error))?;
     Ok(manifest.config.digest)
 }
 
 /// The narHash of a file that contains only the digest of the configuration, as `--iidfile` writes it.
 pub(crate) fn hash_image_id(config_digest: Digest) -> NarHash {
-    let (id, mut hasher) = (config_digest.to_string(), NarHasher::default());
+    let id = config_digest.to_string();
+    let mut hasher = NarHasher::default();
     hasher.begin_file(false, id.len() as u64);
     hasher.add_content(id.as_bytes());
     hasher.end_file(id.len() as u64);

@@ -40,12 +40,14 @@ pub(super) async fn compress_into_scratch_file(
     let turn = COMPRESSIONS.acquire().await;
     let waiting = Arc::new(());
     let waiter = Arc::downgrade(&waiting);
+
     let compression = tokio::task::spawn_blocking(move || {
         let _turn = turn;
         let file = NamedTempFile::new().map_err(|error| unreadable_blob_error(digest, error))?;
         let descriptor = compress(&mut AwaitedFile { file: file.as_file(), waiter })?;
         Ok(OutgoingBlob { descriptor, source: BlobSource::ScratchFile(Arc::new(file.into_temp_path())) })
     });
+
     compression.await.map_err(|_| Error::undecided("interrupted"))?
 }
 

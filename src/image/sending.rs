@@ -40,11 +40,13 @@ impl EarlyUpload<'_> {
             }
             Ok::<_, Error>(Some(digest))
         });
-        let (mut stored, mut digests) =
-            (pin!(stored.buffer_unordered(MAX_BLOBS_IN_PROGRESS)), BTreeSet::new());
+
+        let mut stored = pin!(stored.buffer_unordered(MAX_BLOBS_IN_PROGRESS));
+        let mut digests = BTreeSet::new();
         while let Some(Ok(digest)) = stored.next().await {
             digests.extend(digest);
         }
+
         StoredBlobs { repository: repository.clone(), digests }
     }
 }
@@ -64,9 +66,12 @@ impl OutgoingImage {
         // Equal layers are one blob.
         let mut blobs: BTreeMap<_, _> =
             self.blobs.iter().map(|blob| (blob.descriptor.digest, blob.clone())).collect();
-        if let Some(stored) = self.stored_blobs.as_ref().filter(|stored| stored.repository == *to) {
+        if let Some(stored) = &self.stored_blobs
+            && stored.repository == *to
+        {
             blobs.retain(|digest, _| !stored.digests.contains(digest));
         }
+
         stream::iter(blobs.into_values().map(|blob| send_blob(registry, to, blob, mount_sources)))
             .buffer_unordered(MAX_BLOBS_IN_PROGRESS)
             .try_collect()
@@ -85,21 +90,25 @@ async fn send_blob(
             return Ok(());
         }
     }
+
     if registry.has_blob(to, blob.descriptor.digest).await? {
         return Ok(());
     }
+
     upload_blob(registry, to, blob).await
 }
 
 async fn upload_blob(registry: &Registry, to: &Repository, mut blob: OutgoingBlob) -> Result<(), Error> {
     let digest = blob.descriptor.digest;
     let _work = progress::UPLOADING.add_work(blob.descriptor.size);
+
     if matches!(blob.source, BlobSource::Reused(..)) {
         blob = compress_into_scratch_file(digest, move |file| {
             blob.write_verified(file).map(|()| blob.descriptor)
         })
         .await?;
     }
+
     let _turn = registry.wait_for_transfer_turn(blob.descriptor.size).await;
     let opened = tokio::task::spawn_blocking(move || open_verified_blob(&blob));
     let (file, part) = opened.await.map_err(|_| Error::undecided("interrupted"))??;
@@ -121,5 +130,6 @@ fn open_verified_blob(blob: &OutgoingBlob) -> Result<(File, Range<u64>), Error> 
             (file, 0)
         }
     };
+
     Ok((file, start..start + blob.descriptor.size))
 }

@@ -27,33 +27,39 @@ pub(super) fn write_store_layer(paths: &[StorePath], root: &Path, output: &mut i
     for path in paths {
         collect_tar_entries(&mut entries, path, root, Path::new(&path.path), 0)?;
     }
+
     let mut buffer = vec![0; READ_SIZE];
     entries.write_each(&mut |header, content| {
         output.write_all(header)?;
         let Some((source, size)) = content else { return Ok(()) };
-        let source = path_under_root(root, &path_from_bytes(source));
-        let with_path =
-            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", source.display()));
-        let mut file = File::open(&source).map_err(with_path)?;
-        let mut bytes_left = size;
-        loop {
-            let read = file.read(&mut buffer).map_err(with_path)?;
-            if read == 0 {
-                break;
-            }
-            bytes_left = bytes_left
-                .checked_sub(read as u64)
-                .ok_or_else(|| with_path(io::Error::other("grew while it was read")))?;
-            output.write_all(buffer.get(..read).unwrap_or_default())?;
-        }
-        if bytes_left > 0 {
-            return Err(with_path(io::Error::other("shrank while it was read")));
-        }
-        let padding =
-            usize::try_from((TAR_BLOCK_BYTES - size % TAR_BLOCK_BYTES) % TAR_BLOCK_BYTES).unwrap_or(0);
-        output.write_all(TAR_END_BLOCKS.get(..padding).unwrap_or_default())
+        write_padded_file(&path_under_root(root, &path_from_bytes(source)), size, &mut buffer, output)
     })?;
+
     output.write_all(&TAR_END_BLOCKS)
+}
+
+/// Writes the content of a file of `size` bytes, and fills its last tar block with zeros.
+fn write_padded_file(source: &Path, size: u64, buffer: &mut [u8], output: &mut impl Write) -> io::Result<()> {
+    let with_path = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", source.display()));
+    let mut file = File::open(source).map_err(with_path)?;
+
+    let mut bytes_left = size;
+    loop {
+        let read = file.read(buffer).map_err(with_path)?;
+        if read == 0 {
+            break;
+        }
+        bytes_left = bytes_left
+            .checked_sub(read as u64)
+            .ok_or_else(|| with_path(io::Error::other("grew while it was read")))?;
+        output.write_all(buffer.get(..read).unwrap_or_default())?;
+    }
+    if bytes_left > 0 {
+        return Err(with_path(io::Error::other("shrank while it was read")));
+    }
+
+    let padding = usize::try_from((TAR_BLOCK_BYTES - size % TAR_BLOCK_BYTES) % TAR_BLOCK_BYTES).unwrap_or(0);
+    output.write_all(TAR_END_BLOCKS.get(..padding).unwrap_or_default())
 }
 
 fn collect_tar_entries(
@@ -69,6 +75,7 @@ fn collect_tar_entries(
     if depth > MAX_DEPTH {
         return Err(with_path(io::Error::other("nested too deep")));
     }
+
     let metadata = fs::symlink_metadata(&on_disk).map_err(with_path)?;
     let kind = metadata.file_type();
     let is_dir = kind.is_dir();
@@ -83,20 +90,18 @@ fn collect_tar_entries(
     } else {
         return Err(with_path(io::Error::other("is neither a file, a directory nor a symbolic link")));
     };
+
     entries
         .add(store_path, os_str_bytes(path.as_os_str()), kind, permission_bits(&metadata))
         .map_err(|error| with_path(io::Error::other(error)))?;
+
     if is_dir {
         for entry in fs::read_dir(&on_disk).map_err(with_path)? {
-            collect_tar_entries(
-                entries,
-                store_path,
-                root,
-                &path.join(entry.map_err(with_path)?.file_name()),
-                depth + 1,
-            )?;
+            let child = path.join(entry.map_err(with_path)?.file_name());
+            collect_tar_entries(entries, store_path, root, &child, depth + 1)?;
         }
     }
+
     Ok(())
 }
 

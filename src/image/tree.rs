@@ -28,14 +28,18 @@ pub fn resolve_store_path(path: &Path) -> io::Result<PathBuf> {
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
             return fs::canonicalize(path);
         };
-        let (folder, name) = (fs::canonicalize(folder)?, name.to_owned());
+
+        let folder = fs::canonicalize(folder)?;
+        let name = name.to_owned();
         path = folder.join(&name);
         let is_in_store = folder.ends_with("nix/store") && is_store_name(&name);
         if is_in_store || !fs::symlink_metadata(&path)?.is_symlink() {
             return Ok(path);
         }
+
         path = folder.join(fs::read_link(&path)?);
     }
+
     Err(io::Error::other("too many levels of symbolic links"))
 }
 
@@ -63,6 +67,7 @@ fn hash_nar_node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: 
     if depth > MAX_DEPTH {
         return Err(path_error("nested too deep"));
     }
+
     let metadata = fs::symlink_metadata(path).map_err(with_path)?;
     let kind = metadata.file_type();
     if kind.is_symlink() {
@@ -72,6 +77,7 @@ fn hash_nar_node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: 
             .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>())
             .map_err(with_path)?;
         names.sort_by(|a, b| os_str_bytes(a).cmp(os_str_bytes(b)));
+
         hasher.begin_directory();
         for name in names {
             hasher.begin_entry(os_str_bytes(&name));
@@ -83,6 +89,7 @@ fn hash_nar_node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: 
         let mut file = File::open(path).map_err(with_path)?;
         let length = metadata.len();
         hasher.begin_file(is_executable(&metadata), length);
+
         let mut bytes_left = length;
         loop {
             let read = file.read(buffer).map_err(with_path)?;
@@ -96,10 +103,12 @@ fn hash_nar_node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: 
         if bytes_left > 0 {
             return Err(path_error("shrank while it was read"));
         }
+
         hasher.end_file(length);
     } else {
         return Err(path_error("is neither a file, a directory nor a symbolic link"));
     }
+
     Ok(())
 }
 
