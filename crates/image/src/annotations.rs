@@ -47,11 +47,13 @@ impl Annotations {
         if key.is_empty() {
             return Err(AnnotationError::Form);
         }
+
         for level in levels.split(',') {
             let (level, platform) = match level.strip_suffix(']').and_then(|level| level.split_once('[')) {
                 Some((level, platform)) => (level, Some(platform.parse::<Platform>()?)),
                 None => (level, None),
             };
+
             let previous = match (level, platform) {
                 ("index", None) => self.index.insert(key.to_owned(), value.to_owned()),
                 ("index", Some(_)) => return Err(AnnotationError::IndexPlatform),
@@ -67,6 +69,7 @@ impl Annotations {
                 return Err(AnnotationError::Twice(key.to_owned()));
             }
         }
+
         Ok(())
     }
 
@@ -106,6 +109,7 @@ impl Annotations {
                 .map(|((_, key), value)| (key.clone(), value.clone()))
                 .collect::<Vec<_>>()
         };
+
         annotations_for(None).into_iter().chain(annotations_for(Some(platform))).collect()
     }
 

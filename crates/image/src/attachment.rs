@@ -131,6 +131,7 @@ impl Attachment {
         let manifest = parse_manifest(bytes)?;
         let subject = manifest.subject.as_ref().map(|subject| subject.digest).or(find_attested_image(entry));
         let Some(image) = images.iter().find(|image| Some(image.digest) == subject) else { return Ok(None) };
+
         let referrer = match manifest.subject {
             Some(_) => manifest,
             None => Manifest::new_referrer_with_layers(
@@ -141,6 +142,7 @@ impl Attachment {
             )
             .map_err(|error| AttachmentError::Malformed(error.to_string()))?,
         };
+
         Ok(Some(Self { index_entry: Some(entry.digest), ..Self::new(image.digest, None, referrer)? }))
     }
 
@@ -149,12 +151,16 @@ impl Attachment {
         if has_file_system && media_type::is_config(&manifest.config.media_type) {
             return Err(AttachmentError::RunnableImage);
         }
-        if manifest.subject.as_ref().map(|stated| stated.digest) != tag.is_none().then_some(subject) {
+
+        let expected_subject = if tag.is_some() { None } else { Some(subject) };
+        if manifest.subject.as_ref().map(|stated| stated.digest) != expected_subject {
             return Err(AttachmentError::OtherSubject);
         }
+
         if manifest.layers.iter().any(|layer| layer.has_urls) {
             return Err(AttachmentError::ExternalLayer);
         }
+
         Ok(Self { subject, tag, index_entry: None, manifest })
     }
 
@@ -203,6 +209,7 @@ impl Attachment {
             .layers
             .iter()
             .filter_map(|layer| layer.annotations.get(LAYER_PREDICATE_TYPE_ANNOTATION));
+
         self.manifest
             .annotations
             .get(PREDICATE_TYPE_ANNOTATION)
@@ -234,6 +241,7 @@ impl ReferrerBudget {
             .filter(|entry| !is_own(entry))
             .map(estimate_read_bytes)
             .fold(0, u64::saturating_add);
+
         Self {
             remaining_entries: MAX_REFERRERS.saturating_sub(listed.len()),
             remaining_bytes: (MAX_LISTED_BYTES / image_count.max(1) as u64).saturating_sub(used_bytes),
@@ -246,8 +254,13 @@ impl ReferrerBudget {
     /// If too little room is left. A smaller referrer may still fit.
     pub fn reserve(&mut self, referrer: &Manifest) -> Result<(), AttachmentError> {
         let bytes = self.remaining_bytes.checked_sub(estimate_read_bytes(&to_referrer_descriptor(referrer)));
-        (self.remaining_entries, self.remaining_bytes) =
-            self.remaining_entries.checked_sub(1).zip(bytes).ok_or(AttachmentError::NoRoomForReferrer)?;
+        let entries = self.remaining_entries.checked_sub(1);
+        let (Some(entries), Some(bytes)) = (entries, bytes) else {
+            return Err(AttachmentError::NoRoomForReferrer);
+        };
+
+        self.remaining_entries = entries;
+        self.remaining_bytes = bytes;
         Ok(())
     }
 }
@@ -279,7 +292,9 @@ pub fn may_have_predicate_type(annotations: &BTreeMap<String, String>, predicate
 
 /// The image that an index entry is about, if the entry is an attestation of BuildKit.
 pub fn find_attested_image(entry: &Descriptor) -> Option<Digest> {
-    entry.annotations.get(BUILDKIT_REFERENCE_TYPE).filter(|kind| *kind == "attestation-manifest")?;
+    if entry.annotations.get(BUILDKIT_REFERENCE_TYPE)? != "attestation-manifest" {
+        return None;
+    }
     entry.annotations.get(BUILDKIT_REFERENCE_DIGEST)?.parse().ok()
 }
 

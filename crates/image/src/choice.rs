@@ -55,6 +55,7 @@ impl ImageSelector {
                 |key| listed.annotations.get(key).is_some_and(|found| is_same_image_name(found, name));
             has_name_in(REF_NAME) || has_name_in(FULL_NAME_ANNOTATION)
         };
+
         match self {
             Self::Only => true,
             Self::Named(tag) => has_name(tag.as_str()),
@@ -88,13 +89,17 @@ pub fn select_image(
 ) -> Result<Manifest, ImageSelectionError> {
     let mut search = LayoutImageSearch::default();
     search.collect_images(listed, read_document, MAX_INDEX_DEPTH)?;
-    let has_several = search.images.len() > 1;
-    if let Some(platform) = system.map(|system| system.platform()).filter(|_| has_several) {
+
+    if let Some(system) = system
+        && search.images.len() > 1
+    {
+        let platform = system.platform();
         search.images.retain(|_, (stated, _)| stated.as_ref() == Some(&platform));
         if search.images.is_empty() {
             return Err(IndexError::Absent(platform).into());
         }
     }
+
     match (search.images.len(), search.first_missing) {
         (0, Some(digest)) => Err(ImageSelectionError::Absent(digest)),
         (0, None) => Err(ImageSelectionError::None),
@@ -123,6 +128,7 @@ impl LayoutImageSearch {
             if !is_index && !media_type::is_manifest(&descriptor.media_type) {
                 continue;
             }
+
             // The same document can be listed several times.
             if !self.visited.insert((descriptor.digest, remaining_depth)) {
                 if let Some((platform, _)) = self.images.get_mut(&descriptor.digest) {
@@ -130,6 +136,7 @@ impl LayoutImageSearch {
                 }
                 continue;
             }
+
             let Some(bytes) = read_document(descriptor).map_err(ImageSelectionError::Unreadable)? else {
                 self.first_missing.get_or_insert(descriptor.digest);
                 continue;
@@ -139,6 +146,7 @@ impl LayoutImageSearch {
             {
                 return Err(ImageSelectionError::Differs(descriptor.digest));
             }
+
             if is_index {
                 self.collect_images(
                     &ImageIndex::parse(bytes)?.manifests,
@@ -147,6 +155,7 @@ impl LayoutImageSearch {
                 )?;
                 continue;
             }
+
             let manifest = Manifest::parse(bytes)?;
             if manifest.is_image() {
                 self.images.insert(descriptor.digest, (descriptor.platform.clone(), manifest));
@@ -155,6 +164,7 @@ impl LayoutImageSearch {
                 return Err(ImageSelectionError::Several(self.images.len()));
             }
         }
+
         Ok(())
     }
 }

@@ -71,6 +71,7 @@ impl FromStr for ImageLocation {
         if ArchiveFormat::from_scheme_prefix(text).is_some() {
             return Err("an image in an archive must be pushed first, with `quorate push`".to_owned());
         }
+
         text.parse()
             .map(Self::Registry)
             .map_err(|error: quorate_types::oci::reference::ReferenceError| error.to_string())
@@ -189,12 +190,8 @@ impl ImageSelector {
 fn split_path_and_selector(text: &str, rest: &str) -> Result<(PathBuf, ImageSelector), String> {
     let digest = rest.rsplit_once('@').filter(|(_, end)| end.starts_with("sha"));
     let (path, entry) = if let Some((path, digest)) = digest {
-        (
-            path,
-            ImageSelector::Digest(
-                digest.parse().map_err(|error: quorate_types::oci::digest::DigestError| error.to_string())?,
-            ),
-        )
+        let digest = digest.parse::<Digest>().map_err(|error| error.to_string())?;
+        (path, ImageSelector::Digest(digest))
     } else if let Some((path, name)) = rest.split_once(':') {
         let entry = match name.parse() {
             Ok(tag) => ImageSelector::Named(tag),
@@ -207,6 +204,7 @@ fn split_path_and_selector(text: &str, rest: &str) -> Result<(PathBuf, ImageSele
     } else {
         (rest, ImageSelector::Only)
     };
+
     if path.is_empty() {
         return Err(format!("`{text}` has no path after the first colon"));
     }

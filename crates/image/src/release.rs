@@ -131,6 +131,7 @@ pub fn check_stated_type_and_size(
             format_args!("is of type `{media_type}`, but its descriptor has `{claimed}`"),
         );
     }
+
     match stated.size.filter(|claimed| *claimed != size as u64) {
         Some(claimed) => refuse_source(
             ImageFaultCode::DescriptorMismatch,
@@ -163,13 +164,15 @@ pub fn classify_index_entries(
             return refuse_source(ImageFaultCode::Malformed, location, format_args!("is malformed: {error}"));
         }
     };
+
     let mut entries = IndexEntries { images: Vec::new(), indexes: Vec::new(), artifacts: Vec::new() };
     for child in index.manifests {
-        let (is_manifest, is_index) =
-            (media_type::is_manifest(&child.media_type), media_type::is_index(&child.media_type));
+        let is_manifest = media_type::is_manifest(&child.media_type);
+        let is_index = media_type::is_index(&child.media_type);
         // A manifest is only left out if it has both the platform `unknown` and BuildKit's annotation.
         let is_attestation =
             child.platform.is_some() && child.annotations.contains_key(BUILDKIT_REFERENCE_TYPE);
+
         if !has_platform(&child) && (is_attestation || !(is_manifest || is_index)) {
             entries.artifacts.push(child);
         } else if is_manifest {
@@ -188,15 +191,14 @@ pub fn classify_index_entries(
             );
         }
     }
+
     Ok(entries)
 }
 
 /// The requirement that the entry of an inner index places on its images: its platform, if it states one.
 pub fn inherit_platform(index: &Descriptor) -> StatedImageProperties {
-    StatedImageProperties {
-        platform: index.platform.clone().filter(|_| has_platform(index)),
-        ..StatedImageProperties::default()
-    }
+    let platform = if has_platform(index) { index.platform.clone() } else { None };
+    StatedImageProperties { platform, ..StatedImageProperties::default() }
 }
 
 /// Reads the manifest of an image.
@@ -207,6 +209,7 @@ pub fn parse_image_manifest(location: &ImageLocation, bytes: Vec<u8>) -> Result<
             return refuse_source(ImageFaultCode::Malformed, location, format_args!("is malformed: {error}"));
         }
     };
+
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return refuse_source(ImageFaultCode::NotAnImage, location, "is an artifact, not an image");
     }
@@ -217,6 +220,7 @@ pub fn parse_image_manifest(location: &ImageLocation, bytes: Vec<u8>) -> Result<
             format_args!("has the layer {} with `urls`", layer.digest),
         );
     }
+
     Ok(manifest)
 }
 
@@ -242,6 +246,7 @@ impl SourceImage {
                 );
             }
         };
+
         let platform = resolve_image_platform(location, stated, &config)?;
         let find_revision =
             |annotations: &BTreeMap<String, String>| annotations.get(REVISION_ANNOTATION).cloned();
@@ -298,6 +303,7 @@ fn resolve_image_platform(
         ImageLocation::Registry(_) => None,
         ImageLocation::Layout(reference) => reference.entry.tag(),
     };
+
     let tag_platform =
         tag.and_then(|tag| NixSystem::from_tag_suffix(tag.as_str())).map(|system| system.platform());
     if let Some(suffix) = tag_platform.as_ref().filter(|suffix| !config.matches_platform(suffix)) {
@@ -307,6 +313,7 @@ fn resolve_image_platform(
             format_args!("is named for {suffix}, but is an image for {}", config.platform),
         );
     }
+
     let mut named_platform = tag_platform;
     for claimed in stated.iter().filter_map(|stated| stated.platform.as_ref()) {
         let actual = named_platform.as_ref().unwrap_or(&config.platform);
@@ -321,6 +328,7 @@ fn resolve_image_platform(
         }
         named_platform = Some(claimed.clone());
     }
+
     require_known_platform(location, named_platform.unwrap_or_else(|| config.platform.clone()))
 }
 
@@ -354,6 +362,7 @@ pub fn assemble_release_index(
             );
         }
     }
+
     let mut by_platform = BTreeMap::new();
     for image in images {
         if let Some(other) = by_platform.insert(&image.platform, image) {
@@ -364,6 +373,7 @@ pub fn assemble_release_index(
             );
         }
     }
+
     if let Some(wanted) = &expected.platforms {
         check_platform_set(wanted, &by_platform)?;
     }
@@ -374,6 +384,7 @@ pub fn assemble_release_index(
             detail: format!("an annotation is for {absent}, and no image is"),
         });
     }
+
     let children = by_platform
         .iter()
         .map(|(platform, image)| {
@@ -386,6 +397,7 @@ pub fn assemble_release_index(
         ImageIndex::assemble(children, annotations.index().clone()).map_err(|error: IndexError| {
             AssemblyRefusal { fault: ImageFaultCode::Malformed, detail: error.to_string() }
         })?;
+
     let places = index
         .manifests
         .iter()
@@ -396,12 +408,15 @@ pub fn assemble_release_index(
 
 /// Why two images for one platform conflict. The text continues the source of `second`.
 fn describe_duplicate_platform(first: &SourceImage, second: &SourceImage) -> String {
-    let (platform, one, other) = (&first.platform, first.descriptor.digest, second.descriptor.digest);
+    let platform = &first.platform;
+    let one = first.descriptor.digest;
+    let other = second.descriptor.digest;
     let cause = if first.config.digest == second.config.digest {
         ", which differ only in their compression or manifest"
     } else {
         ""
     };
+
     if first.place == second.place {
         format!("has two images for {platform}: {one} and {other}{cause}")
     } else {
@@ -416,6 +431,7 @@ pub fn remove_non_gzip_duplicates(images: &mut Vec<SourceImage>) -> Vec<Digest> 
         |image: &SourceImage| image.manifest.layers.iter().all(|layer| layer.media_type.ends_with("gzip"));
     let content_key = |image: &SourceImage| (image.platform.clone(), image.config.digest);
     let with_gzip: BTreeSet<_> = images.iter().filter(|image| is_gzip(image)).map(content_key).collect();
+
     let removed = images.extract_if(.., |image| !is_gzip(image) && with_gzip.contains(&content_key(image)));
     removed.map(|image| image.descriptor.digest).collect()
 }
@@ -430,6 +446,7 @@ fn check_platform_set(
             detail: format!("there is no image for {missing}, which {} requires", wanted.by),
         });
     }
+
     let is_allowed =
         |platform: &Platform| wanted.required.contains(platform) || wanted.optional.contains(platform);
     match images.iter().find(|(platform, _)| !is_allowed(platform)) {
@@ -457,6 +474,7 @@ fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(),
             }
         }
     }
+
     let mut revisions = images.iter().flat_map(|image| image.revisions.iter().map(move |r| (image, r)));
     let Some((first, revision)) = revisions.next() else { return Ok(()) };
     match revisions.find(|(_, other)| *other != revision) {

@@ -98,91 +98,114 @@ impl<W: Write> ZstdDecoder<W> {
     fn decode_part(&mut self) -> io::Result<()> {
         match self.next_part {
             ZstdFramePart::Start if is_skippable_frame(&self.buffer) => {
-                (self.next_part, self.needed_bytes) = (ZstdFramePart::SkippableStart, SKIPPABLE_START_BYTES);
+                self.next_part = ZstdFramePart::SkippableStart;
+                self.needed_bytes = SKIPPABLE_START_BYTES;
             }
             ZstdFramePart::SkippableStart => {
                 let size = self.buffer.last_chunk().copied().map(u32::from_le_bytes).unwrap_or_default();
                 self.bytes_to_skip = usize::try_from(size).unwrap_or(usize::MAX);
                 self.begin_part(ZstdFramePart::Start, FRAME_START_BYTES);
             }
-            ZstdFramePart::Start => {
-                let Some(&[descriptor]) = self.buffer.strip_prefix(&FRAME_MAGIC) else {
-                    return Err(invalid_data_error(match self.earlier_frames_bytes {
-                        None => "it does not begin with a zstd frame",
-                        Some(_) => "there is other data after the last zstd frame",
-                    }));
-                };
-                if descriptor & 0b1011 != 0 {
-                    return Err(invalid_data_error("the zstd frame has a dictionary or a reserved flag"));
-                }
-                let single_segment = descriptor & 0b10_0000 != 0;
-                let content_size = match descriptor >> 6 {
-                    0 => usize::from(single_segment),
-                    flag => 1 << flag,
-                };
-                self.has_checksum = descriptor & 0b100 != 0;
-                self.has_content_size = content_size > 0;
-                self.next_part = ZstdFramePart::Header;
-                self.needed_bytes += usize::from(!single_segment) + content_size;
-            }
-            ZstdFramePart::Header => {
-                self.frame_decoder.init(self.buffer.as_slice()).map_err(|error| match error {
-                    FrameDecoderError::WindowSizeTooBig { requested, max } => invalid_data_error(&format!(
-                        "the zstd frame needs a window of {requested} bytes, but at most {max} are allowed"
-                    )),
-                    error => io::Error::other(error),
-                })?;
-                self.begin_part(ZstdFramePart::BlockHeader, BLOCK_HEADER_BYTES);
-            }
-            ZstdFramePart::BlockHeader => {
-                let Some(&header) = self.buffer.first_chunk::<BLOCK_HEADER_BYTES>() else { return Ok(()) };
-                let [low, middle, high] = header.map(usize::from);
-                let header = low | middle << 8 | high << 16;
-                let (is_last, kind, size) = (header & 1 == 1, header >> 1 & 3, header >> 3);
-                if size > MAX_BLOCK_BYTES {
-                    return Err(invalid_data_error("a block of the zstd frame is too large"));
-                }
-                // A block of type 1 repeats a single byte.
-                self.needed_bytes += if kind == 1 { 1 } else { size };
-                self.needed_bytes += if is_last && self.has_checksum { CHECKSUM_BYTES } else { 0 };
-                self.next_part = ZstdFramePart::Block;
-            }
-            ZstdFramePart::Block => {
-                let one_block = BlockDecodingStrategy::UptoBlocks(1);
-                let is_last = self
-                    .frame_decoder
-                    .decode_blocks(self.buffer.as_slice(), one_block)
-                    .map_err(io::Error::other)?;
-                self.output_bytes += self.frame_decoder.collect_to_writer(&mut self.output)? as u64;
-                self.begin_part(ZstdFramePart::BlockHeader, BLOCK_HEADER_BYTES);
-                if self.output_bytes
-                    > self.input_bytes.saturating_mul(MAX_ZSTD_RATIO).saturating_add(OUTPUT_ALWAYS_ALLOWED)
-                {
-                    return Err(invalid_data_error(&format!(
-                        "{} bytes became {}, more than 1 GiB and {MAX_ZSTD_RATIO} times as many",
-                        self.input_bytes, self.output_bytes
-                    )));
-                }
-                if is_last {
-                    self.begin_part(ZstdFramePart::Start, FRAME_START_BYTES);
-                    let announced = self.frame_decoder.content_size();
-                    let content = self.output_bytes - self.earlier_frames_bytes.unwrap_or_default();
-                    if self.has_content_size && content != announced {
-                        return Err(invalid_data_error(&format!(
-                            "the zstd frame states a size of {announced} bytes, but contains {content}"
-                        )));
-                    }
-                    self.earlier_frames_bytes = Some(self.output_bytes);
-                }
-            }
+            ZstdFramePart::Start => self.decode_frame_start()?,
+            ZstdFramePart::Header => self.decode_frame_header()?,
+            ZstdFramePart::BlockHeader => self.decode_block_header()?,
+            ZstdFramePart::Block => self.decode_block()?,
         }
+
+        Ok(())
+    }
+
+    fn decode_frame_start(&mut self) -> io::Result<()> {
+        let Some(&[descriptor]) = self.buffer.strip_prefix(&FRAME_MAGIC) else {
+            return Err(invalid_data_error(match self.earlier_frames_bytes {
+                None => "it does not begin with a zstd frame",
+                Some(_) => "there is other data after the last zstd frame",
+            }));
+        };
+        if descriptor & 0b1011 != 0 {
+            return Err(invalid_data_error("the zstd frame has a dictionary or a reserved flag"));
+        }
+
+        let single_segment = descriptor & 0b10_0000 != 0;
+        let content_size = match descriptor >> 6 {
+            0 => usize::from(single_segment),
+            flag => 1 << flag,
+        };
+
+        self.has_checksum = descriptor & 0b100 != 0;
+        self.has_content_size = content_size > 0;
+        self.next_part = ZstdFramePart::Header;
+        self.needed_bytes += usize::from(!single_segment) + content_size;
+        Ok(())
+    }
+
+    fn decode_frame_header(&mut self) -> io::Result<()> {
+        self.frame_decoder.init(self.buffer.as_slice()).map_err(|error| match error {
+            FrameDecoderError::WindowSizeTooBig { requested, max } => invalid_data_error(&format!(
+                "the zstd frame needs a window of {requested} bytes, but at most {max} are allowed"
+            )),
+            error => io::Error::other(error),
+        })?;
+
+        self.begin_part(ZstdFramePart::BlockHeader, BLOCK_HEADER_BYTES);
+        Ok(())
+    }
+
+    fn decode_block_header(&mut self) -> io::Result<()> {
+        let Some(&header) = self.buffer.first_chunk::<BLOCK_HEADER_BYTES>() else { return Ok(()) };
+        let [low, middle, high] = header.map(usize::from);
+        let header = low | middle << 8 | high << 16;
+
+        let is_last = header & 1 == 1;
+        let kind = header >> 1 & 3;
+        let size = header >> 3;
+        if size > MAX_BLOCK_BYTES {
+            return Err(invalid_data_error("a block of the zstd frame is too large"));
+        }
+
+        // A block of type 1 repeats a single byte.
+        self.needed_bytes += if kind == 1 { 1 } else { size };
+        self.needed_bytes += if is_last && self.has_checksum { CHECKSUM_BYTES } else { 0 };
+        self.next_part = ZstdFramePart::Block;
+        Ok(())
+    }
+
+    fn decode_block(&mut self) -> io::Result<()> {
+        let one_block = BlockDecodingStrategy::UptoBlocks(1);
+        let is_last =
+            self.frame_decoder.decode_blocks(self.buffer.as_slice(), one_block).map_err(io::Error::other)?;
+        self.output_bytes += self.frame_decoder.collect_to_writer(&mut self.output)? as u64;
+        self.begin_part(ZstdFramePart::BlockHeader, BLOCK_HEADER_BYTES);
+
+        if self.output_bytes
+            > self.input_bytes.saturating_mul(MAX_ZSTD_RATIO).saturating_add(OUTPUT_ALWAYS_ALLOWED)
+        {
+            return Err(invalid_data_error(&format!(
+                "{} bytes became {}, more than 1 GiB and {MAX_ZSTD_RATIO} times as many",
+                self.input_bytes, self.output_bytes
+            )));
+        }
+
+        if is_last {
+            self.begin_part(ZstdFramePart::Start, FRAME_START_BYTES);
+            let announced = self.frame_decoder.content_size();
+            let content = self.output_bytes - self.earlier_frames_bytes.unwrap_or_default();
+            if self.has_content_size && content != announced {
+                return Err(invalid_data_error(&format!(
+                    "the zstd frame states a size of {announced} bytes, but contains {content}"
+                )));
+            }
+            self.earlier_frames_bytes = Some(self.output_bytes);
+        }
+
         Ok(())
     }
 
     fn begin_part(&mut self, part: ZstdFramePart, needed_bytes: usize) {
         self.input_bytes += self.buffer.len() as u64;
         self.buffer.clear();
-        (self.next_part, self.needed_bytes) = (part, needed_bytes);
+        self.next_part = part;
+        self.needed_bytes = needed_bytes;
     }
 }
 
@@ -195,10 +218,12 @@ impl<W: Write> Write for ZstdDecoder<W> {
                 rest = rest.get(skipped..).unwrap_or_default();
                 self.bytes_to_skip -= skipped;
             }
+
             let missing = self.needed_bytes.saturating_sub(self.buffer.len());
             let (piece, more) = rest.split_at_checked(missing).unwrap_or((rest, &[]));
             self.buffer.extend_from_slice(piece);
             rest = more;
+
             if self.buffer.len() < self.needed_bytes {
                 return Ok(bytes.len());
             }

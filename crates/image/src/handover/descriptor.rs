@@ -3,11 +3,11 @@
 
 use quorate_types::oci::descriptor::{DESCRIPTOR_SHAPE, RawDescriptor};
 use quorate_types::oci::json::JsonShape;
-use quorate_types::oci::{Descriptor, Digest, Reference, Repository, json};
+use quorate_types::oci::{Descriptor, Digest, Repository, json};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{HandoverFileError, ImageSource, StatedImageProperties};
+use super::{HandoverFileError, ImageSource, StatedImageProperties, parse_image_name};
 
 const BUILDX_METADATA_SHAPE: JsonShape = JsonShape::Open(&[
     ("containerimage.digest", JsonShape::Any),
@@ -15,6 +15,7 @@ const BUILDX_METADATA_SHAPE: JsonShape = JsonShape::Open(&[
 ]);
 
 #[derive(Deserialize)]
+#[serde(expecting = "a metadata file of buildx")]
 struct RawBuildxMetadata {
     #[serde(rename = "containerimage.digest")]
     digest: Option<Digest>,
@@ -37,6 +38,7 @@ pub(super) fn is_metadata_without_image(value: &Value) -> bool {
             .iter()
             .any(|prefix| key.starts_with(prefix))
     };
+
     !fields.is_empty()
         && fields.keys().all(is_buildx_key)
         && !IMAGE_KEYS.iter().any(|key| fields.contains_key(*key))
@@ -51,9 +53,11 @@ pub fn parse_image_sources(
     repository: &Repository,
 ) -> Result<Vec<ImageSource>, HandoverFileError> {
     let value = json::parse_strict(bytes, &JsonShape::Any).map_err(HandoverFileError::new)?;
+
     let is_target = |value: &Value| IMAGE_KEYS.iter().any(|key| value.get(key).is_some());
     let targets: Vec<(&String, &Value)> =
         value.as_object().into_iter().flatten().filter(|(_, value)| is_target(value)).collect();
+
     if is_target(&value) || targets.is_empty() {
         let mut fields = value.as_object().into_iter().flatten();
         // The fields may be targets of `buildx bake`.
@@ -62,6 +66,7 @@ pub fn parse_image_sources(
         }
         return Ok(vec![parse_image_source(bytes, repository)?]);
     }
+
     // A single target needs no matching name: its digest is looked up in the repository.
     let image_names = |target: &Value| target["image.name"].as_str().map(str::to_owned);
     let is_only_target = targets.len() == 1;
@@ -76,6 +81,7 @@ pub fn parse_image_sources(
                 .map_err(|error| HandoverFileError::new(format!("the target `{name}`: {error}")))
         })
         .collect::<Result<Vec<_>, _>>()?;
+
     if sources.is_empty() {
         let listed = targets.iter().map(|(name, target)| {
             format!("`{name}` is `{}`", image_names(target).unwrap_or_else(|| "without a name".to_owned()))
@@ -85,20 +91,13 @@ pub fn parse_image_sources(
             "none of its targets is an image of `{repository}`: {listed}"
         )));
     }
+
     Ok(sources)
 }
 
 /// Whether one of the comma-separated names is in `repository`. Names without a host belong to Docker Hub.
 fn has_name_in_repository(names: &str, repository: &Repository) -> bool {
-    let parse_repository = |name: &str| {
-        let tagged = name.parse::<Reference>().map(|reference| reference.repository);
-        tagged.or_else(|_| name.parse()).ok()
-    };
-    names.split(',').map(str::trim).any(|name| {
-        parse_repository(name)
-            .or_else(|| parse_repository(&format!("docker.io/{name}")))
-            .is_some_and(|named| named == *repository)
-    })
+    names.split(',').map(str::trim).filter_map(parse_image_name).any(|named| named == *repository)
 }
 
 /// The image of `repository` that the file names.
@@ -116,11 +115,13 @@ pub fn parse_image_source(bytes: &[u8], repository: &Repository) -> Result<Image
     if is_metadata_without_image(&value) || value.as_object().is_some_and(serde_json::Map::is_empty) {
         return Err(HandoverFileError::new(NOT_PUSHED_MESSAGE));
     }
+
     json::check_shape(&value, &DESCRIPTOR_SHAPE).map_err(HandoverFileError::new)?;
     let raw: RawDescriptor = serde_json::from_value(value).map_err(|error| {
         HandoverFileError::new(format!("neither a descriptor nor a metadata file: {error}"))
     })?;
     let descriptor = parse_local_descriptor(raw)?;
+
     let stated = StatedImageProperties {
         annotations: descriptor.annotations.clone(),
         ..StatedImageProperties::from(&descriptor)
@@ -134,10 +135,12 @@ fn parse_buildx_metadata(value: Value, repository: &Repository) -> Result<ImageS
     if config.is_some() && config == value.get("containerimage.digest") {
         return Err(HandoverFileError::new(NOT_PUSHED_MESSAGE));
     }
+
     json::check_shape(&value, &BUILDX_METADATA_SHAPE).map_err(HandoverFileError::new)?;
     let RawBuildxMetadata { digest, descriptor } =
         serde_path_to_error::deserialize(value).map_err(HandoverFileError::new)?;
     let descriptor = descriptor.map(parse_local_descriptor).transpose()?;
+
     match (digest, descriptor) {
         (Some(digest), Some(descriptor)) if digest != descriptor.digest => Err(HandoverFileError::new(
             format!("`containerimage.digest` is {digest}, and the descriptor names {}", descriptor.digest),

@@ -27,6 +27,7 @@ pub struct DockerMetadata {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "the JSON output of docker/metadata-action")]
 struct RawDockerMetadata {
     #[serde(default)]
     tags: Vec<String>,
@@ -47,8 +48,11 @@ impl DockerMetadata {
         let value = json::parse_strict(bytes, &DOCKER_METADATA_SHAPE).map_err(HandoverFileError::new)?;
         let output: RawDockerMetadata =
             serde_path_to_error::deserialize(value).map_err(HandoverFileError::new)?;
+
         let mut metadata = Self::default();
-        let (mut foreign_tags, mut manifest_annotations, mut created_annotations) = (0, 0, 0);
+        let mut foreign_tags = 0;
+        let mut manifest_annotations = 0;
+        let mut created_annotations = 0;
         for name in &output.tags {
             match parse_docker_reference(name).map_err(HandoverFileError::new)? {
                 Reference { repository: named, target: TagOrDigest::Tag(tag) } if named == *repository => {
@@ -62,6 +66,7 @@ impl DockerMetadata {
         if metadata.tags.is_empty() {
             return Err(HandoverFileError::new(format!("it has no tag in `{repository}`")));
         }
+
         for annotation in &output.annotations {
             if annotation.split_once(':').is_some_and(|(_, pair)| pair.starts_with(CREATED_ANNOTATION_PREFIX))
             {
@@ -74,6 +79,7 @@ impl DockerMetadata {
                 Err(error) => return Err(HandoverFileError::new(error)),
             }
         }
+
         if foreign_tags > 0 {
             metadata.notes.push(format!(
                 "tags of other repositories than `{repository}` are left out ({foreign_tags})"
@@ -92,6 +98,7 @@ impl DockerMetadata {
                     .to_owned(),
             );
         }
+
         Ok(metadata)
     }
 }

@@ -21,17 +21,23 @@ pub struct ImageEnvFile {
 /// `IMAGE_NAME` is missing.
 pub fn parse_env_file(bytes: &[u8]) -> Result<ImageEnvFile, HandoverFileError> {
     let text = std::str::from_utf8(bytes).map_err(HandoverFileError::new)?;
-    let (mut name, mut run_attr, mut digest) = (None, None, None);
+
+    let mut name = None;
+    let mut run_attr = None;
+    let mut digest = None;
     for (number, line) in text.lines().map(str::trim).enumerate() {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
+
         let line_error = |why: &str| HandoverFileError::new(format!("line {}: {why}", number + 1));
         let line = line.strip_prefix("export ").unwrap_or(line);
         let (key, value) = line.split_once('=').ok_or_else(|| line_error("not KEY=VALUE"))?;
-        let (key, value) = (key.trim(), value.split_once(" #").map_or(value, |(value, _)| value).trim());
+        let key = key.trim();
+        let value = value.split_once(" #").map_or(value, |(value, _)| value).trim();
         let unquoted = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
         let value = unquoted('"').or_else(|| unquoted('\'')).unwrap_or(value);
+
         let is_plain = |b: u8| b.is_ascii_alphanumeric() || b"._-/#:@+".contains(&b);
         if key == "IMAGE_DIGEST" && value.is_empty() {
             return Err(line_error("IMAGE_DIGEST is empty: did the build push the image?"));
@@ -41,6 +47,7 @@ pub fn parse_env_file(bytes: &[u8]) -> Result<ImageEnvFile, HandoverFileError> {
                 "a value must consist of letters, digits and ._-/#:@+; no shell reads it",
             ));
         }
+
         let variable = match key {
             "IMAGE_NAME" => &mut name,
             "RUN_ATTR" => &mut run_attr,
@@ -51,6 +58,7 @@ pub fn parse_env_file(bytes: &[u8]) -> Result<ImageEnvFile, HandoverFileError> {
             return Err(line_error("the key appears twice"));
         }
     }
+
     Ok(ImageEnvFile {
         image_name: name.ok_or_else(|| HandoverFileError::new("IMAGE_NAME is missing"))?,
         run_attr,
@@ -72,11 +80,13 @@ impl ImageEnvFile {
         let digest = self.digest.ok_or_else(|| {
             HandoverFileError::new("IMAGE_DIGEST is missing: let the job that pushes the image write it")
         })?;
+
         let platform = self
             .run_attr
             .as_deref()
             .and_then(|attribute| attribute.split(['.', '#']).find_map(|part| part.parse::<NixSystem>().ok()))
             .map(|system| system.platform());
+
         Ok(ImageSource::in_repository(
             repository,
             digest,

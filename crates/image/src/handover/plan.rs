@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use quorate_types::oci::json::JsonShape;
-use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Digest, NixSystem, Repository, Tag, json};
 use serde::Deserialize;
 
@@ -35,6 +34,7 @@ pub struct AssemblyPlan {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "an object with `version`, `repository` and `images`")]
 struct RawAssemblyPlan {
     version: u64,
     repository: String,
@@ -44,11 +44,44 @@ struct RawAssemblyPlan {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "an object with `system`, and `suffix`, `tag` or `digest`")]
 struct RawPlannedImage {
     system: String,
     suffix: Option<String>,
     tag: Option<String>,
     digest: Option<Digest>,
+}
+
+impl RawPlannedImage {
+    fn to_image_source(
+        &self,
+        repository: &Repository,
+        target_tag: Option<&Tag>,
+    ) -> Result<ImageSource, HandoverFileError> {
+        let system: NixSystem = self.system.parse().map_err(HandoverFileError::new)?;
+        let stated =
+            StatedImageProperties { platform: Some(system.platform()), ..StatedImageProperties::default() };
+
+        let parse_tag = |tag: &str| tag.parse::<Tag>().map_err(HandoverFileError::new);
+        let reference = match (&self.suffix, &self.tag, self.digest) {
+            (Some(suffix), None, None) => {
+                let tag = target_tag.ok_or_else(|| {
+                    HandoverFileError::new(format!("the suffix `{suffix}` needs a TARGET with a tag"))
+                })?;
+                repository.at_tag(parse_tag(&format!("{tag}-{suffix}"))?)
+            }
+            (None, Some(tag), None) => repository.at_tag(parse_tag(tag)?),
+            (None, None, Some(digest)) => repository.at_digest(digest),
+            _ => {
+                return Err(HandoverFileError::new(format!(
+                    "the image for {} needs one of `suffix`, `tag` and `digest`",
+                    self.system
+                )));
+            }
+        };
+
+        Ok(ImageSource { place: ImageLocation::Registry(reference), stated })
+    }
 }
 
 impl AssemblyPlan {
@@ -71,44 +104,23 @@ impl AssemblyPlan {
                 file.version
             )));
         }
+
         let planned_repository: Repository = file.repository.parse().map_err(HandoverFileError::new)?;
         if planned_repository != *repository {
             return Err(HandoverFileError::new(format!(
                 "it is for `{planned_repository}`, not for `{repository}`"
             )));
         }
-        let tag_reference = |tag: &str| -> Result<_, HandoverFileError> {
-            Ok(repository.at_tag(tag.parse().map_err(|error: ReferenceError| HandoverFileError::new(error))?))
-        };
-        let image_reference = |image: &RawPlannedImage| match (&image.suffix, &image.tag, image.digest) {
-            (Some(suffix), None, None) => {
-                let tag = tag.ok_or_else(|| {
-                    HandoverFileError::new(format!("the suffix `{suffix}` needs a TARGET with a tag"))
-                })?;
-                tag_reference(&format!("{tag}-{suffix}"))
-            }
-            (None, Some(tag), None) => tag_reference(tag),
-            (None, None, Some(digest)) => Ok(repository.at_digest(digest)),
-            _ => Err(HandoverFileError::new(format!(
-                "the image for {} needs one of `suffix`, `tag` and `digest`",
-                image.system
-            ))),
-        };
+
         let sources = file
             .images
             .iter()
-            .map(|image| {
-                let system: NixSystem = image.system.parse().map_err(HandoverFileError::new)?;
-                let stated = StatedImageProperties {
-                    platform: Some(system.platform()),
-                    ..StatedImageProperties::default()
-                };
-                Ok(ImageSource { place: ImageLocation::Registry(image_reference(image)?), stated })
-            })
+            .map(|image| image.to_image_source(repository, tag))
             .collect::<Result<Vec<_>, HandoverFileError>>()?;
         if sources.is_empty() {
             return Err(HandoverFileError::new("it has no images"));
         }
+
         Ok(Self { sources, annotations: file.annotations })
     }
 }

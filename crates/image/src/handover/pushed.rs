@@ -2,12 +2,12 @@
 //! podman and docker.
 
 use quorate_types::oci::json::JsonShape;
-use quorate_types::oci::{Digest, Reference, Repository, json};
+use quorate_types::oci::{Digest, Repository, json};
 use quorate_types::text::decode_byte_order_mark;
 use serde::Deserialize;
 
-use super::HandoverFileError;
 use super::descriptor::{NOT_PUSHED_MESSAGE, is_metadata_without_image};
+use super::{HandoverFileError, parse_image_name};
 
 /// An image that the build tool has pushed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +19,7 @@ pub enum PushedImageId {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "an image ID, or a metadata file of buildx")]
 struct RawPushMetadata {
     #[serde(rename = "containerimage.config.digest")]
     config: Option<Digest>,
@@ -38,31 +39,24 @@ impl PushedImageId {
         if let Some(id) = std::str::from_utf8(&bytes).ok().and_then(|text| text.trim().parse().ok()) {
             return Ok(Self::Config(id));
         }
+
         let value = json::parse_strict(&bytes, &JsonShape::Any).map_err(HandoverFileError::new)?;
         if is_metadata_without_image(&value) && value.get("containerimage.config.digest").is_none() {
             return Err(HandoverFileError::new(NOT_PUSHED_MESSAGE));
         }
+
         let RawPushMetadata { config, digest, names } =
             serde_path_to_error::deserialize(value).map_err(HandoverFileError::new)?;
         if let Some(config) = config {
             return Ok(Self::Config(config));
         }
+
         let digest = digest.ok_or_else(|| {
             HandoverFileError::new(
                 "it has neither `containerimage.config.digest` nor `containerimage.digest`",
             )
         })?;
-        // Docker Hub's names have no host.
-        let parse_repository = |name: &str| {
-            let tagged = name.parse::<Reference>().map(|reference| reference.repository);
-            tagged.or_else(|_| name.parse()).ok()
-        };
-        let names = names.split(',').map(str::trim);
-        let names = names
-            .filter_map(|name| {
-                parse_repository(name).or_else(|| parse_repository(&format!("docker.io/{name}")))
-            })
-            .collect();
+        let names = names.split(',').map(str::trim).filter_map(parse_image_name).collect();
         Ok(Self::Manifest(digest, names))
     }
 }

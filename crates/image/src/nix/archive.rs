@@ -149,7 +149,7 @@ pub struct ArchivedLayer {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", expecting = "an object with `Config` and `Layers`")]
 struct DockerManifestItem {
     config: String,
     repo_tags: Option<Vec<String>>,
@@ -192,6 +192,7 @@ impl ArchiveReader {
         if !self.0.visitor().current_file.as_ref().is_some_and(is_uncompressed) {
             return 0;
         }
+
         let skipped = self.0.skip_content(max_bytes);
         if let Some(reading) = &mut self.0.visitor_mut().current_file {
             reading.has_skipped_bytes |= skipped > 0;
@@ -292,15 +293,21 @@ impl ArchiveContent {
         let mut items: Vec<DockerManifestItem> =
             serde_json::from_value(json::parse_strict(manifest, &DOCKER_MANIFEST_SHAPE)?)
                 .map_err(|error| ArchiveError::Malformed(error.to_string()))?;
+
         items.retain(|item| item.is_selected(&selection.entry));
-        if let Some(platform) = selection.system.map(|system| system.platform()).filter(|_| items.len() > 1) {
+        if let Some(system) = selection.system
+            && items.len() > 1
+        {
+            let platform = system.platform();
             let parse_config = |item: &DockerManifestItem| {
                 ImageConfig::parse(self.require_document(&item.config).ok()?).ok()
             };
             items.retain(|item| parse_config(item).is_some_and(|config| config.matches_platform(&platform)));
         }
+
         let [item] =
             <[DockerManifestItem; 1]>::try_from(items).map_err(|all| ArchiveError::Images(all.len()))?;
+
         let config_bytes = self.require_document(&item.config)?.to_vec();
         let config = ImageConfig::parse(&config_bytes)?;
         let layers = self.verify_layers(item.layers.as_deref().unwrap_or_default(), &config)?;
@@ -310,6 +317,7 @@ impl ArchiveContent {
     fn select_layout_image(&self, selection: &ArchiveSelection) -> Result<ArchivedImage, ArchiveError> {
         self.require_document(LAYOUT_MARKER_FILE)?;
         let index = ImageIndex::parse(self.require_document("index.json")?.to_vec())?;
+
         let mut listed = index.manifests;
         listed.retain(|listed| selection.entry.selects(listed));
         if let (place::ImageSelector::Digest(digest), []) = (&selection.entry, listed.as_slice())
@@ -318,21 +326,26 @@ impl ArchiveContent {
         {
             listed.push(Descriptor::from_content(&kind, bytes));
         }
+
         let read_document = |descriptor: &Descriptor| {
             Ok(self.require_document(&blob_path(descriptor.digest)).ok().map(<[u8]>::to_vec))
         };
         let manifest = choice::select_image(&listed, selection.system, &read_document)?;
+
         let config_bytes = self.require_document(&blob_path(manifest.config.digest))?.to_vec();
         if !manifest.config.matches_content(&config_bytes) {
             return Err(ImageSelectionError::Differs(manifest.config.digest).into());
         }
         let config = ImageConfig::parse(&config_bytes)?;
+
         let paths: Vec<String> = manifest.layers.iter().map(|layer| blob_path(layer.digest)).collect();
         let layers = self.verify_layers(&paths, &config)?;
-        let pairs = manifest.layers.iter().zip(&layers);
-        if let Some((named, _)) = pairs.into_iter().find(|(n, l)| (n.digest, n.size) != (l.digest, l.size)) {
-            return Err(ImageSelectionError::Differs(named.digest).into());
+        for (named, found) in manifest.layers.iter().zip(&layers) {
+            if named.digest != found.digest || named.size != found.size {
+                return Err(ImageSelectionError::Differs(named.digest).into());
+            }
         }
+
         Ok(ArchivedImage { config, config_bytes, layers, manifest: Some(manifest) })
     }
 
@@ -343,34 +356,44 @@ impl ArchiveContent {
         config: &ImageConfig,
     ) -> Result<Vec<ArchivedLayer>, ArchiveError> {
         if paths.len() != config.diff_ids.len() {
-            let (layers, diff_ids) = (paths.len(), config.diff_ids.len());
-            return Err(ArchiveError::Layers { layers, diff_ids });
+            return Err(ArchiveError::Layers { layers: paths.len(), diff_ids: config.diff_ids.len() });
         }
-        let layers = paths.iter().zip(&config.diff_ids).map(|(path, diff_id)| {
-            let file = self.require_file(path)?;
-            let (offset, size) = (file.offset, file.size);
-            let layer = |digest, media_type, crc| Ok(ArchivedLayer { digest, offset, size, media_type, crc });
-            let Some(ArchivedFileHashes { digest, crc, uncompressed_digest }) = &file.hashes else {
-                return layer(*diff_id, media_type::LAYER, None);
-            };
-            // An uncompressed layer needs no unpacking.
-            if digest == diff_id {
-                return layer(*diff_id, media_type::LAYER, Some(*crc));
+
+        paths.iter().zip(&config.diff_ids).map(|(path, diff_id)| self.verify_layer(path, *diff_id)).collect()
+    }
+
+    fn verify_layer(&self, path: &str, diff_id: Digest) -> Result<ArchivedLayer, ArchiveError> {
+        let file = self.require_file(path)?;
+        let layer = |digest, media_type, crc| ArchivedLayer {
+            digest,
+            offset: file.offset,
+            size: file.size,
+            media_type,
+            crc,
+        };
+
+        let Some(ArchivedFileHashes { digest, crc, uncompressed_digest }) = &file.hashes else {
+            return Ok(layer(diff_id, media_type::LAYER, None));
+        };
+
+        // An uncompressed layer needs no unpacking.
+        if *digest == diff_id {
+            return Ok(layer(diff_id, media_type::LAYER, Some(*crc)));
+        }
+
+        match uncompressed_digest {
+            Ok(found) if *found == diff_id => {
+                Ok(layer(*digest, file.compression.layer_media_type(), Some(*crc)))
             }
-            match uncompressed_digest {
-                Ok(found) if found == diff_id => {
-                    layer(*digest, file.compression.layer_media_type(), Some(*crc))
-                }
-                Ok(found) => {
-                    Err(ArchiveError::Layer { path: truncate_path(path), found: *found, wanted: *diff_id })
-                }
-                Err(why) => {
-                    let (path, one) = (truncate_path(path), file.compression.name());
-                    Err(ArchiveError::Packed { path, one, why: why.clone() })
-                }
+            Ok(found) => {
+                Err(ArchiveError::Layer { path: truncate_path(path), found: *found, wanted: diff_id })
             }
-        });
-        layers.collect()
+            Err(why) => Err(ArchiveError::Packed {
+                path: truncate_path(path),
+                one: file.compression.name(),
+                why: why.clone(),
+            }),
+        }
     }
 
     fn require_document(&self, path: &str) -> Result<&[u8], ArchiveError> {
@@ -398,6 +421,7 @@ impl PartlyReadFile {
         if self.format.is_some() {
             return self.buffer_or_decompress(bytes);
         }
+
         self.head.extend_from_slice(bytes);
         if self.head.len() >= CompressionFormat::MAGIC_BYTES {
             self.detect_format();
@@ -420,6 +444,7 @@ impl PartlyReadFile {
                 Ok(Decompressor::new(packing, HashingWriter::default())),
             ),
         });
+
         self.buffer_or_decompress(&head);
     }
 
@@ -458,6 +483,7 @@ impl Visit for ArchiveContent {
             }
             TarEntryKind::Link(target) => Some(normalize_path(&target)),
         };
+
         if path.len().max(target.as_ref().map_or(0, String::len)) > MAX_PATH_BYTES {
             return self.record_exceeded_limit("bytes in a path", MAX_PATH_BYTES);
         }
@@ -467,18 +493,17 @@ impl Visit for ArchiveContent {
         if !self.paths.insert(path.clone()) {
             return self.record_error(ArchiveError::Twice(truncate_path(&path)));
         }
+
         if let Some(target) = target {
             self.links.insert(path, target);
         } else {
-            let (size, offset) = (entry.size, entry.offset);
-            let (hasher, crc, head) = (HashingWriter::default(), Crc::new(), Vec::new());
             self.current_file = Some(PartlyReadFile {
                 path,
-                size,
-                offset,
-                hasher,
-                crc,
-                head,
+                size: entry.size,
+                offset: entry.offset,
+                hasher: HashingWriter::default(),
+                crc: Crc::new(),
+                head: Vec::new(),
                 format: None,
                 has_skipped_bytes: false,
             });
@@ -487,9 +512,14 @@ impl Visit for ArchiveContent {
 
     fn content(&mut self, bytes: &[u8]) {
         // After an error, nothing more is stored.
-        let Some(file) = self.current_file.as_mut().filter(|_| self.first_error.is_none()) else { return };
+        if self.first_error.is_some() {
+            return;
+        }
+        let Some(file) = &mut self.current_file else { return };
+
         let size_before = file.document_size();
         file.feed(bytes);
+
         self.json_bytes = self.json_bytes.saturating_add(file.document_size() - size_before);
         if self.json_bytes > MAX_JSON_BYTES {
             self.record_exceeded_limit("bytes of JSON", MAX_JSON_BYTES);
@@ -501,6 +531,7 @@ impl Visit for ArchiveContent {
         if file.format.is_none() {
             file.detect_format();
         }
+
         let PartlyReadFile { path, size, offset, hasher, crc, format, has_skipped_bytes, .. } = file;
         let digest = hasher.digest();
         let (compression, uncompressed_digest) = match format {
@@ -514,8 +545,12 @@ impl Visit for ArchiveContent {
             }
             Some(ArchivedFileFormat::Uncompressed) | None => (CompressionFormat::Uncompressed, Ok(digest)),
         };
-        let hashes =
-            (!has_skipped_bytes).then(|| ArchivedFileHashes { digest, crc: crc.sum(), uncompressed_digest });
+
+        let hashes = if has_skipped_bytes {
+            None
+        } else {
+            Some(ArchivedFileHashes { digest, crc: crc.sum(), uncompressed_digest })
+        };
         self.files.insert(path, ArchivedFile { offset, size, compression, hashes });
     }
 }

@@ -44,10 +44,12 @@ pub fn encode_tar_header(path: &[u8], kind: &LayerEntryKind, permissions: &FileP
         LayerEntryKind::Directory => (b'5', &[][..], 0),
         LayerEntryKind::Symlink(target) => (b'2', target.as_slice(), 0),
     };
+
     let split_path = split_ustar_path(path);
     let path_fits_ustar =
         is_ascii_without_nul(path) && (path.len() <= MAX_NAME_BYTES || split_path.is_some());
     let link_fits_ustar = is_ascii_without_nul(link) && link.len() <= MAX_NAME_BYTES;
+
     let mut block = UstarHeader::default();
     let mut bytes = Vec::new();
     if path_fits_ustar && link_fits_ustar && size <= MAX_USTAR_SIZE {
@@ -67,9 +69,11 @@ pub fn encode_tar_header(path: &[u8], kind: &LayerEntryKind, permissions: &FileP
             add_pax_record(&mut records, "size", size.to_string().as_bytes());
         }
         bytes = encode_pax_header(path, &records);
+
         block.write_text(0, MAX_NAME_BYTES, &strip_non_ascii(path));
         block.write_text(157, MAX_NAME_BYTES, &strip_non_ascii(link));
     }
+
     block.write_octal(100, 8, u64::from(permissions.mode));
     block.write_octal(108, 8, u64::from(permissions.uid));
     block.write_octal(116, 8, u64::from(permissions.gid));
@@ -80,6 +84,7 @@ pub fn encode_tar_header(path: &[u8], kind: &LayerEntryKind, permissions: &FileP
     block.write_text(297, 32, permissions.gname.as_bytes());
     block.write_octal(329, 8, 0);
     block.write_octal(337, 8, 0);
+
     bytes.extend(block.finish());
     bytes
 }
@@ -93,6 +98,7 @@ fn encode_pax_header(path: &[u8], records: &[u8]) -> Vec<u8> {
     let name = strip_non_ascii(&[folder, b"PaxHeaders.0/", file].concat());
     let name = name.get(..MAX_NAME_BYTES).unwrap_or(&name);
     let end = name.iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
+
     let mut block = UstarHeader::default();
     block.write_text(0, MAX_NAME_BYTES, name.get(..end).unwrap_or_default());
     for field in [100, 108, 116] {
@@ -101,6 +107,7 @@ fn encode_pax_header(path: &[u8], records: &[u8]) -> Vec<u8> {
     block.write_octal(124, 12, records.len() as u64);
     block.write_octal(136, 12, 0);
     block.write_text(156, 1, b"x");
+
     let mut bytes = block.finish().to_vec();
     bytes.extend_from_slice(records);
     bytes.resize(bytes.len().next_multiple_of(TAR_BLOCK_BYTES), 0);
@@ -114,6 +121,7 @@ fn add_pax_record(records: &mut Vec<u8>, key: &str, value: &[u8]) {
     if length.to_string().len() > rest.to_string().len() {
         length = rest + length.to_string().len();
     }
+
     records.extend(format!("{length} {key}=").into_bytes());
     records.extend_from_slice(value);
     records.push(b'\n');
@@ -124,9 +132,11 @@ fn split_ustar_path(path: &[u8]) -> Option<(&[u8], &[u8])> {
     if path.len() <= MAX_NAME_BYTES || !is_ascii_without_nul(path) {
         return None;
     }
+
     let head = path.get(..path.len().min(MAX_PREFIX_BYTES + 1))?;
     let at = head.iter().rposition(|byte| *byte == b'/')?;
-    let (prefix, name) = (path.get(..at)?, path.get(at + 1..)?);
+    let prefix = path.get(..at)?;
+    let name = path.get(at + 1..)?;
     (at > 0 && !name.is_empty() && name.len() <= MAX_NAME_BYTES).then_some((prefix, name))
 }
 
@@ -161,6 +171,7 @@ impl UstarHeader {
         } else {
             cut
         };
+
         for (to, from) in self.field_mut(offset, length).iter_mut().zip(kept) {
             *to = *from;
         }

@@ -97,6 +97,7 @@ pub enum NixLayerSource {
 
 /// The fields of the image JSON.
 #[derive(Deserialize)]
+#[serde(expecting = "an object with `version`, `image-config`, `layers` and `arch`")]
 struct RawNixImage {
     version: u64,
     #[serde(rename = "image-config")]
@@ -108,6 +109,7 @@ struct RawNixImage {
 }
 
 #[derive(Deserialize)]
+#[serde(expecting = "an object that describes a layer")]
 struct RawNixLayer {
     digest: Option<Digest>,
     #[serde(default)]
@@ -130,7 +132,7 @@ fn is_zero<T: Default + PartialEq>(value: &T) -> bool {
 /// `ImageConfig` in `config.go` of the image-spec, with the same order of fields.
 #[allow(clippy::zero_sized_map_values, reason = "Go writes these sets as maps to `{}`")]
 #[derive(Serialize, Deserialize, Default, PartialEq)]
-#[serde(rename_all = "PascalCase", deny_unknown_fields, default)]
+#[serde(rename_all = "PascalCase", deny_unknown_fields, default, expecting = "an image config object")]
 struct GoImageConfig {
     #[serde(skip_serializing_if = "is_zero")]
     user: String,
@@ -156,12 +158,12 @@ struct GoImageConfig {
 
 /// An empty object.
 #[derive(Serialize, Deserialize, Default, PartialEq)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an empty object")]
 struct EmptyObject {}
 
 /// `GoHistory` in `config.go` of the image-spec, with the same order of fields.
 #[derive(Serialize, Deserialize, Default, PartialEq)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default, expecting = "an object that describes a history entry")]
 struct GoHistory {
     #[serde(skip_serializing_if = "Option::is_none")]
     created: Option<String>,
@@ -217,12 +219,14 @@ pub fn parse_nix_image(bytes: &[u8]) -> Result<NixImage, NixImageError> {
 fn parse_raw_image(bytes: &[u8]) -> Result<RawNixImage, NixImageError> {
     let raw: RawNixImage =
         serde_json::from_value(json::parse_strict(bytes, &IMAGE_SHAPE)?).map_err(malformed_image_error)?;
+
     if raw.version != 1 {
         return Err(NixImageError::Version(raw.version));
     }
     if raw.layers.is_empty() {
         return Err(NixImageError::Empty);
     }
+
     Ok(raw)
 }
 
@@ -242,20 +246,23 @@ fn take_layer(raw: &mut RawNixLayer) -> Result<NixLayer, NixImageError> {
     if media_type == media_type::LAYER && digest != raw.diff_ids {
         return Err(NixImageError::DiffId(digest, raw.diff_ids));
     }
+
     let content = match (raw.layer_path.as_str(), raw.paths.take()) {
         ("", Some(paths)) if media_type == media_type::LAYER => {
-            let paths = paths.into_iter().map(|path| {
-                let path: RawStorePath = serde_json::from_value(path).map_err(malformed_image_error)?;
-                Ok(StorePath::try_from(path)?)
-            });
-            NixLayerSource::Paths(paths.collect::<Result<_, NixImageError>>()?)
+            NixLayerSource::Paths(paths.into_iter().map(parse_store_path).collect::<Result<_, _>>()?)
         }
         ("", _) => return Err(NixImageError::Layer(digest)),
         (file, _) => NixLayerSource::File(file.to_owned()),
     };
+
     // Go writes a missing size as zero. No layer is empty.
     let size = (raw.size > 0).then_some(raw.size);
     Ok(NixLayer { digest, size, media_type, content })
+}
+
+fn parse_store_path(value: Value) -> Result<StorePath, NixImageError> {
+    let raw: RawStorePath = serde_json::from_value(value).map_err(malformed_image_error)?;
+    Ok(StorePath::try_from(raw)?)
 }
 
 /// The bytes of the image configuration.

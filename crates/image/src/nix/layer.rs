@@ -58,28 +58,28 @@ struct PermissionRule {
 
 /// A store path in the image JSON. Unknown options are refused, because they would result in another layer.
 #[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object with the `path` of a store path")]
 pub(super) struct RawStorePath {
     path: String,
     options: Option<RawPathOptions>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default, expecting = "an object with `rewrite` or `perms`")]
 struct RawPathOptions {
     rewrite: RawPathRewrite,
     perms: Vec<RawPermissionRule>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default, expecting = "an object with `regex` and `repl`")]
 struct RawPathRewrite {
     regex: String,
     repl: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object with `regex` and permissions")]
 struct RawPermissionRule {
     regex: String,
     #[serde(default)]
@@ -100,43 +100,51 @@ impl TryFrom<RawStorePath> for StorePath {
     fn try_from(raw: RawStorePath) -> Result<Self, NixLayerError> {
         let RawPathOptions { rewrite, perms } = raw.options.unwrap_or_default();
         let options_error = |why: String| NixLayerError::Options { path: raw.path.clone(), why };
-        let compile = |regex: &str| {
-            let mut builder = RegexBuilder::new(regex);
-            let compiled = builder.unicode(false).size_limit(MAX_REGEX_BYTES).build();
-            compiled.map_err(|error| {
-                options_error(format!("`{regex}` is not a valid regular expression: {error}"))
-            })
-        };
         if !raw.path.starts_with('/') {
             return Err(options_error("it is not absolute".to_owned()));
         }
+
         let rewrite = match rewrite.regex.as_str() {
             "" => None,
-            regex => Some((compile(regex)?, rewrite.repl)),
+            regex => Some((compile_regex(regex).map_err(options_error)?, rewrite.repl)),
         };
-        let permissions = perms.into_iter().map(|perm| {
-            let fits_header = |number: u32| number <= 0o777_7777;
-            let is_valid_name = |name: &str| name.is_ascii() && name.len() <= 32;
-            let mode = match perm.mode.as_str() {
-                "" => None,
-                digits => Some(
-                    u32::from_str_radix(digits, 8)
-                        .map_err(|_| options_error(format!("`{digits}` is not an octal mode")))?,
-                ),
-            };
-            if !fits_header(perm.uid) || !fits_header(perm.gid) || !mode.is_none_or(fits_header) {
-                return Err(options_error("a mode, user or group is too large".to_owned()));
-            }
-            if !is_valid_name(&perm.uname) || !is_valid_name(&perm.gname) {
-                return Err(options_error(
-                    "the name of a user or group is too long, or not ASCII".to_owned(),
-                ));
-            }
-            Ok(PermissionRule { regex: compile(&perm.regex)?, mode, raw: perm })
-        });
-        let permissions = permissions.collect::<Result<_, _>>()?;
+
+        let permissions = perms
+            .into_iter()
+            .map(parse_permission_rule)
+            .collect::<Result<Vec<_>, _>>()
+            .map_err(options_error)?;
         Ok(Self { rewrite, permissions, path: raw.path })
     }
+}
+
+fn parse_permission_rule(raw: RawPermissionRule) -> Result<PermissionRule, String> {
+    let mode = match raw.mode.as_str() {
+        "" => None,
+        digits => {
+            Some(u32::from_str_radix(digits, 8).map_err(|_| format!("`{digits}` is not an octal mode"))?)
+        }
+    };
+
+    let fits_header = |number: u32| number <= 0o777_7777;
+    if !fits_header(raw.uid) || !fits_header(raw.gid) || !mode.is_none_or(fits_header) {
+        return Err("a mode, user or group is too large".to_owned());
+    }
+
+    let is_valid_name = |name: &str| name.is_ascii() && name.len() <= 32;
+    if !is_valid_name(&raw.uname) || !is_valid_name(&raw.gname) {
+        return Err("the name of a user or group is too long, or not ASCII".to_owned());
+    }
+
+    Ok(PermissionRule { regex: compile_regex(&raw.regex)?, mode, raw })
+}
+
+fn compile_regex(regex: &str) -> Result<Regex, String> {
+    RegexBuilder::new(regex)
+        .unicode(false)
+        .size_limit(MAX_REGEX_BYTES)
+        .build()
+        .map_err(|error| format!("`{regex}` is not a valid regular expression: {error}"))
 }
 
 impl StorePath {
@@ -152,17 +160,19 @@ impl StorePath {
         let root = || "root".to_owned();
         let mode = if matches!(kind, LayerEntryKind::Symlink(_)) { 0o777 } else { mode };
         let mut permissions = FilePermissions { mode, uid: 0, gid: 0, uname: root(), gname: root() };
+
         for rule in self.permissions.iter().filter(|rule| rule.regex.is_match(source)) {
-            (permissions.uid, permissions.gid) = (rule.raw.uid, rule.raw.gid);
-            for (name, given) in
-                [(&mut permissions.uname, &rule.raw.uname), (&mut permissions.gname, &rule.raw.gname)]
-            {
-                if !given.is_empty() {
-                    name.clone_from(given);
-                }
+            permissions.uid = rule.raw.uid;
+            permissions.gid = rule.raw.gid;
+            if !rule.raw.uname.is_empty() {
+                permissions.uname.clone_from(&rule.raw.uname);
+            }
+            if !rule.raw.gname.is_empty() {
+                permissions.gname.clone_from(&rule.raw.gname);
             }
             permissions.mode = rule.mode.unwrap_or(permissions.mode);
         }
+
         permissions
     }
 }
@@ -192,6 +202,16 @@ struct SourceFile {
     permission_rules: Vec<RawPermissionRule>,
 }
 
+impl SourceFile {
+    fn conflicts_with(&self, kind: &LayerEntryKind, mode: u32, rules: &[RawPermissionRule]) -> bool {
+        let is_same_kind = match (&self.kind, kind) {
+            (LayerEntryKind::Symlink(_), LayerEntryKind::Symlink(_)) => true,
+            (one, another) => one == another,
+        };
+        !is_same_kind || self.mode != mode || self.permission_rules != rules
+    }
+}
+
 impl LayerEntries {
     /// Adds the file at `source`, with its permission bits.
     ///
@@ -211,12 +231,14 @@ impl LayerEntries {
         if target.len() > MAX_PATH_BYTES {
             return Err(NixLayerError::Path(format!("a path of {} bytes", target.len())));
         }
+
         let target_text = || String::from_utf8_lossy(&target).into_owned();
         let mut node = &mut self.root;
         for (number, part) in target.split(|byte| *byte == b'/').enumerate() {
             if (part.is_empty() && number > 0) || part == b"." || part == b".." {
                 return Err(NixLayerError::Path(target_text()));
             }
+
             let suffix_at =
                 part.windows(CASE_HACK_SUFFIX.len()).rposition(|window| window == CASE_HACK_SUFFIX);
             let part = part.get(..suffix_at.unwrap_or(part.len())).unwrap_or(part);
@@ -228,17 +250,12 @@ impl LayerEntries {
         if self.count > MAX_ENTRIES {
             return Err(NixLayerError::TooMany);
         }
+
         let permission_rules: Vec<_> = store_path.permissions.iter().map(|right| right.raw.clone()).collect();
-        let conflicts = node.file.as_ref().is_some_and(|other| {
-            let is_same_kind = match (&other.kind, &kind) {
-                (LayerEntryKind::Symlink(_), LayerEntryKind::Symlink(_)) => true,
-                (one, another) => one == another,
-            };
-            !is_same_kind || other.mode != mode || other.permission_rules != permission_rules
-        });
-        if conflicts {
+        if node.file.as_ref().is_some_and(|other| other.conflicts_with(&kind, mode, &permission_rules)) {
             return Err(NixLayerError::Twice(target_text()));
         }
+
         let permissions = store_path.permissions_for(source, &kind, mode);
         node.file =
             Some(SourceFile { source_path: source.to_vec(), kind, mode, permissions, permission_rules });
@@ -269,6 +286,7 @@ fn write_children<E>(
             (b"" | b"/", name) => [base, name].concat(),
             (base, name) => [base, b"/", name].concat(),
         };
+
         if let Some(SourceFile { source_path, kind, permissions, .. }) = &child.file {
             let content = match kind {
                 LayerEntryKind::File(size) => Some((source_path.as_slice(), *size)),
@@ -281,7 +299,9 @@ fn write_children<E>(
                 FilePermissions { mode: 0o755, uid: 0, gid: 0, uname: root.clone(), gname: root };
             write(&encode_tar_header(&path, &LayerEntryKind::Directory, &permissions), None)?;
         }
+
         write_children(child, &path, write)?;
     }
+
     Ok(())
 }
