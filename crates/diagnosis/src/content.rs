@@ -88,6 +88,7 @@ impl ContentReader {
 
     pub(super) fn update(&mut self, bytes: &[u8]) {
         self.hash.update(bytes);
+
         let (head, rest) = bytes.split_at(HEAD_BYTES.saturating_sub(self.start.len()).min(bytes.len()));
         self.start.extend_from_slice(head);
         if self.readers.is_none() && self.start.len() == HEAD_BYTES {
@@ -97,6 +98,7 @@ impl ContentReader {
             }
             self.readers = Some((hasher, self.start.starts_with(ELF_MAGIC).then(GoBuildScanner::default)));
         }
+
         if let Some((hasher, scanner)) = &mut self.readers {
             if let Some(hasher) = hasher {
                 hasher.update(rest);
@@ -105,6 +107,7 @@ impl ContentReader {
                 scanner.update(rest);
             }
         }
+
         if self.is_kept_whole {
             self.start.extend_from_slice(rest);
         }
@@ -115,12 +118,14 @@ impl ContentReader {
         let (hasher, scanner) = readers.unwrap_or_default();
         let is_program =
             PROGRAM_MAGIC.iter().any(|magic| start.starts_with(magic)) || has_program_name(&path);
+
         let mut timeless = hasher.map(TimelessHasher::finish);
         let mut facts = scanner.and_then(GoBuildScanner::finish).map(FileFacts::GoProgram);
         if is_kept_whole && timeless.is_none() && facts.is_none() {
             if is_shadow(&path) {
                 let (digest, day) = hash_shadow_without_days(&start);
-                (timeless, facts) = (Some((TimedFormat::Shadow, digest)), Some(FileFacts::ShadowDay(day)));
+                timeless = Some((TimedFormat::Shadow, digest));
+                facts = Some(FileFacts::ShadowDay(day));
             } else if let Some(format) = RecordFormat::of_path(&path) {
                 facts = Some(FileFacts::Packages(format.parse(&path, &start)));
             } else {
@@ -129,6 +134,7 @@ impl ContentReader {
                 timeless = digest.map(|digest| (TimedFormat::Text, digest));
             }
         }
+
         FileContent {
             digest: Digest::from_hasher(hash),
             timeless,

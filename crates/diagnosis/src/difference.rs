@@ -60,6 +60,7 @@ pub(crate) fn visit_differing_fields(
     if ours == theirs {
         return;
     }
+
     let below = |key: &str| format!("{}/{}", cut_long_value(at), key.replace('~', "~0").replace('/', "~1"));
     match (ours, theirs) {
         (Value::Object(one), Value::Object(other)) => {

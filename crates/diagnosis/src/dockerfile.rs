@@ -59,8 +59,10 @@ pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
     } else {
         '\\'
     };
+
     let has_content = |(_, line): &(usize, &str)| !line.is_empty() && !line.starts_with('#');
     let mut lines = (1..).zip(text.lines().map(str::trim)).filter(has_content);
+
     let mut instructions = Vec::new();
     while let Some((line_number, first)) = lines.next() {
         let mut joined = first.to_owned();
@@ -70,6 +72,7 @@ pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
             joined.push(' ');
             joined.push_str(next);
         }
+
         let (keyword, arguments) = joined.split_once(char::is_whitespace).unwrap_or((&joined, ""));
         let mut all_arguments = arguments.trim().to_owned();
         for end in arguments.split_whitespace().filter_map(find_here_document_end) {
@@ -78,6 +81,7 @@ pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
                 all_arguments.push_str(line);
             }
         }
+
         let arguments = all_arguments.replace("\\\n", " ");
         instructions.push(DockerfileInstruction {
             line_number,
@@ -85,6 +89,7 @@ pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
             arguments,
         });
     }
+
     instructions
 }
 

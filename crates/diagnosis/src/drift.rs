@@ -76,6 +76,7 @@ pub fn find_drifting_inputs(dockerfile: &str, context: &DriftContext<'_>) -> Vec
         stage_numbers: BTreeMap::new(),
         stages: Vec::new(),
     };
+
     for instruction in parse_instructions(dockerfile) {
         let found = scan.check_instruction(&instruction);
         let Some(stage) = scan.stages.last_mut() else { continue };
@@ -85,6 +86,7 @@ pub fn find_drifting_inputs(dockerfile: &str, context: &DriftContext<'_>) -> Vec
             found.map(|warning| DriftWarning { line_number: Some(instruction.line_number), ..warning }),
         );
     }
+
     scan.into_warnings_of_image()
 }
 
@@ -186,6 +188,7 @@ impl DockerfileScan<'_> {
             ("RUN", Some(stage)) => warnings.extend(stage.check_run(instruction, self.context)),
             _ => {}
         }
+
         warnings
     }
 
@@ -201,11 +204,13 @@ impl DockerfileScan<'_> {
                 stage.sources.extend(source);
                 stage.may_use_any_stage |= name.contains('$');
             }
+
             if let Some(image) = self.find_unpinned_image(name).filter(|image| image.contains([':', '/'])) {
                 let option = if keyword == "RUN" { "RUN --mount=from" } else { "COPY --from" };
                 warnings.push(warn_about_image(&image, format!("{option}={image}@sha256:DIGEST")));
             }
         }
+
         warnings
     }
 
@@ -228,7 +233,9 @@ impl DockerfileScan<'_> {
             parent,
             ..BuildStage::default()
         };
-        self.stage_numbers.extend(words.get(at + 2).map(|name| (name.to_lowercase(), self.stages.len())));
+        if let Some(stage_name) = words.get(at + 2) {
+            self.stage_numbers.insert(stage_name.to_lowercase(), self.stages.len());
+        }
         self.stages.push(stage);
 
         let image = unpinned?;
@@ -256,12 +263,14 @@ impl DockerfileScan<'_> {
             };
             let (variable, default) =
                 variable.split_once(":-").map_or((variable, None), |(name, value)| (name, Some(value)));
+
             name.push_str(self.arguments.get(variable).map(String::as_str).or(default)?);
             name.push_str(rest);
             if name.len() > MAX_IMAGE_BYTES {
                 return None;
             }
         }
+
         Some(name)
     }
 }
@@ -306,6 +315,7 @@ impl BuildStage {
                 }
             }
         }
+
         warnings
     }
 
@@ -313,6 +323,7 @@ impl BuildStage {
         if std::mem::replace(&mut self.has_fixed_go, true) {
             return None;
         }
+
         let fix = SuggestedFix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
         Some(DriftWarning::new("unpinned-go", "Go has no fixed version in this stage", fix))
     }

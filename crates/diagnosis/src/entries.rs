@@ -85,9 +85,11 @@ impl<'a> EntryPair<'a> {
 
     /// The most severe kind of difference. `None` if the entries are equal.
     pub(super) fn find_severity(&self) -> Option<DifferenceCauseCode> {
-        let Some((ours, theirs)) = self.both().filter(|_| self.has_same_content()) else {
+        let Some((ours, theirs)) = self.both() else { return Some(DifferenceCauseCode::Files) };
+        if !self.has_same_content() {
             return Some(DifferenceCauseCode::Files);
-        };
+        }
+
         if (ours.mode, ours.owner, ours.attributes) != (theirs.mode, theirs.owner, theirs.attributes) {
             Some(DifferenceCauseCode::Permissions)
         } else if ours.mtime != theirs.mtime {
@@ -101,29 +103,36 @@ impl<'a> EntryPair<'a> {
     pub(super) fn describe(&self, kind: DifferenceCauseCode) -> [String; 2] {
         let has_other_attributes =
             self.both().is_some_and(|(ours, theirs)| ours.attributes != theirs.attributes);
-        let describe_entry = |entry: &ListedEntry| match (kind, entry.kind) {
-            (DifferenceCauseCode::Permissions, _) => {
-                let (mode, (user, group)) = (entry.mode, entry.owner);
-                let has_attributes = has_other_attributes && entry.attributes.iter().any(|byte| *byte != 0);
-                let more = if has_attributes { ", further attributes" } else { "" };
-                format!("mode {mode:o}, owner {user}:{group}{more}")
-            }
-            (DifferenceCauseCode::Timestamps, _) => {
-                let (seconds, nanoseconds) = entry.mtime;
-                let time =
-                    i32::try_from(nanoseconds).ok().and_then(|part| Timestamp::new(seconds, part).ok());
-                time.map_or_else(|| format!("mtime {seconds}"), |time| format!("mtime {time}"))
-            }
-            (DifferenceCauseCode::Headers, _) => {
-                format!("header format {:02x}{:02x}", entry.format[0], entry.format[1])
-            }
-            (_, EntryType::File) => format!("{} bytes, {}", entry.size, entry.content),
-            (_, EntryType::Symlink) => format!("a link to {}", entry.link_target().unwrap_or_default()),
-            (_, EntryType::HardLink) => format!("the file {}", entry.link_target().unwrap_or_default()),
-            (_, EntryType::Folder) => "a folder".to_owned(),
-            (_, EntryType::Special) => "a device or pipe".to_owned(),
-        };
-        self.sides.map(|entry| entry.map_or_else(|| "no such file".to_owned(), describe_entry))
+        self.sides.map(|entry| match entry {
+            Some(entry) => describe_side(entry, kind, has_other_attributes),
+            None => "no such file".to_owned(),
+        })
+    }
+}
+
+/// Describes the properties of one entry that matter for a difference of this `kind`.
+fn describe_side(entry: &ListedEntry, kind: DifferenceCauseCode, has_other_attributes: bool) -> String {
+    match (kind, entry.kind) {
+        (DifferenceCauseCode::Permissions, _) => {
+            let mode = entry.mode;
+            let (user, group) = entry.owner;
+            let has_attributes = has_other_attributes && entry.attributes.iter().any(|byte| *byte != 0);
+            let more = if has_attributes { ", further attributes" } else { "" };
+            format!("mode {mode:o}, owner {user}:{group}{more}")
+        }
+        (DifferenceCauseCode::Timestamps, _) => {
+            let (seconds, nanoseconds) = entry.mtime;
+            let time = i32::try_from(nanoseconds).ok().and_then(|part| Timestamp::new(seconds, part).ok());
+            time.map_or_else(|| format!("mtime {seconds}"), |time| format!("mtime {time}"))
+        }
+        (DifferenceCauseCode::Headers, _) => {
+            format!("header format {:02x}{:02x}", entry.format[0], entry.format[1])
+        }
+        (_, EntryType::File) => format!("{} bytes, {}", entry.size, entry.content),
+        (_, EntryType::Symlink) => format!("a link to {}", entry.link_target().unwrap_or_default()),
+        (_, EntryType::HardLink) => format!("the file {}", entry.link_target().unwrap_or_default()),
+        (_, EntryType::Folder) => "a folder".to_owned(),
+        (_, EntryType::Special) => "a device or pipe".to_owned(),
     }
 }
 
@@ -150,12 +159,10 @@ impl<'a> EntryRules<'a> {
             });
             programs.map(|(path, entry)| (file_name_of(path), entry.content)).collect()
         });
-        let [ours, theirs] = listings.map(|listing| {
-            let mut owners = listing.entries().map(|(_, entry)| entry.owner);
-            let (first, second) = (owners.next()?, owners.next()?);
-            (first == second && owners.all(|owner| owner == first)).then_some(first)
-        });
+
+        let [ours, theirs] = listings.map(find_common_owner);
         let has_builder_owners = ours.zip(theirs).is_some_and(|(ours, theirs)| ours != theirs);
+
         let packages = ChangedPackages::find(listings);
         Self { listings, packages, moved_programs, has_builder_owners, has_other_tools }
     }
@@ -166,20 +173,26 @@ impl<'a> EntryRules<'a> {
         if pair.has_same_content() {
             return Some(causes);
         }
+
         let of_content = |finding: CauseFinding| (finding, pair.describe(DifferenceCauseCode::Files));
         if let Some(finding) = self.match_path(pair, step) {
             // The fix removes the file, so its headers do not matter.
             return Some(vec![of_content(finding)]);
         }
-        let cause = find_time_cause(pair).or_else(|| find_lfs_cause(pair)).map(of_content);
-        let cause =
-            cause.or_else(|| find_go_cause(pair)).or_else(|| self.packages.find_cause(pair.path, pair.sides));
-        causes.push(cause.or_else(|| self.find_leftover_cause(pair, step).map(of_content))?);
+
+        let cause = find_time_cause(pair)
+            .or_else(|| find_lfs_cause(pair))
+            .map(of_content)
+            .or_else(|| find_go_cause(pair))
+            .or_else(|| self.packages.find_cause(pair.path, pair.sides))
+            .or_else(|| self.find_leftover_cause(pair, step).map(of_content))?;
+        causes.push(cause);
         Some(causes)
     }
 
     fn find_header_causes(&self, pair: EntryPair<'_>) -> Option<Vec<EntryCause>> {
         let Some((ours, theirs)) = pair.both() else { return Some(Vec::new()) };
+
         let follows_owner = |mode: u64| (mode >> 3 | mode) & 0o7 & !(mode >> 6) == 0;
         let opens_system_path =
             (ours.mode ^ theirs.mode) & WRITE_BIT_OF_OTHERS != 0 && is_system_path(pair.path);
@@ -189,26 +202,34 @@ impl<'a> EntryRules<'a> {
             && follows_owner(ours.mode)
             && follows_owner(theirs.mode)
             && !ACCOUNT_FILES.contains(&pair.path);
+
         let is_builder = self.has_builder_owners && ours.mode & SET_ID_BITS == 0;
-        let (has_other_mode, has_other_owner) = (ours.mode != theirs.mode, ours.owner != theirs.owner);
+        let has_other_mode = ours.mode != theirs.mode;
+        let has_other_owner = ours.owner != theirs.owner;
+
         if ours.attributes != theirs.attributes
             || has_other_mode && !is_umask
             || has_other_owner && !is_builder
         {
             return None;
         }
-        let differences = [
-            (has_other_mode, DifferenceCause::UmaskModes, DifferenceCauseCode::Permissions),
-            (has_other_owner, DifferenceCause::FileOwners, DifferenceCauseCode::Permissions),
-            (ours.mtime != theirs.mtime, DifferenceCause::FileTimes, DifferenceCauseCode::Timestamps),
-            (
-                ours.format != theirs.format && !has_other_owner,
-                DifferenceCause::TarHeaders,
-                DifferenceCauseCode::Headers,
-            ),
-        ];
-        let present = differences.into_iter().filter(|(differs, ..)| *differs);
-        Some(present.map(|(_, cause, kind)| (CauseFinding::from_cause(cause), pair.describe(kind))).collect())
+
+        let mut causes = Vec::new();
+        let mut add = |cause, kind| causes.push((CauseFinding::from_cause(cause), pair.describe(kind)));
+        if has_other_mode {
+            add(DifferenceCause::UmaskModes, DifferenceCauseCode::Permissions);
+        }
+        if has_other_owner {
+            add(DifferenceCause::FileOwners, DifferenceCauseCode::Permissions);
+        }
+        if ours.mtime != theirs.mtime {
+            add(DifferenceCause::FileTimes, DifferenceCauseCode::Timestamps);
+        }
+        if ours.format != theirs.format && !has_other_owner {
+            add(DifferenceCause::TarHeaders, DifferenceCauseCode::Headers);
+        }
+
+        Some(causes)
     }
 
     /// The cause by the paths of the table. It never applies to a link, a device or a changed program.
@@ -224,6 +245,7 @@ impl<'a> EntryRules<'a> {
         if !is_harmless || !pair.present().all(is_plain_file_or_folder) {
             return None;
         }
+
         let PathMatch { rule, target } = find_path_rule(pair.path)?;
         Some(if rule.cause == DifferenceCause::GitFolder && !runs_command(step) {
             CauseFinding::with_lines(rule.cause, &[(FixAction::AddToDockerignore, "**/.git")])
@@ -242,16 +264,22 @@ impl<'a> EntryRules<'a> {
         let (_, entry) = pair
             .find_missing_side()
             .filter(|(_, entry)| is_plain_file_or_folder(entry) && !entry.is_program)?;
+
         if self.has_other_tools && entry.size == 0 && MOUNT_POINTS.contains(&pair.path) {
             return Some(CauseFinding::from_cause(DifferenceCause::BuildTool));
         }
+
         self.find_empty_folder(pair, step)
             .map(|_| CauseFinding::from_cause(DifferenceCause::MissingSubmodule))
     }
 
     /// The folder above an entry that is empty on the side that lacks the entry, as a submodule would be.
     pub(super) fn find_empty_folder<'p>(&self, pair: EntryPair<'p>, step: Option<&str>) -> Option<&'p str> {
-        let (side, _) = pair.find_missing_side().filter(|_| !runs_command(step))?;
+        if runs_command(step) {
+            return None;
+        }
+        let (side, _) = pair.find_missing_side()?;
+
         let listing = self.listings[side];
         // `0` follows `/`.
         let has_no_entries = |folder: &&str| {
@@ -264,11 +292,20 @@ impl<'a> EntryRules<'a> {
         let mut lists = list_folders_above(folder).map(|project| format!("{project}/.gitmodules"));
         let has_submodules =
             listing.get(".gitmodules").is_some() || lists.any(|path| listing.get(&path).is_some());
+
         // Some tools leave out empty folders.
         let is_submodule =
             has_submodules && listing.get(folder).is_none_or(|entry| entry.kind == EntryType::Folder);
         (is_submodule && !is_system_path(folder)).then_some(folder)
     }
+}
+
+/// Returns the owner of all entries, if the listing has at least two entries and only one owner.
+fn find_common_owner(listing: &LayerListing) -> Option<(u64, u64)> {
+    let mut owners = listing.entries().map(|(_, entry)| entry.owner);
+    let first = owners.next()?;
+    let second = owners.next()?;
+    (first == second && owners.all(|owner| owner == first)).then_some(first)
 }
 
 fn is_plain_file_or_folder(entry: &ListedEntry) -> bool {
@@ -294,8 +331,12 @@ fn file_name_of(path: &str) -> &str {
 }
 
 fn find_time_cause(pair: EntryPair<'_>) -> Option<CauseFinding> {
-    let (ours, theirs) = pair.both().filter(|(ours, theirs)| ours.kind == theirs.kind)?;
-    let (format, _) = ours.timeless.filter(|_| ours.timeless == theirs.timeless)?;
+    let (ours, theirs) = pair.both()?;
+    let (format, _) = ours.timeless?;
+    if ours.kind != theirs.kind || ours.timeless != theirs.timeless {
+        return None;
+    }
+
     Some(match format {
         TimedFormat::Pyc => CauseFinding::from_cause(DifferenceCause::PycTimes),
         TimedFormat::Zip if JAVA_ARCHIVES.contains(&extension_of(pair.path)) => {

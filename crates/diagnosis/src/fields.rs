@@ -39,10 +39,12 @@ struct BuildStamp {
 pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector) {
     let mut add =
         |finding: CauseFinding, entry: DifferingEntry| groups.add(&LayerOrigin::default(), finding, entry);
+
     if pair.has_moved_base {
         let [ours, theirs] = pair.images.map(|image| describe_base(&image));
         add(find_base_fix(pair), DifferingEntry::of_field("base image", &ours, &theirs));
     }
+
     let has_other_tools = pair.has_other_tools();
     if has_other_tools {
         let [ours, theirs] = pair.images.map(|image| describe_tool(&image));
@@ -51,17 +53,10 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
             DifferingEntry::of_field("config/history", &ours, &theirs),
         );
     }
+
     let [ours, theirs] = [0, 1].map(|side| select_compared_fields(pair, side, has_other_tools));
-    let mut stamps = Vec::new();
-    visit_differing_fields("config", &ours, &theirs, &mut |field_path, ours, theirs| {
-        let texts =
-            ours.as_str().zip(theirs.as_str()).filter(|(one, other)| !one.is_empty() && !other.is_empty());
-        if let (Some(finding), Some((one, other))) = (classify_label(field_path, ours, theirs), texts)
-            && stamps.len() < MAX_STAMPS
-        {
-            stamps.push(BuildStamp { finding, values: [one.to_owned(), other.to_owned()] });
-        }
-    });
+    let stamps = collect_stamps(&ours, &theirs);
+
     let has_other_layers = pair.images[0].diff_ids != pair.images[1].diff_ids;
     visit_differing_fields("config", &ours, &theirs, &mut |field_path, ours, theirs| {
         let is_checksum = field_path.ends_with("/created_by") && differs_in_checksum(ours, theirs);
@@ -69,6 +64,7 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
         if is_checksum && has_other_layers {
             return;
         }
+
         let finding = if is_checksum {
             CauseFinding::with_lines(
                 DifferenceCause::BuildTool,
@@ -82,6 +78,7 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
         };
         add(finding, DifferingEntry::of_field(field_path, &ours.to_string(), &theirs.to_string()));
     });
+
     let [ours, theirs] = pair.images.map(|image| image.diff_ids.len());
     if ours != theirs && !pair.has_moved_base {
         let cause = if has_other_tools { DifferenceCause::BuildTool } else { DifferenceCause::Unexplained };
@@ -90,10 +87,27 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
             DifferingEntry::of_field("layers", &ours.to_string(), &theirs.to_string()),
         );
     }
+
     if groups.is_empty() && !has_other_layers && pair.images[0].config != pair.images[1].config {
         let entry = DifferingEntry::of_field("config", "the same values", "written in another form");
         groups.add(&LayerOrigin::default(), CauseFinding::from_cause(DifferenceCause::BuildTool), entry);
     }
+}
+
+/// Collects the differing labels that have a known cause. Other fields may repeat their values.
+fn collect_stamps(ours: &Value, theirs: &Value) -> Vec<BuildStamp> {
+    let mut stamps = Vec::new();
+    visit_differing_fields("config", ours, theirs, &mut |field_path, ours, theirs| {
+        if let Some(finding) = classify_label(field_path, ours, theirs)
+            && let Some((one, other)) = ours.as_str().zip(theirs.as_str())
+            && !one.is_empty()
+            && !other.is_empty()
+            && stamps.len() < MAX_STAMPS
+        {
+            stamps.push(BuildStamp { finding, values: [one.to_owned(), other.to_owned()] });
+        }
+    });
+    stamps
 }
 
 /// The configuration without its layers, and without the steps that another base image or tool explains.
@@ -101,15 +115,19 @@ fn select_compared_fields(pair: &ImagePair<'_>, side: usize, has_other_tools: bo
     let image = pair.images[side];
     let mut fields = image.config.as_object().cloned().unwrap_or_default();
     fields.remove("rootfs");
+
     let base_steps = if pair.has_moved_base { pair.base_steps[side] } else { 0 };
-    let steps = image.history().iter().skip(base_steps).filter(|_| !has_other_tools);
-    fields.insert("history".to_owned(), steps.cloned().collect());
+    let steps: Vec<Value> =
+        if has_other_tools { Vec::new() } else { image.history().iter().skip(base_steps).cloned().collect() };
+    fields.insert("history".to_owned(), Value::Array(steps));
+
     // Each label is a field of its own, even if the other image has no labels.
     if let Some(Value::Object(config)) = fields.get_mut("config")
         && config.get("Labels").is_none_or(Value::is_null)
     {
         config.insert("Labels".to_owned(), Map::new().into());
     }
+
     fields.into()
 }
 
@@ -130,6 +148,7 @@ fn find_base_fix(pair: &ImagePair<'_>) -> CauseFinding {
         image.annotation(BASE_NAME).and_then(|name| name.split('@').next()).filter(|name| is_safe_word(name));
     let digest = image.annotation(BASE_DIGEST).and_then(|digest| digest.parse::<Digest>().ok());
     let digest = digest.map_or_else(|| "sha256:DIGEST".to_owned(), |digest| digest.to_string());
+
     let line = format!("FROM {}@{digest}", name.unwrap_or("IMAGE"));
     CauseFinding::with_fixes(
         DifferenceCause::BaseImage,
@@ -150,16 +169,17 @@ fn classify_label(field_path: &str, ours: &Value, theirs: &Value) -> Option<Caus
     let name = field_path.strip_prefix(LABELS)?;
     let lower_case = name.to_ascii_lowercase();
     let mut words = lower_case.split(|c: char| !c.is_ascii_alphabetic());
+
     if name == BUILDAH_LABEL {
         Some(CauseFinding::from_cause(DifferenceCause::BuildTool))
     } else if name == BASE_DIGEST || name == BASE_NAME {
         Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]))
     } else if is_timestamp(ours) && is_timestamp(theirs) {
         Some(CauseFinding::with_lines(DifferenceCause::ImageTimes, &[COMMIT_DATE]))
+    } else if words.any(|word| STAMP_WORDS.contains(&word)) {
+        Some(CauseFinding::from_cause(DifferenceCause::VersionStamp))
     } else {
-        words
-            .any(|word| STAMP_WORDS.contains(&word))
-            .then(|| CauseFinding::from_cause(DifferenceCause::VersionStamp))
+        None
     }
 }
 
@@ -178,17 +198,22 @@ fn classify_field(
     {
         return Some(CauseFinding::from_cause(DifferenceCause::ImageTimes));
     }
+
     if is_history && field_path.ends_with("/comment") && pair.has_moved_base {
         return Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]));
     }
+
     let is_within = |field: &&str| {
         field_path.strip_prefix(*field).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
     let folder = |value: &'_ Value| value.as_str().unwrap_or_default().trim_end_matches('/').to_owned();
     let is_other_spelling = is_empty(ours) && is_empty(theirs) && field_path.matches('/').count() <= 2
         || field_path == "config/config/WorkingDir" && folder(ours) == folder(theirs);
-    (is_other_spelling || pair.has_other_tools() && TOOL_FIELDS.iter().any(is_within))
-        .then(|| CauseFinding::from_cause(DifferenceCause::BuildTool))
+    if is_other_spelling || pair.has_other_tools() && TOOL_FIELDS.iter().any(is_within) {
+        return Some(CauseFinding::from_cause(DifferenceCause::BuildTool));
+    }
+
+    None
 }
 
 /// The cause of a step, or of a variable, that only differs in the values of labels.
@@ -199,12 +224,15 @@ fn find_repeated_stamp(
     stamps: &[BuildStamp],
 ) -> Option<CauseFinding> {
     let (ours, theirs) = ours.as_str().zip(theirs.as_str())?;
+
     if field_path.starts_with("config/config/Env/") {
-        let ((name, one), (other_name, other)) = ours.split_once('=').zip(theirs.split_once('='))?;
+        let (name, one) = ours.split_once('=')?;
+        let (other_name, other) = theirs.split_once('=')?;
         let is_stamp_name = name.to_ascii_lowercase().split('_').any(|word| STAMP_WORDS.contains(&word));
         let stamp = stamps.iter().find(|stamp| stamp.values == [one, other])?;
         return (name == other_name && is_stamp_name).then(|| stamp.finding.clone());
     }
+
     let stamp = stamps.iter().find(|stamp| ours.contains(&stamp.values[0]))?;
     let remove_stamps = |text: &str, side: usize| {
         stamps.iter().fold(text.to_owned(), |text, stamp| text.replace(&stamp.values[side], "\0"))
@@ -240,6 +268,7 @@ fn differs_in_checksum(ours: &Value, theirs: &Value) -> bool {
             ["file", "dir", "multi"].contains(&kind) && Digest::from_hex(hex).is_ok()
         })
     };
+
     let other_words = |step: &'_ Value| -> Option<Vec<String>> {
         Some(step.as_str()?.split(' ').filter(|word| !is_checksum(word)).map(str::to_owned).collect())
     };

@@ -39,6 +39,7 @@ impl GoBuildScanner {
             let room = MAX_INFORMATION_BYTES - self.buffer.len();
             return self.buffer.extend_from_slice(&bytes[..room.min(bytes.len())]);
         }
+
         self.buffer.extend_from_slice(bytes);
         let is_header = |at: &usize| match self.buffer.get(at + MAGIC.len()..at + HEADER_BYTES) {
             Some([4 | 8, flags, zeros @ ..]) => {
@@ -48,15 +49,21 @@ impl GoBuildScanner {
         };
         let header = memmem::find_iter(&self.buffer, MAGIC).find(is_header);
         self.has_header = header.is_some();
+
         let searched = header.map_or(self.buffer.len().saturating_sub(HEADER_BYTES), |at| at + HEADER_BYTES);
         self.buffer.drain(..searched);
         self.buffer.truncate(MAX_INFORMATION_BYTES);
     }
 
     pub(super) fn finish(self) -> Option<GoBuild> {
-        let (version, rest) = split_string(&self.buffer).filter(|_| self.has_header)?;
+        if !self.has_header {
+            return None;
+        }
+
+        let (version, rest) = split_string(&self.buffer)?;
         let version =
             std::str::from_utf8(version).ok().filter(|text| (1..=MAX_VERSION_BYTES).contains(&text.len()))?;
+
         let modules = String::from_utf8_lossy(split_string(rest).map_or(&[], |(modules, _)| modules));
         let settings = modules.lines().filter_map(|line| line.strip_prefix("build\t"));
         let settings = settings.filter(|setting| setting.len() <= MAX_SETTING_BYTES).take(MAX_SETTINGS);
@@ -94,6 +101,7 @@ impl GoBuild {
     pub(super) fn find_cause(&self, other: &Self) -> Option<(CauseFinding, [String; 2])> {
         let set_variable =
             |variable: &str| SuggestedFix::new(FixAction::AddToBuildStage, format!("ENV {variable}"));
+
         if self.version != other.version {
             let version = pick_later_version(&self.version, &other.version);
             let version = version.split(' ').next().filter(|version| is_safe_word(version));
@@ -101,6 +109,7 @@ impl GoBuild {
             let finding = CauseFinding::with_fixes(DifferenceCause::GoVersion, vec![fix]);
             return Some((finding, [self.version.clone(), other.version.clone()]));
         }
+
         let [ours, theirs] = [(self, other), (other, self)].map(|(one, other)| {
             one.settings
                 .iter()
@@ -111,11 +120,6 @@ impl GoBuild {
         if ours.is_empty() && theirs.is_empty() {
             return None;
         }
-        let is_variable = |setting: &&String| {
-            setting.split_once('=').is_some_and(|(name, value)| {
-                (name == "CGO_ENABLED" || name.starts_with("GO")) && is_safe_word(name) && is_safe_word(value)
-            })
-        };
 
         // With `-trimpath`, Go would keep the date, but no longer record the flag that shows it.
         let mut fixes = if has_other_time_flag(&ours, &theirs) {
@@ -123,12 +127,21 @@ impl GoBuild {
         } else {
             vec![set_variable("GOFLAGS=\"-trimpath -buildvcs=false\"")]
         };
-        fixes.extend(ours.iter().filter(is_variable).map(|variable| set_variable(variable)));
+        fixes.extend(
+            ours.iter().filter(|setting| is_go_variable(setting)).map(|variable| set_variable(variable)),
+        );
+
         let describe = |settings: Vec<String>| {
             if settings.is_empty() { "not set".to_owned() } else { settings.join(" ") }
         };
         Some((CauseFinding::with_fixes(DifferenceCause::GoSettings, fixes), [ours, theirs].map(describe)))
     }
+}
+
+/// Whether a build setting is an environment variable that is safe to print in a fix.
+fn is_go_variable(setting: &str) -> bool {
+    let Some((name, value)) = setting.split_once('=') else { return false };
+    (name == "CGO_ENABLED" || name.starts_with("GO")) && is_safe_word(name) && is_safe_word(value)
 }
 
 #[cfg(test)]

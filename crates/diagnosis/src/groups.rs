@@ -127,18 +127,29 @@ impl GroupCollector {
     pub(super) fn add(&mut self, origin: &LayerOrigin<'_>, finding: CauseFinding, entry: DifferingEntry) {
         let CauseFinding { cause, fixes, removal } = finding;
         let (group, removals) = self.groups.entry((cause, origin.layer)).or_insert_with(|| {
-            let (layer, step) = (origin.layer, origin.step.map(cut_long_value));
-            let (entries, fixes) = (Vec::new(), Vec::new());
-            (CauseGroup { cause, layer, step, count: 0, programs: 0, entries, fixes }, BTreeSet::new())
+            let layer = origin.layer;
+            let step = origin.step.map(cut_long_value);
+            let group = CauseGroup {
+                cause,
+                layer,
+                step,
+                count: 0,
+                programs: 0,
+                entries: Vec::new(),
+                fixes: Vec::new(),
+            };
+            (group, BTreeSet::new())
         });
         group.count += 1;
         group.programs += usize::from(entry.is_program);
+
         let position = if entry.is_program { group.programs } else { group.count };
         let listed = self.listed.entry((cause.evidence(), entry.is_program)).or_default();
         if *listed < self.max_listed || position <= ALWAYS_LISTED {
             *listed += 1;
             group.entries.push(entry);
         }
+
         for fix in fixes {
             if group.fixes.len() < MAX_FIXES && !group.fixes.contains(&fix) {
                 group.fixes.push(fix);
@@ -150,15 +161,16 @@ impl GroupCollector {
     }
 
     pub(super) fn finish(self) -> Vec<CauseGroup> {
-        let tool = self.tool;
-        let complete = |(mut group, removals): (CauseGroup, BTreeSet<String>)| {
+        let mut groups = Vec::new();
+        for (mut group, removals) in self.groups.into_values() {
             group.entries.sort_by_key(|entry| !entry.is_program);
+
             group.fixes.extend(join_removals(&removals));
             let fixes = std::mem::take(&mut group.fixes).into_iter();
-            group.fixes = fixes.filter_map(|fix| adapt_fix(fix, group.step.as_deref(), tool)).collect();
-            group
-        };
-        let mut groups: Vec<CauseGroup> = self.groups.into_values().map(complete).collect();
+            group.fixes = fixes.filter_map(|fix| adapt_fix(fix, group.step.as_deref(), self.tool)).collect();
+            groups.push(group);
+        }
+
         groups.sort_by_key(|group| (group.cause, group.programs == 0, group.layer));
         groups
     }
@@ -170,8 +182,11 @@ fn join_removals(paths: &BTreeSet<String>) -> Option<SuggestedFix> {
         |path: &str, folder: &str| path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
     let topmost = paths.iter().filter(|path| !paths.iter().any(|folder| is_below(path, folder)));
     let topmost: Vec<&str> = topmost.map(String::as_str).collect();
-    (!topmost.is_empty())
-        .then(|| SuggestedFix::new(FixAction::AppendToStep, format!("&& rm -rf {}", topmost.join(" "))))
+    if topmost.is_empty() {
+        return None;
+    }
+
+    Some(SuggestedFix::new(FixAction::AppendToStep, format!("&& rm -rf {}", topmost.join(" "))))
 }
 
 /// The form of a fix for a step and a tool. `None` if the fix is for another tool.

@@ -66,24 +66,8 @@ impl<'a> BuiltImage<'a> {
 
     /// The tool, by the style of the last steps.
     pub(super) fn find_tool(&self) -> Option<BuildTool> {
-        let history = self.history();
-        let of_step = |step: &Value| {
-            let [command, comment, author] =
-                ["created_by", "comment", "author"].map(|key| read_text(step, key));
-            if comment.starts_with("buildkit.") {
-                Some(BuildTool::BuildKit)
-            } else if author == "kaniko" {
-                Some(BuildTool::Kaniko)
-            } else if author == "Jib" {
-                Some(BuildTool::Jib)
-            } else if author.ends_with("ko") {
-                Some(BuildTool::Ko)
-            } else {
-                command.starts_with(['/', '|']).then_some(BuildTool::Buildah)
-            }
-        };
         let has_label = self.annotation(BUILDAH_LABEL).is_some();
-        history.last().and_then(of_step).or(has_label.then_some(BuildTool::Buildah))
+        self.history().last().and_then(find_tool_of_step).or(has_label.then_some(BuildTool::Buildah))
     }
 
     /// The instruction of each layer. It is empty if the history does not match the layers.
@@ -100,6 +84,7 @@ impl<'a> BuiltImage<'a> {
         if let Some(first) = history.iter().rposition(|step| read_text(step, "comment").contains("FROM ")) {
             return first;
         }
+
         let time_of = |value: &Value| read_text(value, "created").parse::<Timestamp>().ok();
         let Some(built) = time_of(self.config) else { return 0 };
         let is_base = |step: &&Value| match time_of(step) {
@@ -108,8 +93,26 @@ impl<'a> BuiltImage<'a> {
             None => false,
         };
         let steps = history.iter().take_while(is_base).count();
+
         // A build has at least one step.
         if steps == history.len() { 0 } else { steps }
+    }
+}
+
+fn find_tool_of_step(step: &Value) -> Option<BuildTool> {
+    let author = read_text(step, "author");
+    if read_text(step, "comment").starts_with("buildkit.") {
+        Some(BuildTool::BuildKit)
+    } else if author == "kaniko" {
+        Some(BuildTool::Kaniko)
+    } else if author == "Jib" {
+        Some(BuildTool::Jib)
+    } else if author.ends_with("ko") {
+        Some(BuildTool::Ko)
+    } else if read_text(step, "created_by").starts_with(['/', '|']) {
+        Some(BuildTool::Buildah)
+    } else {
+        None
     }
 }
 
@@ -125,12 +128,13 @@ fn has_layer(step: &Value) -> bool {
 fn describe_step(created_by: &str) -> String {
     let line = created_by.trim_end().trim_end_matches("# buildkit");
     let is_command = line.starts_with(['/', '|']) || line.starts_with("RUN ");
-    let line = match line.split_once("/bin/sh -c ").filter(|_| is_command) {
-        Some((_, command)) => {
+    let line = match line.split_once("/bin/sh -c ") {
+        Some((_, command)) if is_command => {
             command.strip_prefix("#(nop)").map_or_else(|| format!("RUN {command}"), str::to_owned)
         }
-        None => line.to_owned(),
+        _ => line.to_owned(),
     };
+
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -178,6 +182,7 @@ impl<'a> ImagePair<'a> {
         let first_other = ours.diff_ids.iter().zip(theirs.diff_ids).position(|(one, other)| one != other);
         let [our_steps, their_steps] =
             [0, 1].map(|side| self.images[side].history().get(..self.base_steps[side]));
+
         match (ours.annotation(BASE_DIGEST), theirs.annotation(BASE_DIGEST)) {
             (Some(one), Some(other)) => {
                 one != other && (our_steps != their_steps || first_other.is_some_and(|at| at < layers.max(1)))
@@ -198,7 +203,7 @@ impl<'a> ImagePair<'a> {
 
     pub(super) fn common_tool(&self) -> Option<BuildTool> {
         let [ours, theirs] = self.images.map(|image| image.find_tool());
-        ours.filter(|_| ours == theirs)
+        if ours == theirs { ours } else { None }
     }
 
     pub(super) fn has_other_tools(&self) -> bool {
@@ -218,6 +223,7 @@ impl<'a> ImagePair<'a> {
             // Without a history, only the first layer is known to belong to the base image.
             if self.has_moved_base { self.base_layer_count(side).max(1).min(totals[side]) } else { 0 }
         });
+
         let mut pairs = self.pair_ranges([0..base[0], 0..base[1]], true);
         pairs.extend(self.pair_ranges([base[0]..totals[0], base[1]..totals[1]], false));
         pairs
@@ -231,23 +237,28 @@ impl<'a> ImagePair<'a> {
         let blob = |side: usize, at: usize| Some(self.images[side].manifest?.layers.get(at)?.digest);
         let by_position = |at: (usize, usize)| {
             let has_other_blobs = blob(0, at.0).zip(blob(1, at.1)).is_some_and(|(one, other)| one != other);
-            let (layers, has_other_diff_ids) = ([at.0..at.0 + 1, at.1..at.1 + 1], !has_same_diff_id(&at));
+            let layers = [at.0..at.0 + 1, at.1..at.1 + 1];
+            let has_other_diff_ids = !has_same_diff_id(&at);
             (has_other_diff_ids || has_other_blobs).then_some(LayerPair {
                 layers,
                 has_other_diff_ids,
                 is_moved_base,
             })
         };
+
         if ours.len() == theirs.len() {
             return ours.zip(theirs).filter_map(by_position).collect();
         }
+
         let lower: Vec<_> = ours.clone().zip(theirs.clone()).take_while(has_same_diff_id).collect();
         let [ours, theirs] = [ours, theirs].map(|range| range.start + lower.len()..range.end);
         let upper: Vec<_> =
             ours.clone().rev().zip(theirs.clone().rev()).take_while(has_same_diff_id).collect();
+
         let layers = [ours, theirs].map(|range| range.start..range.end - upper.len());
         let merged = LayerPair { layers, has_other_diff_ids: true, is_moved_base };
-        let (lower, upper) = (lower.into_iter(), upper.into_iter().rev());
+        let lower = lower.into_iter();
+        let upper = upper.into_iter().rev();
         lower.filter_map(by_position).chain([merged]).chain(upper.filter_map(by_position)).collect()
     }
 }

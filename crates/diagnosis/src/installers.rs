@@ -166,12 +166,11 @@ impl<'a> InstallCommand<'a> {
     }
 
     fn use_own_base_image(&self) -> (String, SuggestedFix) {
-        let example = self
-            .packages
-            .first()
-            .and_then(|package| strip_version(package))
-            .filter(|_| self.program.starts_with('a'));
-        let despite_version = example.map(|name| format!(", also with {name}=VERSION")).unwrap_or_default();
+        let despite_version = match self.packages.first().and_then(|package| strip_version(package)) {
+            Some(name) if self.program.starts_with('a') => format!(", also with {name}=VERSION"),
+            _ => String::new(),
+        };
+
         let detail = format!(
             "{} installs the newest packages{despite_version}; move this step to a base image that you push once",
             self.program
@@ -205,6 +204,7 @@ fn use_debian_snapshot(context: &DriftContext<'_>) -> (String, SuggestedFix) {
         ),
         "echo 'Acquire::Check-Valid-Until false;' >/etc/apt/apt.conf.d/snapshot",
     ];
+
     let detail =
         "apt installs the newest packages; use a snapshot of Debian, and change its date to get updates";
     (detail.to_owned(), SuggestedFix::new(FixAction::AddBeforeStep, step.join(" && ")))
@@ -216,6 +216,7 @@ fn is_pinned(package: &str, separator: &str) -> bool {
         text.trim_start().trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit() || c == '$')
             && !text.contains('*')
     };
+
     let has_version =
         package.match_indices(separator).any(|(at, _)| is_version(&package[at + separator.len()..]));
     has_version

@@ -36,30 +36,32 @@ impl<'a> LayerComparison<'a> {
         pair: &'a LayerPair,
         groups: &'a mut GroupCollector,
     ) -> Self {
-        let (next_path_batch, most_severe) = (Some(PathSelection::default()), MostSevere::default());
         Self {
             images,
             pair,
             groups,
-            next_path_batch,
+            next_path_batch: Some(PathSelection::default()),
             batches: 0,
             missing: [Vec::new(), Vec::new()],
-            most_severe,
+            most_severe: MostSevere::default(),
         }
     }
 
     /// The paths to list next. `None` if all were compared, or if the layers have too many entries.
     pub fn next_path_batch(&self) -> Option<PathSelection> {
-        self.next_path_batch.clone().filter(|_| self.batches < MAX_BATCHES)
+        if self.batches < MAX_BATCHES { self.next_path_batch.clone() } else { None }
     }
 
     /// Compares two listings of [`Self::next_path_batch`], up to the path at which the shorter one ends.
     pub fn add_path_batch(&mut self, listings: [&LayerListing; 2]) {
         let rules = EntryRules::new(listings, self.images.has_other_tools());
-        let (mut last_path, mut last_folder) = ("", "");
+
+        let mut last_path = "";
+        let mut last_folder = "";
         for pair in pair_entries(listings) {
             last_path = last_path.max(pair.path);
             let Some(severity) = pair.find_severity() else { continue };
+
             let origin = self.find_origin(pair);
             let causes = if self.pair.is_moved_base {
                 Some(vec![(CauseFinding::from_cause(DifferenceCause::BaseImage), pair.describe(severity))])
@@ -73,6 +75,7 @@ impl<'a> LayerComparison<'a> {
                 }
                 continue;
             }
+
             // The programs of a submodule stay unexplained, but the report has its fix.
             if let Some(folder) =
                 rules.find_empty_folder(pair, origin.step).filter(|folder| *folder != last_folder)
@@ -83,6 +86,7 @@ impl<'a> LayerComparison<'a> {
                 self.groups.add(&origin, CauseFinding::from_cause(DifferenceCause::MissingSubmodule), entry);
                 last_folder = folder;
             }
+
             match pair.find_missing_side() {
                 Some((side, entry)) if self.can_defer(side, pair.path) => {
                     self.missing[side].push((pair.path.to_owned(), entry.copy_without_records()));
@@ -90,7 +94,9 @@ impl<'a> LayerComparison<'a> {
                 _ => self.add_with_cause(pair, DifferenceCause::Unexplained),
             }
         }
+
         self.compare_order(listings);
+
         let cut = listings.map(LayerListing::selection).into_iter().find(PathSelection::is_cut);
         self.next_path_batch = cut.map(|selection| selection.continue_after(last_path));
         self.batches += 1;
@@ -124,6 +130,7 @@ impl<'a> LayerComparison<'a> {
         for side in [0, 1] {
             self.add_lookup(side, &LayerListing::default());
         }
+
         let origin = self.find_origin(EntryPair { path: "", sides: [None, None] });
         let mut add_for_layer = |cause: DifferenceCause, kind: DifferenceCauseCode, text: &str| {
             self.groups.add(
@@ -133,6 +140,7 @@ impl<'a> LayerComparison<'a> {
             );
             BuildDifference { cause: kind, at: String::new(), ours: text.to_owned(), theirs: text.to_owned() }
         };
+
         if self.next_path_batch.is_some() {
             let unknown = add_for_layer(
                 DifferenceCause::Unexplained,
@@ -146,12 +154,18 @@ impl<'a> LayerComparison<'a> {
                     .unwrap_or(unknown),
             );
         }
+
         let is_one_layer = self.pair.layers.iter().all(|layers| layers.len() == 1);
-        self.most_severe.finish().or_else(|| {
-            (is_one_layer && self.pair.has_other_diff_ids).then(|| {
-                add_for_layer(DifferenceCause::TarHeaders, DifferenceCauseCode::Headers, "the same files")
-            })
-        })
+        let most_severe = self.most_severe.finish();
+        if most_severe.is_none() && is_one_layer && self.pair.has_other_diff_ids {
+            return Some(add_for_layer(
+                DifferenceCause::TarHeaders,
+                DifferenceCauseCode::Headers,
+                "the same files",
+            ));
+        }
+
+        most_severe
     }
 
     fn add_with_cause(&mut self, pair: EntryPair<'_>, cause: DifferenceCause) {
@@ -180,12 +194,14 @@ impl<'a> LayerComparison<'a> {
         if self.pair.is_moved_base || self.pair.layers.iter().any(|layers| layers.len() != 1) {
             return;
         }
+
         let [ours, theirs] = [0, 1].map(|side| {
             let common = listings[side].entries().filter(|(path, _)| listings[1 - side].get(path).is_some());
             let mut common: Vec<_> = common.map(|(path, entry)| (entry.position, path)).collect();
             common.sort_unstable();
             common
         });
+
         if let Some(((_, ours), (_, theirs))) =
             ours.into_iter().zip(theirs).find(|(ours, theirs)| ours.1 != theirs.1)
         {
@@ -228,21 +244,22 @@ impl MostSevere {
         if known.is_some_and(|known| known < cause) {
             return;
         }
+
         self.count = if known == Some(cause) { self.count + 1 } else { 1 };
         if self.count == 1 || rank < self.rank {
             let [ours, theirs] = pair.describe(cause).map(|value| cut_long_value(&value));
-            (self.first, self.rank) =
-                (Some(BuildDifference { cause, at: cut_long_value(pair.path), ours, theirs }), rank);
+            self.first = Some(BuildDifference { cause, at: cut_long_value(pair.path), ours, theirs });
+            self.rank = rank;
         }
     }
 
     fn add_order(&mut self, entry: &DifferingEntry) {
         if self.first.as_ref().is_none_or(|first| first.cause > DifferenceCauseCode::Order) {
-            let (ours, theirs) = (entry.ours.clone(), entry.theirs.clone());
-            (self.first, self.count) = (
-                Some(BuildDifference { cause: DifferenceCauseCode::Order, at: String::new(), ours, theirs }),
-                1,
-            );
+            let ours = entry.ours.clone();
+            let theirs = entry.theirs.clone();
+            self.first =
+                Some(BuildDifference { cause: DifferenceCauseCode::Order, at: String::new(), ours, theirs });
+            self.count = 1;
         }
     }
 

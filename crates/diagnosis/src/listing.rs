@@ -195,11 +195,13 @@ impl LayerListing {
             *self = upper;
             return;
         }
+
         if let Some(before) = &upper.selection.before {
             let dropped = self.entries.split_off(before);
             self.bytes -= dropped.iter().map(|(path, entry)| entry.count_bytes(path)).sum::<usize>();
         }
         self.selection = upper.selection;
+
         for (path, entry) in upper.entries {
             self.insert(path, entry);
         }
@@ -229,9 +231,11 @@ impl LayerListing {
         if !self.selection.contains(&path) {
             return;
         }
+
         self.bytes += entry.count_bytes(&path);
         self.bytes -= self.entries.get(&path).map_or(0, |replaced| replaced.count_bytes(&path));
         self.entries.insert(path, entry);
+
         while self.bytes > self.selection.max_bytes && self.entries.len() > 1 {
             let Some((path, entry)) = self.entries.pop_last() else { break };
             self.bytes -= entry.count_bytes(&path);
@@ -242,6 +246,7 @@ impl LayerListing {
     fn describe_entry(&self, path: &str, entry: &TarEntry, headers: PendingHeaders) -> ListedEntry {
         let PendingHeaders { block, mut attributes, mut format } = headers;
         let field = |from: usize, to: usize| block.get(from..to).unwrap_or_default();
+
         let (kind, target) = match &entry.kind {
             TarEntryKind::File { .. } => (EntryType::File, None),
             TarEntryKind::Symlink(target) => (EntryType::Symlink, Some(target.clone())),
@@ -249,9 +254,11 @@ impl LayerListing {
             TarEntryKind::Other if field(156, 157) == b"5" => (EntryType::Folder, None),
             TarEntryKind::Other => (EntryType::Special, None),
         };
+
         if kind == EntryType::Special {
             add_to_hash(&mut attributes, &[field(156, 157), field(329, 345)].concat());
         }
+
         // Names that are not UTF-8 may look equal.
         if [Some(path), target.as_deref()]
             .iter()
@@ -260,20 +267,24 @@ impl LayerListing {
         {
             add_to_hash(&mut attributes, &[field(0, 100), field(157, 257), field(345, 500)].concat());
         }
+
         // A link may point to an earlier entry with the same path.
         if let Some(ListedEntry { content, mode, owner, attributes: earlier, .. }) = self.get(path)
             && (kind != EntryType::Folder || *content != Digest::of(b""))
         {
             add_to_hash(&mut attributes, format!("{content} {mode} {owner:?} {earlier:?}").as_bytes());
         }
+
         let mtime = parse_time(&entry.attributes.mtime).unwrap_or_else(|| {
             add_to_hash(&mut attributes, entry.attributes.mtime.as_bytes());
             (0, 0)
         });
+
         // The type, the magic and the names of the owners.
         let type_bits = (entry.attributes.mode & !PERMISSION_BITS).to_le_bytes();
         let spelling = [entry.path.starts_with(['.', '/']), entry.path.ends_with('/')].map(u8::from);
         add_to_hash(&mut format, &[field(156, 157), field(257, 329), &type_bits, &spelling].concat());
+
         ListedEntry {
             kind,
             content: Digest::of(target.as_deref().unwrap_or_default().as_bytes()),
@@ -293,12 +304,20 @@ impl LayerListing {
 
     /// Gives a hard link the content of its target.
     fn resolve_hard_link(&self, link: &mut ListedEntry) {
-        let target =
-            link.link_target().filter(|_| link.kind == EntryType::HardLink).and_then(|path| self.get(path));
-        link.is_program |= link.kind == EntryType::HardLink && link.mode & 0o111 != 0;
-        if let Some(target) = target.filter(|target| target.kind == EntryType::File) {
-            (link.kind, link.content, link.size) = (EntryType::File, target.content, target.size);
-            (link.timeless, link.is_program) = (target.timeless, link.is_program || target.is_program);
+        if link.kind != EntryType::HardLink {
+            return;
+        }
+        link.is_program |= link.mode & 0o111 != 0;
+
+        let target = link.link_target().and_then(|path| self.get(path));
+        if let Some(target) = target
+            && target.kind == EntryType::File
+        {
+            link.kind = EntryType::File;
+            link.content = target.content;
+            link.size = target.size;
+            link.timeless = target.timeless;
+            link.is_program |= target.is_program;
         }
     }
 }
@@ -317,7 +336,9 @@ impl Visit for LayerListing {
     }
 
     fn entry(&mut self, entry: TarEntry) {
-        let (path, headers) = (cut_long_path(normalize_path(&entry.path)), std::mem::take(&mut self.headers));
+        let path = cut_long_path(normalize_path(&entry.path));
+        let headers = std::mem::take(&mut self.headers);
+
         if self.selection.contains(&path) {
             let mut listed = self.describe_entry(&path, &entry, headers);
             self.resolve_hard_link(&mut listed);
@@ -325,6 +346,7 @@ impl Visit for LayerListing {
             let reader = has_content.then(|| ContentReader::new(&path, entry.size));
             self.reading = Some((path.into(), listed, reader));
         }
+
         self.position.1 = self.position.1.saturating_add(1);
     }
 
@@ -338,9 +360,12 @@ impl Visit for LayerListing {
         let Some((path, mut entry, reader)) = self.reading.take() else { return };
         if let Some(file) = reader.map(ContentReader::finish) {
             entry.timeless = file.timeless.map(|(format, digest)| (format, to_fingerprint(digest)));
-            (entry.content, entry.facts) = (file.digest, file.facts.map(Box::new));
-            (entry.is_program, entry.is_script) = (entry.is_program || file.is_program, file.is_script);
+            entry.content = file.digest;
+            entry.facts = file.facts.map(Box::new);
+            entry.is_program |= file.is_program;
+            entry.is_script = file.is_script;
         }
+
         self.insert(path, Box::new(entry));
     }
 }

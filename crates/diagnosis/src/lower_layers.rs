@@ -34,7 +34,11 @@ fn list_whiteouts(path: &str) -> impl Iterator<Item = String> {
 
 /// Whether merged layers have `entry` at `path`, with any time.
 pub(super) fn has_equal_entry(layers: &LayerListing, path: &str, entry: &ListedEntry) -> bool {
-    let Some(lower) = layers.get(path).filter(|_| !layers.selection().is_cut()) else { return false };
+    if layers.selection().is_cut() {
+        return false;
+    }
+    let Some(lower) = layers.get(path) else { return false };
+
     let is_deleted =
         list_whiteouts(path).any(|path| layers.get(&path).is_some_and(|mark| mark.layer() > lower.layer()));
     let is_replaced = list_folders_above(path)
@@ -42,6 +46,7 @@ pub(super) fn has_equal_entry(layers: &LayerListing, path: &str, entry: &ListedE
         .any(|above| above.kind != EntryType::Folder);
     // A whiteout deletes again what later layers have added.
     let is_whiteout = path.rsplit('/').next().is_some_and(|name| name.starts_with(".wh."));
+
     let unpacked =
         |entry: &ListedEntry| (entry.kind, entry.content, entry.mode, entry.owner, entry.attributes);
     !is_deleted

@@ -54,7 +54,8 @@ impl PathOfPackage {
 
 /// Identifies a path. With a merged `/usr`, records and layers disagree about `usr/`.
 pub(super) fn hash_path(path: &str) -> u64 {
-    let (path, mut hasher) = (path.trim_start_matches('/'), DefaultHasher::new());
+    let path = path.trim_start_matches('/');
+    let mut hasher = DefaultHasher::new();
     path.strip_prefix("usr/").unwrap_or(path).hash(&mut hasher);
     hasher.finish()
 }
@@ -87,6 +88,7 @@ impl RecordFormat {
             Self::PythonRecord => with_paths(parse_python_record(parent_of(parent_of(path)), &text)),
             Self::PackageJson => serde_json::from_str::<RecordedPackage>(&text).into_iter().collect(),
         };
+
         packages.retain(|package| package.name.len().max(package.version.len()) <= MAX_NAME_BYTES);
         packages.shrink_to_fit();
         PackageRecord { packages }
@@ -110,7 +112,10 @@ fn parse_paragraphs(text: &str, name_key: &str, version_key: &str) -> Vec<Record
     let parse_package = |paragraph: &str| {
         let find_value =
             |key: &str| paragraph.lines().find_map(|line| line.strip_prefix(key)).map(str::to_owned);
-        let (name, version, mut folder) = (find_value(name_key)?, find_value(version_key)?, "");
+        let name = find_value(name_key)?;
+        let version = find_value(version_key)?;
+        let mut folder = "";
+
         let paths = paragraph.lines().filter_map(|line| match line.split_at_checked(2)? {
             ("F:", name) if name.len() <= MAX_NAME_BYTES => {
                 folder = name;
@@ -121,8 +126,10 @@ fn parse_paragraphs(text: &str, name_key: &str, version_key: &str) -> Vec<Record
         });
         let paths: Vec<PathOfPackage> = paths.take(room).collect();
         room -= paths.len();
+
         Some(RecordedPackage { name, version, paths })
     };
+
     text.split("\n\n").filter_map(parse_package).take(MAX_PACKAGES).collect()
 }
 
@@ -132,21 +139,23 @@ fn parse_python_record(site: &str, text: &str) -> Vec<PathOfPackage> {
     for line in text.lines().take(MAX_OWNED_PATHS / 2) {
         let mut fields = line.rsplitn(3, ',').skip(1);
         let (Some(hash), Some(mut file)) = (fields.next(), fields.next()) else { continue };
+
         let mut folder = site;
         while let Some(rest) = file.strip_prefix("../") {
-            (folder, file) = (parent_of(folder), rest);
+            folder = parent_of(folder);
+            file = rest;
         }
+
         // Outside of its folder, a package only has commands and documents.
         if folder == site || file.starts_with("bin/") || file.starts_with("share/") {
             let path = format!("{folder}/{file}");
             let hash = hash.strip_prefix("sha256=").and_then(|hash| URL_SAFE_NO_PAD.decode(hash).ok());
             let content = hash.and_then(|hash| hash.first_chunk().copied());
-            paths.extend([
-                PathOfPackage { content, ..PathOfPackage::new(&path) },
-                PathOfPackage::new(parent_of(&path)),
-            ]);
+            paths.push(PathOfPackage { content, ..PathOfPackage::new(&path) });
+            paths.push(PathOfPackage::new(parent_of(&path)));
         }
     }
+
     paths
 }
 

@@ -35,6 +35,7 @@ impl<'a> VersionedName<'a> {
                     .find(|(end, _)| folder.ends_with(end))
                     .map(|(_, separator)| ("", separator))
             })?;
+
         let name = name.strip_suffix(ending)?;
         let at = name
             .as_bytes()
@@ -79,6 +80,7 @@ impl ChangedPackages {
             let Some((ours, theirs)) = record_of(entry).zip(listings[1].get(path).and_then(record_of)) else {
                 continue;
             };
+
             let mut theirs: BTreeMap<&str, &RecordedPackage> =
                 theirs.packages.iter().map(|package| (package.name.as_str(), package)).collect();
             for ours in &ours.packages {
@@ -87,12 +89,14 @@ impl ChangedPackages {
                 else {
                     continue;
                 };
+
                 let node_package = path.strip_suffix("/package.json");
                 let separator = if node_package.is_some() { "@" } else { "=" };
                 let change = self.add_change(&ours.name, [&ours.version, &theirs.version], separator);
                 self.trees.insert(node_package.unwrap_or(path).to_owned(), change);
                 self.add_paths(0, &ours.paths, change);
                 self.add_paths(1, &theirs.paths, change);
+
                 if let Some((project, _)) = path.split_once("node_modules/") {
                     self.trees.insert(format!("{project}node_modules/.package-lock.json"), change);
                     self.trees.insert(format!("{project}package-lock.json"), change);
@@ -127,12 +131,14 @@ impl ChangedPackages {
                 named.filter_map(|path| VersionedName::parse(path).map(|name| (name.identity, (path, name))));
             named.collect::<BTreeMap<_, _>>()
         });
+
         for (identity @ [folder, package, ending], (our_path, ours)) in &ours {
             let Some((their_path, theirs)) =
                 theirs.get(identity).filter(|(_, theirs)| theirs.version != ours.version)
             else {
                 continue;
             };
+
             let change = self.add_change(package, [ours.version, theirs.version], ours.separator);
             let mut has_record = false;
             for (side, path) in [our_path, their_path].into_iter().enumerate() {
@@ -141,9 +147,11 @@ impl ChangedPackages {
                     has_record |= self.add_paths_of_package(side, record, change);
                 }
             }
+
             if ending.ends_with("-info") && !has_record {
                 let module = format!("{folder}/{}", package.to_lowercase());
-                self.trees.extend([(format!("{module}.py"), change), (module, change)]);
+                self.trees.insert(format!("{module}.py"), change);
+                self.trees.insert(module, change);
             }
         }
     }
@@ -178,12 +186,15 @@ impl ChangedPackages {
         if self.changes.is_empty() {
             return None;
         }
+
         // A nested npm package has a version of its own.
-        let least_length = find_node_package(path).filter(|_| !path.contains("/.pnpm/")).map_or(0, str::len);
+        let least_length =
+            if path.contains("/.pnpm/") { 0 } else { find_node_package(path).map_or(0, str::len) };
         let mut trees =
             [path].into_iter().chain(list_folders_above(path)).filter(|tree| tree.len() >= least_length);
         let mut change = trees.find_map(|tree| self.trees.get(tree).copied());
         let is_in_tree = change.is_some();
+
         for (recorded, entry) in self.recorded.iter().zip(entries) {
             let Some(entry) = entry else { continue };
             match recorded.get(&hash_path(path)) {
@@ -194,10 +205,11 @@ impl ChangedPackages {
                 None => return None,
             }
         }
+
         let VersionChange { name, versions, separator } = self.changes.get(change?)?;
         let version = pick_later_version(&versions[0], &versions[1]);
-        let [name_to_pin, version] = [(name.as_str(), "NAME"), (version, "VERSION")]
-            .map(|(word, placeholder)| if is_safe_word(word) { word } else { placeholder });
+        let version = if is_safe_word(version) { version } else { "VERSION" };
+        let name_to_pin = if is_safe_word(name) { name.as_str() } else { "NAME" };
         let fix = SuggestedFix::new(FixAction::PinVersion, format!("{name_to_pin}{separator}{version}"));
         let finding = CauseFinding::with_fixes(DifferenceCause::PackageVersions, vec![fix]);
         Some((finding, versions.each_ref().map(|version| format!("{name} {version}"))))

@@ -19,7 +19,10 @@ struct ShellScriptSplitter {
 /// The commands of a script that begins on `line`. Comments and here-documents are left out.
 pub fn split_commands(script: &str, line: usize) -> Vec<Vec<ShellWord>> {
     let mut reader = ShellScriptSplitter { line, ..ShellScriptSplitter::default() };
-    let (mut rest, mut quote, mut heredoc_end) = (script, None, None);
+    let mut rest = script;
+    let mut quote = None;
+    let mut heredoc_end = None;
+
     while let Some(next) = rest.chars().next() {
         let mut length = next.len_utf8();
         match (next, quote) {
@@ -42,7 +45,7 @@ pub fn split_commands(script: &str, line: usize) -> Vec<Vec<ShellWord>> {
             ('<', None) if rest.starts_with("<<") => {
                 length = if rest.starts_with("<<<") { 3 } else { 2 };
                 let mut words = rest[2..].split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-                heredoc_end = words.find(|word| !word.is_empty()).filter(|_| length == 2);
+                heredoc_end = if length == 2 { words.find(|word| !word.is_empty()) } else { None };
             }
             ('\n', None) => {
                 reader.end_command();
@@ -55,9 +58,11 @@ pub fn split_commands(script: &str, line: usize) -> Vec<Vec<ShellWord>> {
             (' ' | '\t', None) => reader.end_word(),
             _ => reader.push_text(&rest[..length]),
         }
+
         reader.line += rest[..length].matches('\n').count();
         rest = &rest[length..];
     }
+
     reader.end_command();
     reader.commands
 }
@@ -95,6 +100,7 @@ pub fn variable_reference_length(text: &str) -> usize {
         Some('(') => ('(', ')'),
         _ => return text.len() - rest.len() + variable_name_length(rest),
     };
+
     let mut depth = 0_usize;
     let end = text.find(|c: char| {
         depth += usize::from(c == open);

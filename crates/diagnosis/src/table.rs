@@ -310,23 +310,26 @@ pub(super) struct PathMatch {
 /// The first rule whose pattern matches a path without a leading slash.
 pub(super) fn find_path_rule(path: &str) -> Option<PathMatch> {
     let names: Vec<&str> = path.split('/').collect();
-    PATH_RULES.iter().find_map(|rule| {
-        let (pattern, starts) = match rule.pattern.strip_prefix("**/") {
-            Some(pattern) => (pattern, names.len()),
-            None => (rule.pattern, 1),
-        };
-        let start = (0..starts).find(|start| matches_names(pattern, &names[*start..]))?;
-        let (above, below) = names.split_at(start);
-        let matched =
-            pattern.split('/').zip(below).map(|(part, name)| if part == "?" { *name } else { part });
-        let target = above.iter().copied().chain(matched).collect::<Vec<_>>().join("/");
-        // Only the stars of the pattern may reach a shell.
-        let is_safe = is_safe_word(&target.replace('*', "x"))
-            && target.matches('*').count() == pattern.matches('*').count()
-            && !target.contains("//")
-            && !target.ends_with('/');
-        Some(PathMatch { rule, target: is_safe.then(|| format!("/{target}")) })
-    })
+    PATH_RULES.iter().find_map(|rule| match_path_rule(rule, &names))
+}
+
+fn match_path_rule(rule: &'static PathRule, names: &[&str]) -> Option<PathMatch> {
+    let (pattern, starts) = match rule.pattern.strip_prefix("**/") {
+        Some(pattern) => (pattern, names.len()),
+        None => (rule.pattern, 1),
+    };
+    let start = (0..starts).find(|start| matches_names(pattern, &names[*start..]))?;
+
+    let (above, below) = names.split_at(start);
+    let matched = pattern.split('/').zip(below).map(|(part, name)| if part == "?" { *name } else { part });
+    let target = above.iter().copied().chain(matched).collect::<Vec<_>>().join("/");
+
+    // Only the stars of the pattern may reach a shell.
+    let is_safe = is_safe_word(&target.replace('*', "x"))
+        && target.matches('*').count() == pattern.matches('*').count()
+        && !target.contains("//")
+        && !target.ends_with('/');
+    Some(PathMatch { rule, target: is_safe.then(|| format!("/{target}")) })
 }
 
 fn matches_names(pattern: &str, names: &[&str]) -> bool {

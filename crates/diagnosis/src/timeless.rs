@@ -88,6 +88,7 @@ impl TimelessHasher {
             _ if head.starts_with(ZIP_ENTRY) => (TimedFormat::Zip, ParserState::Data(0)),
             _ => return None,
         };
+
         Some(Self { format, hash: Context::new(&SHA256), header: Vec::new(), state })
     }
 
@@ -140,6 +141,7 @@ impl TimelessHasher {
             }
             ParserState::Rest => bytes.len(),
         };
+
         self.hash.update(&bytes[..used]);
         used
     }
@@ -166,9 +168,11 @@ fn clear_times(kind: RecordHeader, header: &mut [u8]) -> ParserState {
             let size = std::str::from_utf8(&header[48..58])
                 .ok()
                 .and_then(|size| size.trim_end().parse::<u64>().ok());
-            let Some(size) = size.filter(|_| is_time && header.ends_with(b"`\n")) else {
+            let Some(size) = size else { return ParserState::Rest };
+            if !is_time || !header.ends_with(b"`\n") {
                 return ParserState::Rest;
-            };
+            }
+
             header[16..28].fill(b' ');
             ParserState::Data(size + size % 2)
         }
@@ -185,7 +189,8 @@ fn clear_times(kind: RecordHeader, header: &mut [u8]) -> ParserState {
         RecordHeader::ZipEntry => {
             header[6..10].fill(0);
             let has_size = read_number(&header[2..4]) & ZIP_HAS_DESCRIPTOR == 0;
-            let (name_length, data) = (length_at(header, 22), has_size.then(|| read_number(&header[14..18])));
+            let name_length = length_at(header, 22);
+            let data = has_size.then(|| read_number(&header[14..18]));
             ParserState::Header(
                 RecordHeader::ZipNames { name_length, data },
                 name_length + length_at(header, 24),
@@ -193,7 +198,8 @@ fn clear_times(kind: RecordHeader, header: &mut [u8]) -> ParserState {
         }
         RecordHeader::ZipDirectoryEntry => {
             header[8..12].fill(0);
-            let (name_length, comment) = (length_at(header, 24), Some(read_number(&header[28..30])));
+            let name_length = length_at(header, 24);
+            let comment = Some(read_number(&header[28..30]));
             ParserState::Header(
                 RecordHeader::ZipNames { name_length, data: comment },
                 name_length + length_at(header, 26),
@@ -218,6 +224,7 @@ fn clear_extra_times(mut fields: &mut [u8]) -> Option<u64> {
     while let Some((head, rest)) = std::mem::take(&mut fields).split_at_mut_checked(4) {
         let length = usize::from(u16::from_le_bytes([head[2], head[3]]));
         let Some((field, rest)) = rest.split_at_mut_checked(length) else { break };
+
         match (read_number(&head[..2]), length) {
             (0x0001, 16) => large_size = Some(read_number(&field[8..])),
             // The times of NTFS, and the two forms of Info-ZIP.
@@ -228,6 +235,7 @@ fn clear_extra_times(mut fields: &mut [u8]) -> Option<u64> {
         }
         fields = rest;
     }
+
     large_size
 }
 
@@ -238,7 +246,8 @@ fn read_number(bytes: &[u8]) -> u64 {
 
 /// The digest of `/etc/shadow` without the days of the last password changes, and the latest of these days.
 pub(super) fn hash_shadow_without_days(content: &[u8]) -> (Digest, u32) {
-    let (mut hash, mut latest) = (Context::new(&SHA256), 0);
+    let mut hash = Context::new(&SHA256);
+    let mut latest = 0;
     for line in content.split_inclusive(|byte| *byte == b'\n') {
         for (number, field) in line.split_inclusive(|byte| *byte == b':').enumerate() {
             // Other values are not days: 0 forces a new password.
@@ -254,6 +263,7 @@ pub(super) fn hash_shadow_without_days(content: &[u8]) -> (Digest, u32) {
             }
         }
     }
+
     (Digest::from_hasher(hash), latest)
 }
 
@@ -262,7 +272,9 @@ pub(super) fn hash_text_without_dates(content: &[u8]) -> Option<Digest> {
     if memchr::memchr(0, content).is_some() {
         return None;
     }
-    let (mut hash, mut hashed) = (Context::new(&SHA256), 0);
+
+    let mut hash = Context::new(&SHA256);
+    let mut hashed = 0;
     for colon in memchr::memchr_iter(b':', content) {
         // Each form ends with `:99:99`.
         let end = colon + 6;
@@ -273,17 +285,22 @@ pub(super) fn hash_text_without_dates(content: &[u8]) -> Option<Digest> {
                 .is_some_and(|text| matches_digit_pattern(text, form))
         };
         let Some(form) = DATE_FORMS.into_iter().find(is_at_end) else { continue };
+
         hash.update(&content[hashed..end - form.len()]);
         // The text has no zero byte, so this one only stands for a date.
         hash.update(&[0]);
+
         let fraction = content[end..].strip_prefix(b".").unwrap_or_default();
         let digits = fraction.iter().take(9).take_while(|byte| byte.is_ascii_digit()).count();
         hashed = if digits == 0 { end } else { end + 1 + digits };
     }
-    (hashed > 0).then(|| {
-        hash.update(&content[hashed..]);
-        Digest::from_hasher(hash)
-    })
+
+    if hashed == 0 {
+        return None;
+    }
+
+    hash.update(&content[hashed..]);
+    Some(Digest::from_hasher(hash))
 }
 
 fn matches_digit_pattern(text: &[u8], form: &[u8]) -> bool {
