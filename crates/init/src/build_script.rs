@@ -81,23 +81,28 @@ impl DockerfileBuild {
 pub(super) fn find_own_script(
     read_file: impl Fn(&str) -> Option<String>,
 ) -> Option<DerivedSetting<BuildMethod>> {
-    OWN_SCRIPTS.into_iter().find_map(|name| {
-        let text = read_file(name)?;
+    for name in OWN_SCRIPTS {
+        let Some(text) = read_file(name) else { continue };
         let runs_build =
             || text.contains("./build\n") && read_file("build").is_some_and(|text| uses_given_result(&text));
-        (uses_given_result(&text) || runs_build()).then(|| run_own_script(name, &text))
-    })
+        if uses_given_result(&text) || runs_build() {
+            return Some(run_own_script(name, &text));
+        }
+    }
+
+    None
 }
 
 /// Whether a script reads the variable `RESULT` of its caller, and not a variable of its own.
 fn uses_given_result(script: &str) -> bool {
-    let reads_result = |text: &str| {
-        let mut names = text.split('$').skip(1).map(|rest| rest.trim_start_matches('{'));
-        names
-            .any(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next() == Some("RESULT"))
-    };
     let sets_result = |line: &str| line.split_whitespace().any(|word| word.starts_with("RESULT="));
     reads_result(script) && !script.lines().any(|line| sets_result(line) && !reads_result(line))
+}
+
+/// Whether shell code contains `$RESULT` or `${RESULT}`.
+fn reads_result(code: &str) -> bool {
+    let mut names = code.split('$').skip(1).map(|rest| rest.trim_start_matches('{'));
+    names.any(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next() == Some("RESULT"))
 }
 
 /// The build that runs a script of the project with the interpreter in its first line.

@@ -63,15 +63,8 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
         .flat_map(|(path, text)| collect_bindings(path, text).into_iter().map(move |binding| (path, binding)))
         .filter(|(_, binding)| !binding.path.iter().any(|name| UNRELEASED_ATTRIBUTES.contains(name)))
         .collect();
+
     let mut image_names = BTreeSet::from(IMAGE_FUNCTIONS);
-    let builds_image = |binding: &NixBinding<'_>, names: &BTreeSet<&str>| {
-        // A script that pushes an image also mentions it.
-        let is_script = binding
-            .mentioned_names
-            .iter()
-            .any(|name| name.starts_with("write") || name.starts_with("copyTo"));
-        !is_script && binding.mentioned_names.iter().any(|name| names.contains(name))
-    };
     for _ in 0..MAX_INDIRECTIONS {
         let images = bindings.iter().filter(|(_, binding)| builds_image(binding, &image_names));
         let names = images.filter_map(|(_, binding)| binding.path.last().copied());
@@ -79,6 +72,7 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
             names.filter(|name| !["default", "flake", "packages", "outputs"].contains(name)).collect();
         image_names.extend(names);
     }
+
     let uses_module = files.values().any(|text| text.contains("quorate.images"));
     let mut images: Vec<FlakeImage> = Vec::new();
     for (path, binding) in &bindings {
@@ -92,6 +86,7 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
             }
             _ => None,
         };
+
         let package = name.and_then(|name| name.parse::<FlakePackage>().ok());
         if let Some(package) = package.filter(|package| images.iter().all(|image| image.package != *package))
         {
@@ -105,7 +100,15 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
             break;
         }
     }
+
     images
+}
+
+fn builds_image(binding: &NixBinding<'_>, image_names: &BTreeSet<&str>) -> bool {
+    // A script that pushes an image also mentions it.
+    let is_script =
+        binding.mentioned_names.iter().any(|name| name.starts_with("write") || name.starts_with("copyTo"));
+    !is_script && binding.mentioned_names.iter().any(|name| image_names.contains(name))
 }
 
 /// The image package of a `flake.nix`, if that is clear.
@@ -140,7 +143,9 @@ fn collect_bindings<'a>(path: &'a str, text: &'a str) -> Vec<NixBinding<'a>> {
         vec![NixBinding { path: vec![last_name_part(path)], is_in_let: true, ..NixBinding::default() }];
     let mut scopes: Vec<NixScope> = Vec::new();
     let mut tokens = split_nix_tokens(text).into_iter().peekable();
-    while let Some((line, token)) = tokens.next().filter(|_| scopes.len() < MAX_DEPTH) {
+    while let Some((line, token)) = tokens.next()
+        && scopes.len() < MAX_DEPTH
+    {
         let current = scopes
             .iter()
             .rev()
@@ -152,6 +157,7 @@ fn collect_bindings<'a>(path: &'a str, text: &'a str) -> Vec<NixBinding<'a>> {
                 bindings[current].path.iter().copied().chain(token.split('.')).take(MAX_DEPTH).collect();
             NixBinding { path, line, is_in_let, ..NixBinding::default() }
         };
+
         match token {
             "let" => scopes.push(NixScope::Let),
             "with" | "assert" => scopes.push(NixScope::Statement),
@@ -170,15 +176,20 @@ fn collect_bindings<'a>(path: &'a str, text: &'a str) -> Vec<NixBinding<'a>> {
                     ..inner_binding(&bindings)
                 });
             }
-            _ => bindings[current].mentioned_names.extend([last_name_part(token)]),
+            _ => {
+                bindings[current].mentioned_names.insert(last_name_part(token));
+            }
         }
     }
+
     bindings
 }
 
 /// The words of a Nix file and its signs `=`, `;` and `:`, with their lines. Strings and comments are left out.
 fn split_nix_tokens(text: &str) -> Vec<(usize, &str)> {
-    let (mut tokens, mut rest, mut line) = (Vec::new(), text, 1);
+    let mut tokens = Vec::new();
+    let mut rest = text;
+    let mut line = 1;
     while let Some(next) = rest.chars().next() {
         let measure_until = |end: &str| rest.find(end).map_or(rest.len(), |at| at + end.len());
         let length = match next {
@@ -202,9 +213,11 @@ fn split_nix_tokens(text: &str) -> Vec<(usize, &str)> {
                 }
             },
         };
+
         line += rest[..length].matches('\n').count();
         rest = &rest[length..];
     }
+
     tokens
 }
 
@@ -221,6 +234,7 @@ fn nix_word_length(text: &str) -> usize {
         };
         rest = &rest[length..];
     }
+
     text.len() - rest.len()
 }
 
@@ -231,6 +245,7 @@ fn nix_string_length(text: &str, depth: usize) -> usize {
     } else {
         ("''", &["'''", "''$", "''\\"])
     };
+
     let mut rest = &text[quote.len()..];
     while let Some(next) = rest.chars().next() {
         let length = match escapes.iter().find(|escape| rest.starts_with(**escape)) {
@@ -241,13 +256,18 @@ fn nix_string_length(text: &str, depth: usize) -> usize {
         };
         rest = &rest[length..];
     }
+
     text.len()
 }
 
 /// The length of `${…}` at the start of a text.
 fn interpolation_length(text: &str, depth: usize) -> usize {
-    let (mut rest, mut open) = (&text[2..], 1_usize);
-    while let Some(next) = rest.chars().next().filter(|_| open > 0 && depth < MAX_DEPTH) {
+    let mut rest = &text[2..];
+    let mut open = 1_usize;
+    while let Some(next) = rest.chars().next()
+        && open > 0
+        && depth < MAX_DEPTH
+    {
         open = open + usize::from(next == '{') - usize::from(next == '}');
         let is_string = next == '"' || rest.starts_with("''");
         rest = &rest[if is_string { nix_string_length(rest, depth + 1) } else { next.len_utf8() }..];

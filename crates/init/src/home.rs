@@ -57,15 +57,13 @@ impl FromStr for ForgeRepository {
     fn from_str(given: &str) -> Result<Self, ForgeRepositoryError> {
         let given = given.trim();
         let truncated = || given.chars().take(200).collect();
-        let is_valid_part = |is_valid_part: &str| {
-            !is_valid_part.is_empty()
-                && is_valid_part.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
-        };
+
         // A URL parser silently drops line breaks, so refuse hidden characters.
-        let source = to_source_uri(given).filter(|_| !given.contains(is_hidden_char));
+        let source = if given.contains(is_hidden_char) { None } else { to_source_uri(given) };
         if let (None, Some(likely)) = (&source, guess_from_ssh_url(given)) {
             return Err(ForgeRepositoryError::SshPort(likely.url));
         }
+
         let url = source.as_deref().and_then(|source| source.strip_prefix("git+"));
         let parts = url.and_then(|url| Some((url, url.split_once("://")?.1.split_once('/')?)));
         let (url, (host, path)) = parts.ok_or_else(|| ForgeRepositoryError::Url(truncated()))?;
@@ -75,14 +73,26 @@ impl FromStr for ForgeRepository {
         if !path.contains('/') {
             return Err(ForgeRepositoryError::Url(truncated()));
         }
+
         Ok(Self { url: url.to_owned(), host: host.to_owned(), path: path.to_owned() })
     }
 }
 
+fn is_valid_part(part: &str) -> bool {
+    !part.is_empty() && part.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
+}
+
 /// The repository of an SSH URL with a port, if the web server has the default port.
 fn guess_from_ssh_url(given: &str) -> Option<ForgeRepository> {
-    let url = Url::parse(given).ok().filter(|_| !given.contains(is_hidden_char))?;
-    url.port().filter(|port| url.scheme() == "ssh" && *port != 22)?;
+    if given.contains(is_hidden_char) {
+        return None;
+    }
+
+    let url = Url::parse(given).ok()?;
+    if url.scheme() != "ssh" || url.port()? == 22 {
+        return None;
+    }
+
     format!("https://{}{}", url.host_str()?, url.path()).parse().ok()
 }
 

@@ -282,28 +282,33 @@ impl ProjectSettings {
             }
             // BuildKit emulates other systems, and a package for one system is cross-compiled.
             let needs_native_runner = extras.build.is_none() && system_packages.is_empty();
-            if let Some(system) = systems
-                .iter()
-                .find(|system| needs_native_runner && !workflow::GITHUB_SYSTEMS.contains(&system.as_str()))
+            if needs_native_runner
+                && let Some(system) =
+                    systems.iter().find(|system| !workflow::GITHUB_SYSTEMS.contains(&system.as_str()))
             {
                 return Err(ProjectError::Runner(system.platform().to_string()));
             }
         }
+
         if let Some(pieces) = pieces.as_ref().filter(|pieces| !forge.can_use_workflows(&home, pieces)) {
-            let (home, pieces) = (home.host().to_owned(), pieces.repository().host().to_owned());
+            let home = home.host().to_owned();
+            let pieces = pieces.repository().host().to_owned();
             return Err(ProjectError::Elsewhere { home, pieces });
         }
+
         // GitLab takes the login from a file, which can name a helper.
         let is_ecr = image.host().contains(".dkr.ecr.") || image.host() == "public.ecr.aws";
         if is_ecr && forge != Forge::GitLab {
             return Err(ProjectError::ShortLogin(image.host().to_owned()));
         }
+
         if extras.key.is_none() && !forge.supports_keyless_signing(&home) {
             return Err(ProjectError::NoKey(home.host().to_owned()));
         }
         if extras.job_image.is_none() && forge == Forge::GitLab {
             return Err(ProjectError::NoJobImage);
         }
+
         let tags = GitTagFormat::default();
         Ok(Self {
             forge,
@@ -355,10 +360,14 @@ impl ProjectSettings {
     /// The refs that are released, as a phrase.
     #[doc(hidden)]
     pub fn describe_release_refs(&self) -> String {
-        let git_tags =
-            self.releases_git_tags().then(|| format!("the tags `{}`", self.git_tags.format_tag("*")));
-        let branch = self.branch.iter().map(|branch| format!("the branch `{branch}`"));
-        branch.chain(git_tags).collect::<Vec<_>>().join(" and ")
+        let mut refs = Vec::new();
+        if let Some(branch) = &self.branch {
+            refs.push(format!("the branch `{branch}`"));
+        }
+        if self.releases_git_tags() {
+            refs.push(format!("the tags `{}`", self.git_tags.format_tag("*")));
+        }
+        refs.join(" and ")
     }
 
     #[doc(hidden)]

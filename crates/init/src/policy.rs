@@ -65,6 +65,7 @@ refs = {refs:?} # votes that name another branch or git tag do not count
                 "agree = \"image\" # builders must agree on the image; their archives may differ\n",
             );
         }
+
         rule + "\n" + &self.generate_tag_rules()
     }
 
@@ -132,6 +133,7 @@ refs = {refs:?} # votes that name another branch or git tag do not count
             );
             lines.push_str("# require = { source_repository_owner_identifier = \"ID\" }\n");
         }
+
         lines
     }
 
@@ -151,6 +153,7 @@ refs = {refs:?} # votes that name another branch or git tag do not count
             (Forge::GitHub, None) => COPIED_IMAGES_WORKFLOW_PATH,
             _ => "/.gitlab-ci.yml",
         };
+
         self.list_release_refs()
             .iter()
             .map(|refs| format!("{}/{file}@{refs}", self.repository.url()))

@@ -31,6 +31,7 @@ impl GitTagFormat {
             tags.iter().copied().filter_map(Self::from_tag).take(MAX_COMPARED_TAGS).collect();
         let usual = recent.iter().find(|form| matches!(form.prefix.as_str(), "" | "v"));
         let form = usual.or(recent.first()).cloned().unwrap_or_default();
+
         let versions = tags.iter().filter_map(|tag| tag.strip_prefix(form.prefix.as_str()));
         let highest_version =
             versions.filter(|version| version.contains('.')).filter_map(ReleaseVersion::parse).max();
@@ -40,16 +41,17 @@ impl GitTagFormat {
     fn from_tag(tag: &str) -> Option<Self> {
         let (at, _) = ReleaseVersion::find_in_name(tag)?;
         let (prefix, version) = tag.split_at_checked(at)?;
+
         // `build-17` and `nightly-20260316` are not releases.
         let has_two_numbers = version.split(['-', '+']).next().is_some_and(|numbers| numbers.contains('.'));
         // The prefix goes into TOML, YAML and patterns.
         let is_plain = prefix.bytes().all(|b| b.is_ascii_alphanumeric() || b"._/@-".contains(&b));
+        if !has_two_numbers || !is_plain {
+            return None;
+        }
+
         let is_unusual = GitTagTemplate::default().parse_version(&format!("refs/tags/{tag}")).is_none();
-        (has_two_numbers && is_plain).then(|| Self {
-            prefix: prefix.to_owned(),
-            is_unusual,
-            highest_version: None,
-        })
+        Some(Self { prefix: prefix.to_owned(), is_unusual, highest_version: None })
     }
 
     /// The existing git tag with the highest version.
@@ -68,8 +70,10 @@ impl GitTagFormat {
         if let Some((release, _prerelease)) = highest.split_once('-') {
             return self.format_tag(release);
         }
+
         let next = highest.rsplit_once('.').and_then(|(line, last)| {
-            let (number, width) = (last.parse::<u64>().ok()?.checked_add(1)?, last.len());
+            let number = last.parse::<u64>().ok()?.checked_add(1)?;
+            let width = last.len();
             Some(format!("{line}.{number:0width$}"))
         });
         self.format_tag(next.as_deref().unwrap_or("1.0.0"))

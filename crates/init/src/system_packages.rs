@@ -46,6 +46,7 @@ pub(super) fn build_of_package(package: &FlakePackage, images: &[FlakeImage]) ->
             packages.push(SystemPackage { system, host, package: package.clone() });
         }
     }
+
     packages.sort_by_key(|package| package.system.platform());
     BuildMethod::FlakeBySystem { target, packages }
 }

@@ -23,7 +23,9 @@ impl TemplateValues {
 
     /// Adds any line of text, as a quoted YAML string. `None` leaves out the lines with this placeholder.
     pub(super) fn with_quoted<'a>(mut self, name: &'static str, text: impl Into<Option<&'a str>>) -> Self {
-        self.0.extend(text.into().map(|text| (name, quote_yaml(text))));
+        if let Some(text) = text.into() {
+            self.0.insert(name, quote_yaml(text));
+        }
         self
     }
 
@@ -46,9 +48,11 @@ impl TemplateValues {
 
     fn fill_line(&self, line: &str) -> Option<String> {
         let line = match line.rsplit_once(" #if ") {
-            Some((line, condition)) => self.0.get(condition).map(|_| line)?,
+            Some((line, condition)) if self.0.contains_key(condition) => line,
+            Some(_) => return None,
             None => line,
         };
+
         let fill_part = |(number, part): (usize, &str)| {
             if number % 2 == 0 { Some(part.to_owned()) } else { self.0.get(part).cloned() }
         };

@@ -39,6 +39,7 @@ pub(super) fn list_required_secrets(project: &ProjectSettings) -> Vec<&'static s
         Forge::GitLab => "BUILDER_KEY (the private key; its environment scope must be `quorate`)",
         _ => "BUILDER_KEY (the private key)",
     });
+
     let login: &[&str] = match project.forge {
         Forge::GitHub if project.image.host() != GITHUB_REGISTRY => {
             &["REGISTRY_USERNAME", "REGISTRY_PASSWORD"]
@@ -60,6 +61,7 @@ pub(super) fn list_required_secrets(project: &ProjectSettings) -> Vec<&'static s
         }
         Forge::Forgejo | Forge::Gitea => &["REGISTRY_TOKEN (may write packages)"],
     };
+
     key.into_iter().chain(login.iter().copied()).collect()
 }
 
@@ -80,7 +82,8 @@ fn format_github_system(project: &ProjectSettings, system: NixSystem) -> String 
 
 /// The values that all templates use.
 fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
-    let (extras, pattern) = (&project.extras, project.git_tags.workflow_pattern());
+    let extras = &project.extras;
+    let pattern = project.git_tags.workflow_pattern();
     // Only `v*` needs no quotes.
     let trigger = if pattern == "v*" { pattern.clone() } else { quote_yaml(&pattern) };
     let publishes_name = project.uses_public_log_by_default() && !project.has_key();
@@ -112,16 +115,19 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
     let path = project.image.path();
     let (namespace, name) = path.rsplit_once('/').unwrap_or(("", path));
     let registry = Some(project.image.host()).filter(|host| *host != GITHUB_REGISTRY);
+
     let has_default_systems = project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS)
         && project.system_packages.is_empty();
     let runners = project.systems.iter().map(|system| format_github_system(project, *system));
     let runners = format!("[{}]", runners.collect::<Vec<_>>().join(", "));
+
     let [images_workflow, release_workflow] = match &project.workflow_source {
         Some(pieces) => [IMAGES_WORKFLOW_PATH, ".github/workflows/release.yml"]
             .map(|file| format!("{}/{file}@{}", pieces.repository().path(), pieces.commit())),
         None => [COPIED_IMAGES_WORKFLOW_PATH, ".github/workflows/quorate-release.yml"]
             .map(|file| format!("./{file}")),
     };
+
     collect_common_values(project)
         .with_condition("has_pinned_signer", project.workflow_source.is_some() && !project.has_key())
         .with_plain("images_workflow", &images_workflow)
@@ -149,10 +155,15 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
         ),
         None => ("local", ".gitlab/quorate.yml".to_owned()),
     };
-    let for_branch = project.branch.iter().map(|branch| format!("$CI_COMMIT_BRANCH == \"{branch}\""));
-    let for_git_tags =
-        project.releases_git_tags().then(|| format_tag_condition(&project.git_tags.refs_pattern()));
-    let is_release = for_branch.chain(for_git_tags).collect::<Vec<_>>().join(" || ");
+
+    let mut conditions = Vec::new();
+    if let Some(branch) = &project.branch {
+        conditions.push(format!("$CI_COMMIT_BRANCH == \"{branch}\""));
+    }
+    if project.releases_git_tags() {
+        conditions.push(format_tag_condition(&project.git_tags.refs_pattern()));
+    }
+    let is_release = conditions.join(" || ");
 
     let packages = project.systems.iter().filter_map(|system| project.find_system_package(*system));
     let packages: Vec<_> = packages
@@ -202,6 +213,7 @@ fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
     let flake_output = project.build_command().is_none().then(|| format!(".#{}", project.package.as_str()));
     let build_programs = if flake_output.is_some() { "nix" } else { "the programs that `build` runs" };
     let user = if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" };
+
     let values = collect_common_values(project)
         .with_plain("build_programs", build_programs)
         .with_plain("build_action", &locate_action("build"))
@@ -214,6 +226,7 @@ fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
         .with_plain("target", project.package.as_str())
         .with_plain("image_jobs", &image_jobs.join(", "))
         .with_plain("suffixes", &suffixes.join(","));
+
     let add_system = |system: &NixSystem| {
         let output = project.find_system_package(*system).map(|package| format!(".#{}", package.attribute()));
         let values = values

@@ -20,6 +20,7 @@ impl ExistingReleaseJobs<'_> {
         if let Some(script) = find_own_script(&read_file) {
             return Ok(script);
         }
+
         let build = self.derive_new_build(flake_images, dockerfiles, |path| read_file(path).is_some())?;
         match (&build.value, read_file(BUILD_SCRIPT)) {
             (BuildMethod::Dockerfile(_), Some(text)) => {
@@ -44,11 +45,13 @@ impl ExistingReleaseJobs<'_> {
             _ => None,
         });
         let dockerfiles: Vec<(&FileLine, &DockerfileBuild)> = dockerfiles.collect();
+
         let mut of_image = dockerfiles.clone();
         of_image.retain(|(line, _)| self.is_build_of_image(line));
         if !of_image.is_empty() {
             return select_dockerfile(&of_image);
         }
+
         if !dockerfiles.is_empty() {
             let mut pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
             let other = pushes.find(|push| !self.is_same_image(push.repository.as_ref()));
@@ -56,10 +59,12 @@ impl ExistingReleaseJobs<'_> {
                 other.map(|push| format!("it may be the build of the other image that {} pushes", push.line));
             return Ok(select_dockerfile(&dockerfiles)?.with_doubts([doubt]));
         }
+
         let built_images = self.find_built_flake_images(flake_images);
         if !built_images.is_empty() {
             return select_flake_image(&built_images);
         }
+
         let mut unread = self
             .describing_jobs
             .iter()
@@ -83,6 +88,7 @@ impl ExistingReleaseJobs<'_> {
         }
         let unread =
             unread.map(|(line, tool)| format!("{line} builds with {tool}, which `init` cannot repeat"));
+
         let dockerfile = ["Dockerfile", "Containerfile"].into_iter().find(|file| has_file(file));
         match dockerfile {
             _ if !flake_images.is_empty() => {
@@ -120,6 +126,7 @@ impl ExistingReleaseJobs<'_> {
                     && next_build.is_none_or(|next| push.line < *next)
             })
             .peekable();
+
         self.image.is_some()
             && pushes.peek().is_some()
             && pushes.all(|push| push.repository.is_some() && self.is_same_image(push.repository.as_ref()))
@@ -133,6 +140,7 @@ impl ExistingReleaseJobs<'_> {
             }
             _ => None,
         });
+
         let doubt =
             found.file.contains('/').then(|| format!("the script assumes `context={}`", found.context));
         old.unwrap_or_else(|| {
@@ -156,27 +164,31 @@ impl ExistingReleaseJobs<'_> {
         let mut built: Vec<FlakeImage> = Vec::new();
         for (line, build) in self.builds() {
             let ExistingBuild::Flake(name) = build else { continue };
-            let package = name.parse::<FlakePackage>().ok();
-            let package = package.filter(|package| built.iter().all(|image| image.package != *package));
-            built.extend(package.map(|package| FlakeImage {
-                host: flake_images.iter().find(|image| image.package == package).and_then(|image| image.host),
-                package,
-                line: line.clone(),
-            }));
+            let Ok(package) = name.parse::<FlakePackage>() else { continue };
+            if built.iter().any(|image| image.package == package) {
+                continue;
+            }
+
+            let host =
+                flake_images.iter().find(|image| image.package == package).and_then(|image| image.host);
+            built.push(FlakeImage { package, line: line.clone(), host });
         }
+
         let is_known = |built: &FlakeImage| flake_images.iter().any(|image| image.package == built.package);
-        let is_named_like_image = |built: &FlakeImage| {
-            let name = built.package.as_str().to_ascii_lowercase();
-            let has_any = |words: &[&str]| words.iter().any(|word| name.contains(word));
-            has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
-        };
         if built.iter().any(is_known) {
             built.retain(is_known);
         } else if built.len() > 1 || !flake_images.is_empty() || self.builds().count() > built.len() {
             built.retain(is_named_like_image);
         }
+
         built
     }
+}
+
+fn is_named_like_image(built: &FlakeImage) -> bool {
+    let name = built.package.as_str().to_ascii_lowercase();
+    let has_any = |words: &[&str]| words.iter().any(|word| name.contains(word));
+    has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
 }
 
 fn select_flake_image(images: &[FlakeImage]) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
@@ -188,6 +200,7 @@ fn select_flake_image(images: &[FlakeImage]) -> Result<DerivedSetting<BuildMetho
         let names = join_first_distinct(images.iter().map(|image| format!("`{}`", image.package.as_str())));
         return Err(names.map(|names| format!("the flake has several images: {names}")));
     };
+
     Ok(DerivedSetting::new(build_of_package(&main.package, images), format!("from {}", main.line)))
 }
 
@@ -203,11 +216,13 @@ fn select_dockerfile(
         let names = builds.iter().map(|(_, build)| describe(build));
         join_first_distinct(names.filter(|name| Some(name) != main.map(describe).as_ref()))
     };
+
     let only = builds.first().filter(|(_, first)| list_others(Some(first)).is_none());
     let Some((line, build)) = only.or_else(|| builds.iter().find(|(_, build)| build.file == "Dockerfile"))
     else {
         return Err(list_others(None).map(|files| format!("the old jobs build several images: {files}")));
     };
+
     let arguments = join_first_distinct(build.unread_names.iter());
     Ok(DerivedSetting::new(BuildMethod::Dockerfile((*build).clone()), format!("from {line}")).with_doubts([
         list_others(Some(build)).map(|files| format!("the old jobs also build {files}")),

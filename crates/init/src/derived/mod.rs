@@ -95,6 +95,7 @@ impl ExistingCiJobs {
         let jobs = self.select_release_jobs(None).describing_jobs;
         let pushes = || jobs.iter().flat_map(|job| &job.pushes);
         let named_pushes = || pushes().filter_map(|push| Some((push.repository.as_ref()?, &push.line)));
+
         let project_name = home.path().rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
         let found = named_pushes()
             .find(|(repository, _)| Some(*repository) == default.as_ref())
@@ -112,12 +113,14 @@ impl ExistingCiJobs {
                 DerivedSetting::new(default?, "the default: the registry of the forge").with_doubts([doubt]),
             );
         };
+
         let others =
             join_first_distinct(named_pushes().map(|(other, _)| other).filter(|other| *other != repository));
         let doubt = others.map(|others| format!("the old jobs also push {others}, and the new jobs do not"));
         let has_other_name =
             Some(repository) != default.as_ref() && last_path_component(repository) != project_name;
         let other_name = has_other_name.then(|| "its name is not the name of the project".to_owned());
+
         Some(DerivedSetting::new(repository.clone(), format!("from {line}")).with_doubts([other_name, doubt]))
     }
 
@@ -128,11 +131,13 @@ impl ExistingCiJobs {
                 push.repository.as_ref().map(last_path_component) == image.map(last_path_component)
             })
         };
-        let image = image.filter(|_| self.jobs.iter().any(names_image));
+        let image = if self.jobs.iter().any(names_image) { image } else { None };
+
         let may_push = |job: &&CiImageJob| {
             image.is_none() || names_image(job) || job.pushes.iter().all(|push| push.repository.is_none())
         };
         let pushing_jobs: Vec<&CiImageJob> = self.jobs.iter().filter(may_push).collect();
+
         let is_release_tag = |tag: &PushedTagKind| {
             !matches!(tag, PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent)
         };
@@ -145,6 +150,7 @@ impl ExistingCiJobs {
         let describing_jobs = select(&|job| job.runs_for_git_tags)
             .or_else(|| select(&|job| job.pushes.iter().any(|push| is_release_tag(&push.tag))))
             .unwrap_or_else(|| pushing_jobs.clone());
+
         ExistingReleaseJobs { image, pushing_jobs, describing_jobs }
     }
 }
@@ -159,23 +165,23 @@ impl ExistingReleaseJobs<'_> {
         let current = (!published.is_empty()).then(|| "the current `latest`".to_owned());
         let sources = join_first_distinct(named_platforms().map(|(line, _)| line.to_string()).chain(current));
 
-        let hint = self
-            .describing_jobs
-            .iter()
-            .find_map(|job| job.multi_platform_hint.as_ref())
-            .filter(|_| platforms.len() < 2);
+        let hint = if platforms.len() < 2 {
+            self.describing_jobs.iter().find_map(|job| job.multi_platform_hint.as_ref())
+        } else {
+            None
+        };
         let script = self
             .describing_jobs
             .iter()
             .filter(|job| job.pushes.is_empty())
             .find_map(|job| job.probable_push.as_ref());
         let unread = mentions().find(|(_, platform)| platform.is_none()).map(|(line, _)| line);
-        let push = self.describing_jobs.iter().flat_map(|job| &job.pushes).map(|push| &push.line).next();
-        let unclear = unread
-            .or(hint)
-            .or(script)
-            .or(push.filter(|_| platforms.is_empty()))
-            .filter(|_| published.is_empty());
+        let push = if platforms.is_empty() {
+            self.describing_jobs.iter().flat_map(|job| &job.pushes).map(|push| &push.line).next()
+        } else {
+            None
+        };
+        let unclear = if published.is_empty() { unread.or(hint).or(script).or(push) } else { None };
 
         let unsupported = join_first_distinct(
             platforms.iter().filter(|platform| NixSystem::for_platform(platform).is_none()),
@@ -186,6 +192,7 @@ impl ExistingReleaseJobs<'_> {
             platforms
                 .extend(DEFAULT_SYSTEMS.iter().filter_map(|system| Platform::from_any_name(system).ok()));
         }
+
         let source = match sources {
             Some(sources) if found_count == platforms.len() => format!("from {sources}"),
             Some(sources) => format!("the default, and from {sources}"),
@@ -212,6 +219,7 @@ impl ExistingReleaseJobs<'_> {
                 prefixes.entry((prefix.len(), prefix)).or_insert(&push.line);
             }
         }
+
         let Some(((_, prefix), line)) = prefixes.pop_first() else {
             let unread = pushes().find(|push| push.tag == PushedTagKind::Unknown).map(|push| &push.line);
             let unread =
@@ -221,6 +229,7 @@ impl ExistingReleaseJobs<'_> {
             });
             return DerivedSetting::new(String::new(), "the default").with_doubts([doubt]);
         };
+
         let others = join_first_distinct(prefixes.keys().map(|(_, prefix)| format!("`{prefix}{{version}}`")));
         let doubt = others
             .map(|others| format!("the old jobs also push {others}, which needs a tag rule of its own"));
@@ -245,6 +254,7 @@ impl ExistingReleaseJobs<'_> {
             })?;
             Some((&job.branch, &push.line))
         });
+
         if let (Some((Some(branch), line)), None) = (found, &highest_tag) {
             return DerivedSetting::new(Some(branch.clone()), format!("from {line}"));
         }
@@ -283,9 +293,14 @@ impl ExistingReleaseJobs<'_> {
                 let listed = lines.entry(push.line.clone()).or_insert(kind);
                 *listed = kind.min(*listed);
             }
-            let script = job.probable_push.as_ref().filter(|_| job.pushes.is_empty());
-            lines.extend(script.map(|line| (line.clone(), PushingLineKind::Script)));
+
+            if let Some(line) = &job.probable_push
+                && job.pushes.is_empty()
+            {
+                lines.insert(line.clone(), PushingLineKind::Script);
+            }
         }
+
         lines
     }
 }

@@ -12,7 +12,8 @@ pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";
 impl CiJobReader<'_> {
     /// Reads a step with `uses`, or a job that calls a workflow of another repository.
     pub(super) fn read_action(&mut self, step: &YamlNode) {
-        let (uses, inputs) = (step.get("uses"), step.get("with"));
+        let uses = step.get("uses");
+        let inputs = step.get("with");
         let action = uses.text().split('@').next().unwrap_or_default().trim().to_ascii_lowercase();
         let line = uses.line;
         let is_set = |name: &str| {
@@ -20,11 +21,12 @@ impl CiJobReader<'_> {
             input.exists() && self.variables.expand(input.text()).iter().any(|value| value != "false")
         };
         let has_push = is_set("push");
+
         match action.rsplit('/').next().unwrap_or_default() {
             "build-push-action" => {
                 let platforms = collect_input_lines(&inputs, &["platforms"]);
-                let (tags, outputs) =
-                    (collect_input_lines(&inputs, &["tags"]), collect_input_lines(&inputs, &["outputs"]));
+                let tags = collect_input_lines(&inputs, &["tags"]);
+                let outputs = collect_input_lines(&inputs, &["outputs"]);
                 self.add_build(line, self.parse_action_build(&inputs, "file"), &platforms);
                 self.add_buildkit_pushes(line, has_push, &tags, &outputs);
             }
@@ -72,6 +74,7 @@ impl CiJobReader<'_> {
                 .map(|word| word.text.trim_matches('"').to_owned())
                 .collect()
         };
+
         self.resolve_dockerfile_build(&DockerfileOptions {
             context: first_line("context").map(|context| context.replace("{{defaultContext}}:", "")),
             file: first_line(file_input),
@@ -88,6 +91,7 @@ impl CiJobReader<'_> {
         if lists.is_empty() {
             lists.push(ShellWord { line, text: "latest".to_owned() });
         }
+
         for list in lists {
             for tag in self.variables.expand_list(&list.text) {
                 let image = if tag.contains(':') { tag } else { format!("{repository}:{tag}") };
@@ -98,7 +102,8 @@ impl CiJobReader<'_> {
 
     /// Reads docker/metadata-action, which computes the tags that later steps push.
     fn read_metadata_action(&mut self, step: &YamlNode) {
-        let (inputs, line) = (step.get("with"), step.get("uses").line);
+        let inputs = step.get("with");
+        let line = step.get("uses").line;
         let images = collect_input_lines(&inputs, &["images"]).into_iter();
         let images = images.flat_map(|list| self.variables.expand_list(&list.text));
         let mut images: Vec<String> = images.map(|name| name.replace("name=", "")).take(10).collect();
@@ -106,6 +111,7 @@ impl CiJobReader<'_> {
         if images.is_empty() {
             images.push(UNKNOWN_TEXT.to_owned());
         }
+
         let output = |name: &str| format!("steps.{}.outputs.{name}", step.get("id").text());
         self.variables.set(
             &output("tags"),
@@ -119,15 +125,18 @@ impl CiJobReader<'_> {
         if rules.is_empty() {
             rules.push(ShellWord { line, text: "type=ref,event=tag".to_owned() });
         }
+
         let mut tags = Vec::new();
         for rule in rules.iter().take(50) {
             let values = self.evaluate_tag_rule(&rule.text, &flavor);
             tags.extend(values.iter().map(|tag| (rule.line, PushedTagKind::classify(tag))));
         }
+
         let has_version = tags.iter().any(|(_, tag)| matches!(tag, PushedTagKind::Version(_)));
         if find_csv_field(&flavor, "latest").map_or(has_version, |latest| latest != "false") {
             tags.push((line, PushedTagKind::ImplicitLatest));
         }
+
         for (line, tag) in tags {
             for image in &images {
                 let push = ImagePush {
@@ -163,6 +172,7 @@ impl CiJobReader<'_> {
                 labels.push(start + value);
             }
         }
+
         labels
     }
 
@@ -184,12 +194,14 @@ impl CiJobReader<'_> {
             _ => None,
         };
         let Some(mut tag) = tag else { return Vec::new() };
+
         let numbers = ["{{major}}", "{{minor}}", "{{patch}}"].into_iter().zip(SAMPLE_VERSION.split('.'));
         for (placeholder, value) in
             numbers.chain([("{{version}}", SAMPLE_VERSION), ("{{raw}}", "$GITHUB_REF_NAME")])
         {
             tag = tag.replace(placeholder, value);
         }
+
         let [prefix, suffix] =
             ["prefix", "suffix"].map(|name| field(name).or(find_csv_field(flavor, name)).unwrap_or_default());
         self.variables.expand(&format!("{prefix}{tag}{suffix}"))

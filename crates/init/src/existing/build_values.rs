@@ -83,6 +83,7 @@ fn translate_value(written: &str, variables: &JobVariables) -> Option<String> {
         }
         code.push(character);
     }
+
     let commit = if mentions(&["short", "::", ":0:"]) { "$(printf %.8s \"$commit\")" } else { "${commit}" };
     let code = code.replace(SAMPLE_VERSION, "${release}").replace(SAMPLE_COMMIT, commit);
 

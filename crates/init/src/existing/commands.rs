@@ -43,6 +43,7 @@ impl<'a> CiJobReader<'a> {
                 }
                 words = rest;
             }
+
             self.read_command(words, step_id, title);
         }
     }
@@ -73,7 +74,10 @@ impl<'a> CiJobReader<'a> {
                 let is_own_code = TASK_RUNNERS.contains(&program)
                     || program.starts_with("./")
                     || program.rsplit('.').next() == Some("sh");
-                if let Some((at, read_tool)) = tool.filter(|_| !TASK_RUNNERS.contains(&program)) {
+
+                if let Some((at, read_tool)) = tool
+                    && !TASK_RUNNERS.contains(&program)
+                {
                     self.has_login |= texts.contains(&"login");
                     read_tool(self, words[at].line, ToolArguments::parse(&words[at + 1..]));
                 } else if program == "nix" && !texts.contains(&"develop") && !texts.contains(&"shell") {
@@ -115,24 +119,7 @@ impl<'a> CiJobReader<'a> {
 
     fn read_docker(&mut self, line: usize, mut arguments: ToolArguments) {
         if arguments.take_subcommand(&["build", "bud", "buildx build", "image build", "builder build"]) {
-            let last_value = |names: &[&str]| arguments.option_values(names).pop().map(|word| word.text);
-            let options = DockerfileOptions {
-                // Other operands are variables with more options.
-                context: arguments
-                    .operands
-                    .iter()
-                    .map(|word| word.text.clone())
-                    .rfind(|text| !text.starts_with('$')),
-                file: last_value(&["-f", "--file"]),
-                target: last_value(&["--target"]),
-                build_arguments: arguments.option_texts("--build-arg"),
-                labels: arguments.option_texts("--label"),
-            };
-            let platforms = arguments.option_values(&["--platform", "--arch"]);
-            self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
-            let (tags, outputs) =
-                (arguments.option_values(&["-t", "--tag"]), arguments.option_values(&["-o", "--output"]));
-            self.add_buildkit_pushes(line, arguments.has_switch(&["--push"]), &tags, &outputs);
+            self.read_docker_build(line, &arguments);
         } else if arguments.take_subcommand(&["push", "image push"]) {
             let has_all_tags = arguments.has_switch(&["-a", "--all-tags"]);
             self.add_push_of_last_operand(&arguments, if has_all_tags { ":\u{fffd}" } else { "" });
@@ -153,6 +140,28 @@ impl<'a> CiJobReader<'a> {
         }
     }
 
+    fn read_docker_build(&mut self, line: usize, arguments: &ToolArguments) {
+        let last_value = |names: &[&str]| arguments.option_values(names).pop().map(|word| word.text);
+        let options = DockerfileOptions {
+            // Other operands are variables with more options.
+            context: arguments
+                .operands
+                .iter()
+                .map(|word| word.text.clone())
+                .rfind(|text| !text.starts_with('$')),
+            file: last_value(&["-f", "--file"]),
+            target: last_value(&["--target"]),
+            build_arguments: arguments.option_texts("--build-arg"),
+            labels: arguments.option_texts("--label"),
+        };
+        let platforms = arguments.option_values(&["--platform", "--arch"]);
+        self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
+
+        let tags = arguments.option_values(&["-t", "--tag"]);
+        let outputs = arguments.option_values(&["-o", "--output"]);
+        self.add_buildkit_pushes(line, arguments.has_switch(&["--push"]), &tags, &outputs);
+    }
+
     /// Records the images that BuildKit pushes: with `--push`, or with an output to a registry.
     pub(super) fn add_buildkit_pushes(
         &mut self,
@@ -171,6 +180,7 @@ impl<'a> CiJobReader<'a> {
             }
             return;
         };
+
         let named = output.text.split(',').filter_map(|field| field.trim_matches('"').strip_prefix("name="));
         let named = named.map(|name| ShellWord { line: output.line, text: name.to_owned() });
         let mut images: Vec<ShellWord> = named.chain(tags.iter().cloned()).collect();
@@ -179,6 +189,7 @@ impl<'a> CiJobReader<'a> {
                 image.text.push_str("@digest");
             }
         }
+
         self.add_named_pushes(line, &images);
     }
 
@@ -233,6 +244,7 @@ impl<'a> CiJobReader<'a> {
         };
         let platforms = arguments.option_values(&["--custom-platform", "--customPlatform"]);
         self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
+
         if !arguments.has_switch(&["--no-push"]) {
             self.add_named_pushes(line, &arguments.option_values(&["--destination", "-d"]));
         }
@@ -249,6 +261,7 @@ impl<'a> CiJobReader<'a> {
         if !arguments.take_subcommand(&["build", "publish", "resolve"]) {
             return;
         }
+
         let mut operands = arguments.operands.iter().map(|word| word.text.as_str());
         let package = operands.rfind(|text| text.starts_with("./") && is_plain_constant(text)).unwrap_or(".");
         let build = ExistingBuild::Ko(package.to_owned());
@@ -257,6 +270,7 @@ impl<'a> CiJobReader<'a> {
             [] => self.add_opaque_build(line, build),
             platforms => self.add_build(line, build, platforms),
         }
+
         let is_local = arguments.has_switch(&["-L", "--local"])
             || self
                 .variables
@@ -267,6 +281,7 @@ impl<'a> CiJobReader<'a> {
         if is_local {
             return;
         }
+
         let repository = if arguments.has_switch(&["--bare"]) { "${KO_DOCKER_REPO}" } else { UNKNOWN_TEXT };
         let mut lists = arguments.option_values(&["-t", "--tags"]);
         if lists.is_empty() {
@@ -308,26 +323,32 @@ impl<'a> CiJobReader<'a> {
         if !is_build && !arguments.take_subcommand(&["run"]) {
             return;
         }
+
         let operands = arguments.operands.iter().flat_map(|word| self.variables.expand(&word.text));
         let mut outputs: Vec<String> =
             operands.filter_map(|text| Some(text.strip_prefix(".#")?.to_owned())).collect();
         if outputs.is_empty() && is_build {
             outputs.push("default".to_owned());
         }
+
         for output in outputs {
             let (package, action) = output.split_once(".copyTo").unwrap_or((&output, "-"));
             if !is_build && action == "-" {
                 self.add_opaque_step(line, &output);
                 continue;
             }
+
             let mut platforms = arguments.option_values(&["--system"]);
-            platforms.extend(find_system_in_attribute(package).map(|text| ShellWord { line, text }));
+            if let Some(text) = find_system_in_attribute(package) {
+                platforms.push(ShellWord { line, text });
+            }
             let name = package.strip_prefix("packages.").and_then(|rest| rest.split_once('.'));
             self.add_build(
                 line,
                 ExistingBuild::Flake(name.map_or(package, |(_, name)| name).to_owned()),
                 &platforms,
             );
+
             match action {
                 "Registry" => self.add_named_pushes(line, &[]),
                 "" => self.add_push_of_last_operand(&arguments, ""),
@@ -340,13 +361,21 @@ impl<'a> CiJobReader<'a> {
 /// The name and the value of `NAME=VALUE`.
 fn split_assignment(word: &str) -> Option<(&str, &str)> {
     let (name, rest) = word.split_at(variable_name_length(word));
-    Some((name, rest.strip_prefix('=').or_else(|| rest.strip_prefix("+="))?)).filter(|_| !name.is_empty())
+    if name.is_empty() {
+        return None;
+    }
+
+    let value = rest.strip_prefix('=').or_else(|| rest.strip_prefix("+="))?;
+    Some((name, value))
 }
 
 /// The system in `packages.aarch64-linux.image` or `image-aarch64-linux`. Images for macOS do not exist.
 fn find_system_in_attribute(attribute: &str) -> Option<String> {
     let named =
         attribute.split('.').find_map(|part| part.parse().ok().or_else(|| NixSystem::from_tag_suffix(part)));
-    let unknown = || attribute.contains(UNKNOWN_TEXT).then(|| UNKNOWN_TEXT.to_owned());
-    named.map(|system| system.as_str().to_owned()).or_else(unknown)
+    match named {
+        Some(system) => Some(system.as_str().to_owned()),
+        None if attribute.contains(UNKNOWN_TEXT) => Some(UNKNOWN_TEXT.to_owned()),
+        None => None,
+    }
 }

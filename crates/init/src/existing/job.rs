@@ -111,8 +111,15 @@ pub(super) struct CiJobReader<'a> {
 impl<'a> CiJobReader<'a> {
     pub(super) fn new(path: &'a str, variables: JobVariables, runs_for_git_tags: bool) -> Self {
         let job = CiImageJob { runs_for_git_tags, ..CiImageJob::default() };
-        let (runner_labels, planned_pushes) = (Vec::new(), Vec::new());
-        Self { path, variables, runner_labels, has_login: false, publishing_step: None, planned_pushes, job }
+        Self {
+            path,
+            variables,
+            runner_labels: Vec::new(),
+            has_login: false,
+            publishing_step: None,
+            planned_pushes: Vec::new(),
+            job,
+        }
     }
 
     pub(super) fn file_line(&self, number: usize) -> FileLine {
@@ -137,6 +144,7 @@ impl<'a> CiJobReader<'a> {
                 None if name.ends_with(UNKNOWN_TEXT) => (name, PushedTagKind::Unknown),
                 None => (name, PushedTagKind::Latest),
             };
+
             if !repository.starts_with("localhost") && self.job.pushes.len() < MAX_FINDINGS {
                 let repository = parse_docker_repository(repository);
                 self.job.pushes.push(ImagePush { line: self.file_line(line), repository, tag });
@@ -149,8 +157,10 @@ impl<'a> CiJobReader<'a> {
         if self.job.builds.len() >= MAX_FINDINGS {
             return;
         }
+
         self.job.builds.push((self.file_line(line), build));
         self.add_platforms(platforms);
+
         if platforms.is_empty() {
             let labels = self.runner_labels.iter().flat_map(|label| self.variables.expand_list(&label.text));
             let platforms = find_runner_platforms(&labels.take(MAX_FINDINGS).collect::<Vec<_>>());
@@ -203,9 +213,11 @@ impl<'a> CiJobReader<'a> {
         let [Some(context), Some(file), Some(target)] = paths else {
             return ExistingBuild::Other("a Dockerfile that depends on variables");
         };
+
         let context = context.unwrap_or_else(|| ".".to_owned());
         let file = file.unwrap_or_else(|| normalize_relative_path(&format!("{context}/Dockerfile")));
         let mut build = DockerfileBuild { context, file, target, ..DockerfileBuild::default() };
+
         build.add_old_options("build-arg", &options.build_arguments, &self.variables);
         build.add_old_options("label", &options.labels, &self.variables);
         ExistingBuild::Dockerfile(build)
@@ -235,18 +247,24 @@ pub(super) fn parse_docker_repository(name: &str) -> Option<Repository> {
 
 /// The platforms of the runners with these labels. `None` if no label shows the platform.
 fn find_runner_platforms(labels: &[String]) -> Vec<Option<Platform>> {
-    let find_system = |label: &String| {
-        let label = label.to_ascii_lowercase();
-        let is_arm = contains_any_ignoring_case(&label, &["arm64", "aarch64"])
-            || label.split('-').any(|part| part == "arm");
-        let is_amd =
-            contains_any_ignoring_case(&label, &["amd64", "x86_64", "x64"]) || label.starts_with("ubuntu-");
-        let name = if is_arm { "arm64" } else { is_amd.then_some("amd64")? };
-        NixSystem::from_any_name(name).ok().map(|system| system.platform())
-    };
-    let mut platforms: Vec<Option<Platform>> = labels.iter().filter_map(find_system).map(Some).collect();
+    let mut platforms: Vec<Option<Platform>> =
+        labels.iter().filter_map(|label| find_platform_in_label(label)).map(Some).collect();
     if platforms.is_empty() || labels.iter().any(|label| label.contains(UNKNOWN_TEXT)) {
         platforms.push(None);
     }
     platforms
+}
+
+fn find_platform_in_label(label: &str) -> Option<Platform> {
+    let label = label.to_ascii_lowercase();
+    let is_arm = contains_any_ignoring_case(&label, &["arm64", "aarch64"])
+        || label.split('-').any(|part| part == "arm");
+    let is_amd =
+        contains_any_ignoring_case(&label, &["amd64", "x86_64", "x64"]) || label.starts_with("ubuntu-");
+    if !is_arm && !is_amd {
+        return None;
+    }
+
+    let name = if is_arm { "arm64" } else { "amd64" };
+    NixSystem::from_any_name(name).ok().map(|system| system.platform())
 }

@@ -72,13 +72,18 @@ impl ExistingCiJobs {
         for text in texts.values_mut() {
             *text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
         }
-        let (mut documents, mut unreadable_files) = (BTreeMap::new(), Vec::new());
+
+        let mut documents = BTreeMap::new();
+        let mut unreadable_files = Vec::new();
         for (path, text) in &texts {
             match YamlNode::parse(text) {
-                Ok(document) => documents.extend([(path.as_str(), document)]),
+                Ok(document) => {
+                    documents.insert(path.as_str(), document);
+                }
                 Err(why) => unreadable_files.push((path.clone(), format!("it is not valid YAML: {why}"))),
             }
         }
+
         let git_tag = tags.format_tag(SAMPLE_VERSION);
         let reader =
             WorkflowReader { documents: &documents, home, git_tag, empty_variables: JobVariables::default() };
@@ -87,6 +92,7 @@ impl ExistingCiJobs {
             let found = reader.find_pushing_jobs(path, document).into_iter();
             jobs.extend(found.map(|job| CiImageJob { workflow: (*path).to_owned(), ..job }));
         }
+
         Self { jobs, texts, unreadable_files }
     }
 

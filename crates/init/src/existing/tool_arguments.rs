@@ -22,18 +22,21 @@ impl ToolArguments {
         let is_redirection =
             |word: &&ShellWord| word.text.trim_start_matches(['1', '2']).starts_with(['>', '<']);
         let mut words = words.iter().take_while(|word| !is_redirection(word)).peekable();
+
         let mut arguments = Self::default();
         while let Some(word) = words.next() {
             if !word.text.starts_with('-') {
                 arguments.operands.push(word.clone());
                 continue;
             }
+
             let (name, attached) = word.text.split_once('=').unwrap_or((&word.text, ""));
             let has_value = OPTIONS_WITH_VALUE.split_whitespace().any(|option| option == word.text);
             let value = words.next_if(|value| has_value && !value.text.starts_with('-')).cloned();
             let value = value.unwrap_or_else(|| ShellWord { line: word.line, text: attached.to_owned() });
             arguments.options.push((name.to_owned(), value));
         }
+
         arguments
     }
 

@@ -59,20 +59,23 @@ impl JobVariables {
 
     /// The values of a variable.
     pub(super) fn get(&self, name: &str) -> Vec<String> {
-        let known = self
-            .values
-            .get(name)
-            .filter(|values| self.spend_search_budget(values.iter().map(String::len).sum()));
-        known.map_or_else(unknown_value, |values| values.to_vec())
+        let Some(values) = self.values.get(name) else { return unknown_value() };
+        if !self.spend_search_budget(values.iter().map(String::len).sum()) {
+            return unknown_value();
+        }
+
+        values.to_vec()
     }
 
     /// The values of a text with `${{ expressions }}`, `$VARIABLES` and `$(commands)`.
     pub(super) fn expand(&self, text: &str) -> Vec<String> {
-        let (mut values, mut rest) = (vec![String::new()], text);
+        let mut values = vec![String::new()];
+        let mut rest = text;
         while let Some(start) = rest.find('$') {
             let (before, reference) = rest.split_at(start);
             let (reference, after) = reference.split_at(variable_reference_length(reference));
             let parts = self.evaluate_reference(reference);
+
             let joined = values
                 .iter()
                 .flat_map(|value| parts.iter().map(move |part| format!("{value}{before}{part}")));
@@ -82,6 +85,7 @@ impl JobVariables {
             }
             rest = after;
         }
+
         limit_values(values.into_iter().map(|value| value + rest).collect())
     }
 
@@ -113,6 +117,7 @@ impl JobVariables {
         if let Some(literal) = operand.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\'')) {
             return vec![literal.to_owned()];
         }
+
         // These functions keep the members of a list.
         if let Some((function, arguments)) = operand.split_once('(')
             && ["fromjson", "tojson", "join"].contains(&function.to_ascii_lowercase().as_str())
@@ -120,6 +125,7 @@ impl JobVariables {
             let list = if arguments.starts_with('\'') { None } else { arguments.split(',').next() };
             return self.evaluate_operand(list.unwrap_or(arguments));
         }
+
         let name = operand.strip_prefix("env.").unwrap_or(operand);
         self.get(&name.replace("github.event.inputs.", "inputs."))
     }
@@ -132,6 +138,7 @@ impl JobVariables {
             values.extend(self.expand(default));
             return values;
         }
+
         let apply =
             |value: &String| apply_shell_operator(value, operator).unwrap_or_else(|| UNKNOWN_TEXT.to_owned());
         values.iter().map(apply).collect()
@@ -181,6 +188,7 @@ fn apply_shell_operator(value: &str, operator: &str) -> Option<String> {
     let pattern = Glob::new(operator.trim_start_matches(['#', '%']).trim_matches(['"', '\'']));
     let cuts = value.char_indices().map(|(at, _)| at).chain([value.len()]).take(MAX_EXPRESSION_BYTES);
     let parts = cuts.map(|at| value.split_at(at));
+
     let kept = match operator.as_bytes() {
         [] | b"[@]" | b"[*]" => Some(value),
         b",," | b"@L" => return Some(value.to_lowercase()),
@@ -201,5 +209,6 @@ fn apply_shell_operator(value: &str, operator: &str) -> Option<String> {
         },
         _ => return None,
     };
+
     Some(kept.unwrap_or(value).to_owned())
 }

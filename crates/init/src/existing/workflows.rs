@@ -38,9 +38,11 @@ impl WorkflowReader<'_> {
         if !path.contains("/workflows/") {
             return select_pushing_jobs(self.read_gitlab_pipeline(path, document));
         }
+
         let on = document.get("on");
         let mut events: Vec<&str> = on.entries().iter().map(|(event, _)| event.text()).collect();
         events.extend(on.items().iter().map(YamlNode::text).filter(|event| !event.is_empty()));
+
         let is_called =
             || self.documents.values().any(|other| other.get("jobs").mentions_any(&[&format!("./{path}")]));
         let is_for_pull_requests =
@@ -49,11 +51,13 @@ impl WorkflowReader<'_> {
         {
             return Vec::new();
         }
+
         let push = on.get("push");
         let has_branch_filter = push.get("branches").exists() || push.get("branches-ignore").exists();
         let runs_for_git_tags = events.contains(&"release")
             || events.contains(&"create")
             || events.contains(&"push") && (push.get("tags").exists() || !has_branch_filter);
+
         let mut variables = self.predefined_variables(runs_for_git_tags);
         set_input_defaults(&mut variables, &on.get("workflow_dispatch"));
         set_input_defaults(&mut variables, &on.get("workflow_call"));
@@ -74,6 +78,7 @@ impl WorkflowReader<'_> {
         let git_ref = format!("refs/{kind}/{ref_name}");
         let gitlab_image =
             Forge::GitLab.default_image_repository(self.home).unwrap_or_else(|| "\u{fffd}/app".to_owned());
+
         let mut variables = self.empty_variables.clone();
         for (names, value) in [
             ("github.repository gitea.repository forge.repository GITHUB_REPOSITORY CI_PROJECT_PATH", path),
@@ -93,8 +98,11 @@ impl WorkflowReader<'_> {
             ("github.event.repository.html_url CI_PROJECT_URL", self.home.url()),
             ("github.event.head_commit.timestamp CI_COMMIT_TIMESTAMP CI_JOB_STARTED_AT", "date"),
         ] {
-            names.split(' ').for_each(|name| variables.set(name, vec![value.to_owned()]));
+            for name in names.split(' ') {
+                variables.set(name, vec![value.to_owned()]);
+            }
         }
+
         variables
     }
 
@@ -108,6 +116,7 @@ impl WorkflowReader<'_> {
         depth: usize,
     ) -> Vec<WorkflowJob> {
         set_variables(&mut variables, "", &document.get("env"));
+
         let mut found = Vec::new();
         for (name, job) in document.get("jobs").entries().into_iter().take(MAX_JOBS) {
             if is_only_for_pull_requests(job)
@@ -115,9 +124,11 @@ impl WorkflowReader<'_> {
             {
                 continue;
             }
+
             let mut reader = CiJobReader::new(path, variables.clone(), runs_for_git_tags);
             set_matrix_variables(&mut reader.variables, "matrix.", &job.get("strategy").get("matrix"));
             set_variables(&mut reader.variables, "", &job.get("env"));
+
             let called = job.get("uses");
             if let Some((path, called)) = self.documents.get_key_value(called.text().trim_start_matches("./"))
             {
@@ -134,6 +145,7 @@ impl WorkflowReader<'_> {
                 }
                 continue;
             }
+
             read_steps(&mut reader, name.text(), job);
             for (output, value) in job.get("outputs").entries() {
                 let output = format!("needs.{}.outputs.{}", name.text(), output.text());
@@ -141,6 +153,7 @@ impl WorkflowReader<'_> {
             }
             found.push(finish_job(reader, name, job));
         }
+
         found
     }
 
@@ -152,7 +165,9 @@ impl WorkflowReader<'_> {
             let get = |key: &str| {
                 layers.iter().map(|layer| layer.get(key)).rfind(YamlNode::exists).unwrap_or_default()
             };
-            let (only, rules) = (get("only"), get("rules"));
+
+            let only = get("only");
+            let rules = get("rules");
             let is_for_merge_requests =
                 only.exists() && only.items().iter().all(|item| item.text() == "merge_requests");
             if is_for_merge_requests
@@ -162,6 +177,7 @@ impl WorkflowReader<'_> {
             {
                 continue;
             }
+
             let runs_for_git_tags = only.mentions_any(&["tags"])
                 || rules.mentions_any(&["ci_commit_tag"])
                 || !only.exists() && !rules.exists();
@@ -173,12 +189,14 @@ impl WorkflowReader<'_> {
             for combination in get("parallel").get("matrix").items() {
                 set_matrix_variables(&mut reader.variables, "", combination);
             }
+
             reader.runner_labels = collect_runner_labels(&get("tags"));
             if reader.runner_labels.is_empty() && self.home.host() == "gitlab.com" {
                 reader
                     .runner_labels
                     .push(ShellWord { line: name.line, text: "saas-linux-small-amd64".to_owned() });
             }
+
             for scripts in ["before_script", "script", "after_script"].map(get) {
                 for script in scripts.scalars() {
                     reader.read_script(script.text(), script.line, "", name.text());
@@ -186,6 +204,7 @@ impl WorkflowReader<'_> {
             }
             found.push(finish_job(reader, name, job));
         }
+
         found
     }
 }
@@ -196,9 +215,11 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
     if job.get("uses").exists() {
         reader.read_action(job);
     }
+
     for step in job.get("steps").items().iter().filter(|step| !is_only_for_pull_requests(step)) {
         set_variables(&mut reader.variables, "", &step.get("env"));
-        let (script, title) = (step.get("run"), step.get("name"));
+        let script = step.get("run");
+        let title = step.get("name");
         if script.exists() {
             let title = if title.exists() { title.text() } else { name };
             let title: String = title.chars().take(100).collect();
@@ -217,6 +238,7 @@ fn finish_job(mut reader: CiJobReader<'_>, name: &YamlNode, job: &YamlNode) -> W
     {
         reader.record_multi_platform_hint(scalar.line);
     }
+
     let needs = job.get("needs").scalars().iter().take(MAX_JOBS).map(|need| need.text().to_owned()).collect();
     let planned_pushes = std::mem::take(&mut reader.planned_pushes);
     WorkflowJob { name: name.text().to_owned(), needs, planned_pushes, job: reader.finish() }
@@ -227,6 +249,7 @@ fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
     let (mut pushing, others): (Vec<WorkflowJob>, Vec<WorkflowJob>) =
         jobs.into_iter().partition(|found| !found.job.pushes.is_empty() || found.job.probable_push.is_some());
     let has_builds = pushing.iter().any(|found| !found.job.builds.is_empty());
+
     for WorkflowJob { needs, planned_pushes, job, .. } in &mut pushing {
         // A job that pushes only by digest uses docker/metadata-action for labels.
         let uses_tags =
@@ -238,10 +261,12 @@ fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
                 job.platforms.extend(needed.job.platforms.iter().cloned());
             }
         }
+
         if uses_tags {
             job.pushes.append(planned_pushes);
         }
     }
+
     pushing.into_iter().take(MAX_JOBS).map(|found| found.job).collect()
 }
 

@@ -37,6 +37,7 @@ impl YamlNode {
         // The anchor, the line and the children of each list or map that is not complete yet.
         let mut open: Vec<(usize, usize, Vec<Self>)> = Vec::new();
         let mut document = Self::default();
+
         for event in Parser::new_from_str(text) {
             let (event, span) = event.map_err(|error| error.to_string())?;
             let line = span.start.line();
@@ -64,6 +65,7 @@ impl YamlNode {
                 }
                 _ => continue,
             };
+
             if anchor != 0 {
                 anchors.insert(anchor, node.clone());
             }
@@ -73,6 +75,7 @@ impl YamlNode {
                 None => {}
             }
         }
+
         Ok(document)
     }
 
@@ -87,6 +90,7 @@ impl YamlNode {
         if depth > MAX_DEPTH || expanded_bytes > MAX_EXPANDED_BYTES {
             return Err(format!("line {line}: the content is too large or too deeply nested"));
         }
+
         Ok(Self { line, content: wrap(children.into()), depth, expanded_bytes })
     }
 
