@@ -134,8 +134,6 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
 fn policy_hint(message: &str) -> &'static str {
     if message.contains("invalid type: map, expected a sequence") {
         "a table that can be repeated has two brackets: `[[image]]`, `[[builder]]`, `[[image.tag]]`"
-    } else if message.contains("expected struct RawBuilderKey") {
-        "`keys` is a list of tables, such as `keys = [{ key = \"a.pub\" }]`; for one key, use `key = \"a.pub\"`"
     } else {
         "correct the policy, then check it with `quorate policy check`"
     }

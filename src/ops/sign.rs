@@ -124,12 +124,11 @@ impl SigningSetup<'_> {
         for _ in 0..MAX_SIGNING_ATTEMPTS {
             let key = self.signing_key(expired.as_ref()).await?;
             let is_from_earlier_run = earlier_bundle.is_some();
-            let bundle = match earlier_bundle.take() {
-                Some(bundle) => bundle,
-                None => {
-                    let envelope = build_envelope(payload.clone(), key.sign(&message).await?);
-                    self.build_timestamped_bundle(&key, envelope).await?
-                }
+            let bundle = if let Some(bundle) = earlier_bundle.take() {
+                bundle
+            } else {
+                let envelope = build_envelope(payload.clone(), key.sign(&message).await?);
+                self.build_timestamped_bundle(&key, envelope).await?
             };
 
             // Do not log a bundle that verifiers would refuse anyway.

@@ -3,7 +3,6 @@
 //! Such a tag looks free. A writer would sign its vote again, or overwrite the tag with another vote. So this machine
 //! records each late tag in a file, and its writers read the manifest by digest until the tag appears.
 
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use quorate_types::limits::MAX_MANIFEST_BYTES;
@@ -13,7 +12,6 @@ use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
 use super::write_record::WriteRecord;
-use crate::files;
 use crate::http::retry;
 
 /// A writer waits this long for a new tag, so that the next job finds it.

@@ -75,7 +75,6 @@ use tokio::sync::Semaphore;
 pub(crate) use transport::BodySink;
 
 use crate::credentials::Credentials;
-use crate::http::retry::{Backoff, RetryPolicy};
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::sync::lock;
 use reqwest::Method;

@@ -39,7 +39,7 @@ impl Pagination {
     /// The request for the next page, if there is one.
     ///
     /// # Errors
-    /// [`RegistryError::TooMany`] when the list has more than 20 pages.
+    /// [`RegistryError::TooMany`] when the list has too many pages.
     pub(super) fn next_request(&mut self) -> Result<Option<RegistryRequest>, RegistryError> {
         let Some(url) = self.next_url.take() else {
             return Ok(None);

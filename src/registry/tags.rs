@@ -36,6 +36,7 @@ pub enum UntagResult {
 
 /// A page of tags. Some registries return `null` for an empty list.
 #[derive(Deserialize)]
+#[serde(expecting = "an object with `tags`")]
 struct RawTagPage {
     tags: Option<Vec<String>>,
 }

@@ -269,7 +269,7 @@ pub(super) async fn ensure_release_logged(
     }
     let Some(keys) = log_keys else { return require_log_entries(context, verdict).await };
     if dry_run {
-        return Ok(plan_log_entries(context, verdict, &anchors).await);
+        return Ok(Box::pin(plan_log_entries(context, verdict, &anchors)).await);
     }
 
     let mut anchored = Vec::new();

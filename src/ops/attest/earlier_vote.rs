@@ -1,6 +1,6 @@
 //! Finds what a signer has stated before, so that it neither repeats nor contradicts a vote.
 
-use quorate_types::oci::{Descriptor, Digest, media_type};
+use quorate_types::oci::Digest;
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::attestation::verify::verify_attestation;

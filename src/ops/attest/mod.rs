@@ -10,7 +10,7 @@ mod signed_bundle;
 
 use std::path::PathBuf;
 
-use futures_util::future::{join, join_all, try_join, try_join_all};
+use futures_util::future::{join, join_all, try_join_all};
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Reference, Repository, Slot, Tag};
 use quorate_verify::anchor::release::hash_image_leaf;
@@ -27,7 +27,7 @@ pub(super) use self::build_check::fetch_platform_manifest;
 use self::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use self::new_bundle::{sign_and_store_vote, write_bundle_file};
 pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
-use super::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
+use super::image_parts::fetch_required_manifest;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle};
 use crate::clock;
 #[doc(hidden)]

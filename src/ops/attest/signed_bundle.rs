@@ -15,7 +15,7 @@ use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, 
 use super::room::count_platforms;
 use super::{PreparedVote, to_signed_vote_report};
 use crate::image::layer_cache::LayerCache;
-use crate::ops::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
+use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::sign::slot_for_builder;
 use crate::registry::Registry;
 use crate::report::attest::AttestOutcome;

@@ -3,7 +3,6 @@
 //! No tags move here. They move after the release was judged again in the target repository.
 
 use futures_util::future::try_join_all;
-use quorate_image::ImageStore;
 use quorate_types::error::Error;
 #[cfg(feature = "anchor-evm")]
 use quorate_types::oci::Descriptor;

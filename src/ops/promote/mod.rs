@@ -27,7 +27,6 @@ mod untag;
 mod version_tags;
 mod wait;
 
-use futures_util::future::join;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_verify::attestation::NamedTrusts;

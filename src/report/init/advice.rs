@@ -4,13 +4,10 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_init::{
-    BUILDER_KEY_SECRET, BUILDKIT_VERSION, DerivedSetting, ExistingBuild, ExistingCiJobs, Forge,
-    LatestTagState, POLICY_PATH, ProjectSettings, PushingLineKind, SIGNING_RUNNER_LABEL,
-    SubmodulesAndLfsFiles,
+    BUILDER_KEY_SECRET, BUILDKIT_VERSION, DerivedSetting, ExistingCiJobs, Forge, LatestTagState,
+    ProjectSettings, PushingLineKind, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles,
 };
-use quorate_types::oci::NixSystem;
 use quorate_types::text::to_printable_line;
-use quorate_verify::attestation::summary::SUMMARY_V1;
 
 use super::shorten_copy_path;
 use crate::report::style::push_line_wrapped_at;

@@ -9,12 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::{NixSystem, Platform, Repository};
 
-use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
-use crate::existing::{CiImageJob, DockerfileBuild, ExistingBuild, ImagePush, PushedTagKind};
-use crate::flake::select_main_image;
-use crate::system_packages::{SystemPackage, build_of_package, split_architecture};
+use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
+use crate::system_packages::SystemPackage;
 use crate::workflow::DEFAULT_SYSTEMS;
-use crate::{ExistingCiJobs, FileLine, FlakeImage, FlakePackage, Forge, ForgeRepository, PushingLineKind};
+use crate::{ExistingCiJobs, FileLine, FlakePackage, Forge, ForgeRepository, PushingLineKind};
 use crate::{GitTagFormat, ReleaseBranch};
 
 /// The most sources or alternatives that a sentence names.
