@@ -29,13 +29,28 @@ impl<T: Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E> {
         )
     }
 
-    /// Whether no request has received the result yet.
+    /// Whether the read still runs. A result that no request has waited for may be old.
     pub(super) fn is_pending(&self) -> bool {
-        self.0.peek().is_none()
+        self.0.clone().now_or_never().is_none()
     }
 
     /// The result, or `None` if the read takes longer than `deadline`.
     pub(super) async fn wait_until(&self, deadline: Instant) -> Option<Result<Arc<T>, Arc<E>>> {
         tokio::time::timeout_at(deadline, self.0.clone()).await.ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_read_ends_without_a_waiting_request() {
+        let (ended, has_ended) = tokio::sync::oneshot::channel();
+        let read = SharedRead::start(async { ended.send(()).map(Arc::new).map_err(Arc::new) }, || ());
+        assert!(read.is_pending());
+
+        has_ended.await.unwrap();
+        assert!(!read.is_pending());
     }
 }

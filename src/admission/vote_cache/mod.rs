@@ -349,14 +349,14 @@ impl VoteCache {
         if !error.is_outage() {
             return Err(error);
         }
-        kept_votes().ok_or_else(|| self.explain_expired_votes(image).map_or(error, Arc::new))
+        kept_votes().ok_or_else(|| self.explain_expired_votes(image, &error).map_or(error, Arc::new))
     }
 
     /// The error in an outage, if the kept votes of an image, or the kept digest of a tag, are too old.
-    fn explain_expired_votes(&self, image: &Reference) -> Option<Error> {
+    fn explain_expired_votes(&self, image: &Reference, outage: &Error) -> Option<Error> {
         let read_at = self.folder.last_read(image).filter(|time| *time > Timestamp::UNIX_EPOCH)?;
         Some(Error::outage(format!(
-            "its registry is down, and its votes of {read_at:.0} are too old; a higher `stale` in the cluster file accepts them"
+            "{outage}, and the kept votes of {read_at:.0} are too old; a higher `stale` in the cluster file accepts them"
         )))
     }
 

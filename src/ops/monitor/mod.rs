@@ -382,15 +382,22 @@ impl TransparencyLogScan<'_> {
     }
 
     /// The size and the text of the first checkpoint of the request that the tree does not contain.
-async fn find_contradicting_checkpoint(&self, reader: &RekorReader, shard: &UnverifiedTreeHead, head: &TreeHead) -> Result<Option<(u64, &str)>, Error> {
-for given in &self.request.checkpoints {
-let Ok(other) = self.log.verify_checkpoint(given) else { continue };
-if other.origin == head.origin && !self.is_consistent(reader, shard, &other, head).await? { return Ok(Some((other.size, given))); }
-}
-Ok(None)
-}
+    async fn find_contradicting_checkpoint(
+        &self,
+        reader: &RekorReader,
+        shard: &UnverifiedTreeHead,
+        head: &TreeHead,
+    ) -> Result<Option<(u64, &str)>, Error> {
+        for given in &self.request.checkpoints {
+            let Ok(other) = self.log.verify_checkpoint(given) else { continue };
+            if other.origin == head.origin && !self.is_consistent(reader, shard, &other, head).await? {
+                return Ok(Some((other.size, given)));
+            }
+        }
+        Ok(None)
+    }
 
-async fn scan_tree(
+    async fn scan_tree(
         &self,
         reader: &RekorReader,
         shard: &UnverifiedTreeHead,
@@ -429,11 +436,12 @@ async fn scan_tree(
         }
 
         if let Some((size, given)) = self.find_contradicting_checkpoint(reader, shard, &head).await? {
-let inconsistency = if size > head.size { LogInconsistency::Shrunk } else { LogInconsistency::Split };
-return Ok(LogScanReport { from: shard.before + size, ..broken(inconsistency, given) });
-}
+            let inconsistency =
+                if size > head.size { LogInconsistency::Shrunk } else { LogInconsistency::Split };
+            return Ok(LogScanReport { from: shard.before + size, ..broken(inconsistency, given) });
+        }
 
-let report_split_view = |state: &mut MonitorState| {
+        let report_split_view = |state: &mut MonitorState| {
             state.clone_from(&original_state);
             match known_tree {
                 Some(before) => Ok(broken(LogInconsistency::Split, &before.checkpoint)),

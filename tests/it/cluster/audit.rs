@@ -447,7 +447,8 @@ fn a_failed_or_malformed_list_of_pods_is_not_an_empty_list() {
     });
     env.write("config", config.to_string());
     let audit = |fault: Fault| {
-        env.bed.registry.add_fault(fault.path("/api/v1/pods").times(1));
+        env.bed.registry.clear_faults();
+        env.bed.registry.add_fault(fault.path("/api/v1/pods"));
         env.quorate(&["audit", "--kubeconfig", "config"])
     };
     audit(Fault::status(500)).exits(3).fails_with("status 500");

@@ -2,6 +2,7 @@
 
 #![cfg(unix)]
 
+use quorate_support::waiting::poll_until;
 use std::fs;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -202,6 +203,7 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     // A new replica copies the votes of the first one. A restarted replica finds the stored votes.
     let second =
         WebhookClient::start_with(&env, &["--keep", "second", "--twins", &format!("localhost:{port}")]);
+    poll_until("the copied votes", || fs::read_dir(env.path("second")).unwrap().count() > 0);
     drop(first);
     for hook in [second, WebhookClient::start(&env)] {
         block_on(async {
@@ -218,6 +220,9 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     let twins = format!("localhost:{}", third.process.reviews_address.port());
     let stranger =
         WebhookProcess::with_certificate("stranger", &env, &["--keep", "fourth", "--twins", &twins]);
+    poll_until("the end of the import", || {
+        client::get(&stranger.status_address.to_string(), "/readyz", None).unwrap().status == 200
+    });
     assert_eq!(fs::read_dir(env.path("fourth")).unwrap().count(), 0);
     drop((stranger, third));
     // Votes that are too old are not used.

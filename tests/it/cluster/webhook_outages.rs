@@ -50,7 +50,8 @@ fn running_replicas_copy_new_votes_and_dissents() {
 fn a_refresh_downloads_no_kept_manifest_and_finds_a_dissent() {
     let env = start_env();
     env.write("cluster.toml", format!("{CLUSTER}stale = \"24s\"\n"));
-    let release = env.approved_release("git-1", "1");
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &["github", "garnix"]);
     let replica = WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
     assert_eq!(replica.answer(&release.reference), "met");
 
