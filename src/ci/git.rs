@@ -169,13 +169,6 @@ pub(crate) async fn is_left_out_of_archives(top: &Path, paths: &[&str]) -> bool 
     lines.iter().any(|line| line.ends_with(": set"))
 }
 
-/// The symbolic links that git tracks. Those with unusual names are left out.
-pub(crate) async fn list_tracked_links(top: &Path) -> Vec<String> {
-    let entries = list_git_lines(top, &["ls-files", "--stage"]).await;
-    let links = entries.iter().filter_map(|entry| entry.strip_prefix("120000 ")?.split_once('\t'));
-    links.map(|(_, path)| path.to_owned()).filter(|path| !path.starts_with('"')).collect()
-}
-
 /// The output of git in the folder `top`, for advice. Empty if git fails.
 async fn list_git_lines(top: &Path, arguments: &[&str]) -> Vec<String> {
     let output = run_git(&[&["-C", &top.to_string_lossy()], arguments].concat()).await;

@@ -20,6 +20,15 @@ pub(crate) async fn list_tracked_files(patterns: &[&str]) -> Result<Vec<String>,
     Ok(paths.split_terminator('\0').map(str::to_owned).collect())
 }
 
+/// The symbolic links that git tracks, from the top of the checkout.
+pub(crate) async fn list_tracked_links() -> Result<Vec<String>, Error> {
+    let entries =
+        run_for_text(git_in_checkout().args(["ls-files", "-z", "--stage", "--full-name", "--", ":/"]))
+            .await?;
+    let links = entries.split('\0').filter_map(|entry| entry.strip_prefix("120000 ")?.split_once('\t'));
+    Ok(links.map(|(_, path)| path.to_owned()).collect())
+}
+
 /// The content of a file. `None` if the commit does not have it.
 pub(crate) async fn read_committed_file(path: &str) -> Result<Option<String>, Error> {
     let list = ["--literal-pathspecs", "ls-tree", "--long", "--full-tree", "HEAD", "--", path];

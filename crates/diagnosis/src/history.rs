@@ -107,7 +107,7 @@ fn find_tool_of_step(step: &Value) -> Option<BuildTool> {
         Some(BuildTool::Kaniko)
     } else if author == "Jib" {
         Some(BuildTool::Jib)
-    } else if author.ends_with("ko") {
+    } else if author.rsplit('/').next() == Some("ko") {
         Some(BuildTool::Ko)
     } else if read_text(step, "created_by").starts_with(['/', '|']) {
         Some(BuildTool::Buildah)

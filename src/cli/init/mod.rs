@@ -64,10 +64,12 @@ pub(super) struct InitArgs {
     /// Flake package of the image [default: the only image of the flake]
     #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
     package: Option<FlakePackage>,
-    /// Without a flake: a Dockerfile, or a command that builds the image as `$RESULT` [default: the only Dockerfile]
+    /// Without a flake: a Dockerfile, or a command that builds the image as `$RESULT`
     #[arg(long, value_name = "COMMAND", value_parser = parse_one_line_command, env = "QUORATE_INIT_BUILD")]
     build: Option<String>,
-    /// Release each commit of this branch as `latest` [default: as the old workflow, if no git tag has a version]
+    /// Release each commit of this branch as `latest`
+    ///
+    /// If no git tag has a version, the default is the branch from which the old workflow moves `latest`.
     #[arg(long, value_name = "NAME", env = "QUORATE_INIT_BRANCH")]
     branch: Option<ReleaseBranch>,
     /// Repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
@@ -93,7 +95,7 @@ pub(super) struct InitArgs {
     /// Do not look for the tag `latest` in the registry
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_INIT_OFFLINE")]
     offline: bool,
-    /// Show the files and the later steps, but write nothing
+    /// Only show the files, and the later steps
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
 }

@@ -19,6 +19,7 @@ use crate::ci::pieces::{ci_file_copies, fetch_released_archives, find_installati
 use crate::files;
 use crate::files::new_files;
 use crate::files::new_files::create_all_or_none;
+use crate::rebuild::committed_files::list_tracked_links;
 use crate::registry::Registry;
 use crate::report::init::{ForgeChanges, InitAdvice, InitReport};
 use quorate_init::POLICY_PATH;
@@ -247,7 +248,9 @@ async fn list_archive_obstacles(top: &Path) -> Vec<String> {
         );
     }
 
-    if let Some(link) = git::list_tracked_links(top).await.iter().find(|link| !top.join(link).exists()) {
+    if let Some(link) =
+        list_tracked_links().await.unwrap_or_default().iter().find(|link| !top.join(link).exists())
+    {
         steps.push(format!(
             "remove the link {link}: it has no target, so GitHub's runner cannot unpack the actions"
         ));

@@ -22,7 +22,7 @@ impl InitAdvice<'_> {
             let _ = write!(command, " --build {}", quote_for_shell(build));
         }
 
-        let text = format!("check the build, on Linux with {}:", self.list_programs());
+        let text = format!("build twice, on Linux with {}:", self.list_programs());
         Some(AdviceParagraph::new(text).with_lines([command]))
     }
 

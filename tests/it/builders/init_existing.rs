@@ -214,6 +214,8 @@ fn latest_follows_the_branch_and_git_tags_keep_their_versions() {
                 git_ref,
                 "--target",
                 "app",
+                "--source-uri",
+                "https://github.com/acme/app",
                 "--no-infer",
             ];
             env.attest(&release, "github", system, &options).exits(0);

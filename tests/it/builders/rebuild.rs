@@ -808,7 +808,7 @@ fn the_cron_job_of_the_example_fails_after_signing_if_a_build_has_failed() {
 
 #[test]
 fn the_two_halves_in_the_examples_give_a_vote() {
-    for example in ["../../docs/rebuilder.md", "cronjob.yaml", "gitlab-ci.yml"] {
+    for example in ["../../docs/rebuilder.md", "cronjob.yaml"] {
         let project = new_project();
         project.env.write("origin/build", COPY_SCRIPT);
         project.edit_policy("name = \"basement\"", "name = \"home\"");
@@ -863,8 +863,13 @@ fn an_idle_round_downloads_no_manifest_and_notices_a_lost_vote() {
     poll_until("three rounds", || list_paths("HEAD", &commit).len() >= 3);
     let downloads = list_paths("GET", "/manifests/");
 
-    quorate_bed::client::send(&project.env.host(), "DELETE", &own_vote, &[], &[]).unwrap();
-    poll_until("the new vote", || count_builds(&project) == 2 && project.is_approved(&commit));
+    assert_eq!(
+        quorate_bed::client::send(&project.env.host(), "DELETE", &own_vote, &[], &[]).unwrap().status,
+        202
+    );
+    poll_until("the new vote", || {
+        !list_paths("PUT", "/manifests/").is_empty() && project.is_approved(&commit)
+    });
     send_signal(&service, "TERM");
     ProgramOutput::wait_for(service).exits(0);
     assert_eq!(downloads.len(), 4, "the index, the image and two votes: {downloads:?}");

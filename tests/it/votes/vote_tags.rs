@@ -79,6 +79,7 @@ fn an_invisible_vote_is_neither_repeated_nor_overwritten() {
 fn without_a_folder_for_state_an_invisible_vote_is_an_error() {
     let env = start_env();
     let release = env.assemble_candidate("git-1", "hello");
+    std::fs::remove_dir_all(env.path(".local")).unwrap();
     env.write(".local", "a file instead of a folder");
     hide_tags(&env);
     env.attest(&release, "github", AMD64.1, &["--timeout", "5"]).exits(3);

@@ -107,7 +107,7 @@ impl ForgeProject<'_> {
             "2. provide a runner",
             "3. the jobs fetch",
             "4. commit the files",
-            "5. check the build",
+            "5. build twice",
             "6. release:",
         ];
         for text in steps.into_iter().chain(RUNNER_LABELS) {

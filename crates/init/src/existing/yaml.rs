@@ -160,5 +160,5 @@ impl YamlNode {
 /// Whether a text contains one of the parts, which are in lower case.
 pub(super) fn contains_any_ignoring_case(text: &str, parts: &[&str]) -> bool {
     let text = text.to_ascii_lowercase();
-    parts.iter().any(|part| text.contains(part))
+    parts.iter().any(|part| text.contains(&part.to_ascii_lowercase()))
 }

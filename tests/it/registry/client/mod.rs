@@ -1063,11 +1063,11 @@ fn the_first_attach_sends_concurrent_requests() {
         let first = cold("a").await;
         assert!(first.0 <= 9, "{first:?}");
         // The empty configuration exists already. The requests are: 401, token, check of the configuration
-        // together with the start of the upload, end of the upload, manifest, list.
+        // together with the upload, manifest, list.
         let second = cold("b").await;
-        assert_eq!(second.0, 7);
-        // The first attach may take one round trip more.
-        second.1.max(first.1 - 1)
+        assert_eq!(second.0, 6);
+        // The first attach also uploads the configuration.
+        second.1.max(first.1 - 2)
     });
 }
 
