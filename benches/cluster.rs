@@ -175,9 +175,9 @@ fn measure_many_images() {
         let registry = registry.unwrap();
         let image = async |number: u32| {
             let digest = voters.release(&registry, &systems, number, 1).await;
-            let said =
+            let output =
                 hook.review("/validate", "shop", &pod_with_image(&format!("{repository}@{digest}"))).await;
-            assert_eq!((&said["allowed"], &said["warnings"]), (&true.into(), &Value::Null), "{said}");
+            assert_eq!((&output["allowed"], &output["warnings"]), (&true.into(), &Value::Null), "{output}");
         };
         stream::iter(0..IMAGES).map(image).buffer_unordered(8).collect::<Vec<()>>().await;
     });

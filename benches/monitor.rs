@@ -75,9 +75,9 @@ fn main() {
     let mut reader = reader;
     reader.current_dir(env.folder()).args([&url, origin, "log.pub", &Digest::of(&key).to_hex(), &workflow]);
     let theirs = timed::measure_command(&reader);
-    let said = String::from_utf8(theirs.output.stdout.clone()).unwrap();
+    let output = String::from_utf8(theirs.output.stdout.clone()).unwrap();
     assert_eq!(
-        said.lines().count() as u64,
+        output.lines().count() as u64,
         BUILDER_ENTRIES,
         "{}",
         String::from_utf8_lossy(&theirs.output.stderr)

@@ -360,7 +360,7 @@ fn count_random_votes(tools: &Path) {
     );
 
     // The costs in docs/contract.md.
-    for (systems, operators, said) in [(2, 2, 106_000_u64), (4, 3, 205_000)] {
+    for (systems, operators, output) in [(2, 2, 106_000_u64), (4, 3, 205_000)] {
         let address = chain
             .deploy(&to_prefixed_hex(&contract::encode_creation_code(operators, &known).unwrap()))
             .unwrap();
@@ -378,7 +378,7 @@ fn count_random_votes(tools: &Path) {
             .unwrap();
         let gas = u64::from_str_radix(&receipt["gasUsed"].as_str().unwrap()[2..], 16).unwrap();
         // Zeros in signatures cost less.
-        assert!(gas.abs_diff(said) * 100 < said, "{systems} systems, {operators} operators: {gas}");
+        assert!(gas.abs_diff(output) * 100 < output, "{systems} systems, {operators} operators: {gas}");
     }
 
     // Quorums that could never be met, keys that are there twice, and an order that is none.

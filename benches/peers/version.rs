@@ -11,8 +11,8 @@ pub(crate) fn detect_version(program: &Path) -> String {
     let binary = fs::read(program).unwrap();
     find_go_module_version(&binary).unwrap_or_else(|| {
         let ask = |argument| {
-            let said = combined_output(&Command::new(program).arg(argument).output().unwrap());
-            let mut words = said.lines().next()?.split([' ', ',']);
+            let output = combined_output(&Command::new(program).arg(argument).output().unwrap());
+            let mut words = output.lines().next()?.split([' ', ',']);
             words.find(|word| word.starts_with(|c: char| c.is_ascii_digit())).map(str::to_owned)
         };
         ask("--version").or_else(|| ask("version")).unwrap_or_else(|| "unknown".to_owned())

@@ -197,8 +197,8 @@ fn forbidden_names_are_found() {
     assert!(!find_violations("src/registry", &["tokio"]).is_empty());
     let text = "use a;\n// std::fs\n#[cfg(test)]\nimpl A {\n    std::fs;\n}\n\nstd::env\n#[cfg(test)]\nmod b;\n\
                 std::net\n\n#[cfg(test)]\nmod tests {\n    std::fs;\n}\n";
-    let said: Vec<_> = code_lines(text).into_iter().filter(|(_, line)| line.contains("std::")).collect();
-    assert_eq!(said, [(8, "std::env"), (11, "std::net")], "lines after a test item are checked");
+    let output: Vec<_> = code_lines(text).into_iter().filter(|(_, line)| line.contains("std::")).collect();
+    assert_eq!(output, [(8, "std::env"), (11, "std::net")], "lines after a test item are checked");
 }
 
 /// A file that is not declared is not compiled, so its tests do not run.

@@ -144,7 +144,7 @@ pub struct Statement {
 impl Statement {
     /// A value for a field, if it is stated.
     pub fn stated_value(&self, field: &str) -> Option<String> {
-        self.says.iter().any(|said| said == field).then(|| format!("a {field}"))
+        self.says.iter().any(|output| output == field).then(|| format!("a {field}"))
     }
 }
 

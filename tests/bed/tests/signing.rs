@@ -129,9 +129,9 @@ fn no_certificate_without_a_token_and_the_key() {
         (issuer.token(&job), "repo:acme/app:ref:refs/heads/other", "could not be verified"),
     ] {
         let answer = request_certificate(&fulcio, &token, &key, challenge);
-        let said = String::from_utf8_lossy(&answer.body).into_owned();
-        assert_eq!(answer.status, 400, "{said}");
-        assert!(said.contains(why), "{said}");
+        let output = String::from_utf8_lossy(&answer.body).into_owned();
+        assert_eq!(answer.status, 400, "{output}");
+        assert!(output.contains(why), "{output}");
     }
     parse_chain(&request_certificate(&fulcio, &issuer.token(&job), &key, subject));
 }

@@ -159,9 +159,9 @@ fn a_result_that_cannot_be_printed_is_an_error() {
     let mut command = env.command(&["verify", &release.reference]);
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let output = command.stdout(full).output().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains("error: cannot write the result to stdout"), "{said}");
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert!(printed.contains("error: cannot write the result to stdout"), "{printed}");
     env.quorate(&["verify", &release.reference]).exits(0);
 }
 
@@ -282,9 +282,9 @@ fn if_the_result_cannot_be_printed_moved_tags_are_reported() {
 
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let output = env.command(&arguments).stdout(full).output().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains(&format!("but `latest` has moved to {}", release.digest)), "{said}");
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert!(printed.contains(&format!("but `latest` has moved to {}", release.digest)), "{printed}");
     assert_eq!(env.tag_digest("latest").as_deref(), Some(release.digest.as_str()));
     let again = env.quorate(&arguments).exits(0);
     assert!(again.stdout.contains("already promoted"), "{}", again.stdout);

@@ -28,7 +28,7 @@ fn a_builder_without_write_access_stores_its_votes_in_its_own_registry() {
     for method in ["POST", "PUT"] {
         project.env.bed.registry.add_fault(Fault::status(403).method(method));
     }
-    project.rebuild(&[]).exits(3).mentions("`--attach-to REPOSITORY`");
+    project.rebuild(&[]).exits(3).notes("`--attach-to REPOSITORY`");
 
     project.env.bed.registry.clear_requests();
     let votes = format!("{}/home/votes", own.host());
@@ -150,7 +150,7 @@ fn each_mode_refuses_a_login_that_can_push() {
     let with_list = || project.build_only(&["--build=true", "--pull-login=pull.json", "--work=work.json"]);
     with_list().exits(2).fails_with("can push to");
     private.add_fault(Fault::status(503));
-    with_list().exits(0).mentions("cannot check whether");
+    with_list().exits(0).notes("cannot check whether");
 
     for (own_project, code) in [("acme/app", 2), ("home/rebuild", 0)] {
         let mut job =

@@ -103,7 +103,7 @@ fn another_host_is_contacted_only_if_the_owner_allows_it() {
     let fonts = create_library_repository(&project, "fonts", None);
     let theme = create_library_repository(&project, "theme", Some((&other.url("fonts"), &fonts)));
     let build = |more| build_with(&project, &server.url("origin"), ("../theme", &theme), more);
-    let refused = build(&[]).exits(2).mentions(&format!("`--git-host {}`", other.host()));
+    let refused = build(&[]).exits(2).notes(&format!("`--git-host {}`", other.host()));
     assert!(first_build_detail(&refused).contains("the submodule `www/theme/fonts`"), "{}", refused.stdout);
     assert_eq!((other.connections(), project.read("seen")), (0, String::new()));
     assert_eq!(list_build_statuses(&build(&["--git-host", &other.host()]).exits(0)), ["v1.0.0 built"]);
@@ -139,7 +139,7 @@ fn a_local_source_has_local_submodules_if_git_permits_them() {
     let project = UpstreamProject::new();
     let theme = create_library_repository(&project, "theme", None);
     let build = |more| build_with(&project, "origin", ("../theme", &theme), more);
-    build(&[]).exits(3).mentions("protocol.file.allow");
+    build(&[]).exits(3).notes("protocol.file.allow");
     project.env.write(".gitconfig", "[protocol \"file\"]\nallow = always\n");
     build(&["--retry"]).exits(0);
     assert!(project.read("seen").contains("-rw-r--r-- file"), "{}", project.read("seen"));
@@ -159,7 +159,7 @@ fn a_build_without_a_submodule_can_vote_but_never_dissents() {
     };
     let sign = || project.rebuild(&["--sign-only", "builds", "--record-dissent"]);
 
-    let differing = build("cp ~/other.tar \"$RESULT\"").exits(3).mentions("--git-host");
+    let differing = build("cp ~/other.tar \"$RESULT\"").exits(3).notes("--git-host");
     assert!(first_build_detail(&differing).contains("the image differs"), "{}", differing.stdout);
     project.env.bed.registry.clear_requests();
     assert_eq!(list_build_statuses(&sign().exits(3)), ["v1.0.0 failed"]);

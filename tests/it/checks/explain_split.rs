@@ -63,11 +63,11 @@ fn the_first_file_that_differs_is_named() {
         [&split["causes"][0]["cause"], &split["causes"][0]["entries"][0]["path"]],
         ["unexplained", "message"]
     );
-    let said = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stdout;
-    assert!(said.contains("≠ unexplained  layer 1 of 1: message"), "{said}");
+    let output = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stdout;
+    assert!(output.contains("≠ unexplained  layer 1 of 1: message"), "{output}");
     assert!(
-        said.contains("≠ linux/amd64 image of basement: split-files: A file has different content"),
-        "{said}"
+        output.contains("≠ linux/amd64 image of basement: split-files: A file has different content"),
+        "{output}"
     );
     // Without the option, no images are fetched or compared.
     let hint = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stderr;
@@ -103,8 +103,8 @@ fn each_kind_of_difference_has_its_cause() {
         let (found, differences) = only_split(&document);
         assert_eq!(found, cause);
         assert_eq!(differences[0], (cause, at));
-        let said = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stdout;
-        assert!(!said.contains('\u{1b}'), "{said}");
+        let output = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stdout;
+        assert!(!output.contains('\u{1b}'), "{output}");
     }
 }
 

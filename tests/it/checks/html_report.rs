@@ -44,12 +44,12 @@ fn the_page_shows_missing_and_disagreeing_builders() {
         text_of(&fs::read_to_string(env.path("report.html")).unwrap())
     };
     let short = run(1);
-    for said in [
+    for output in [
         "✗ refused: votes are missing",
         "1 vote is missing on each platform: garnix or basement",
         "--builder garnix",
     ] {
-        assert!(short.contains(said), "{said}: {short}");
+        assert!(short.contains(output), "{output}: {short}");
     }
     env.attest_all(&release, &["garnix"]);
     let met = run(0);
@@ -59,7 +59,7 @@ fn the_page_shows_missing_and_disagreeing_builders() {
     env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &["--record-dissent"])
         .exits(0);
     let dissent = run(1);
-    for said in [
+    for output in [
         "✗ refused: a builder disagrees",
         "signed-dissent",
         "basement disagrees",
@@ -67,13 +67,13 @@ fn the_page_shows_missing_and_disagreeing_builders() {
         &other.config_digest,
         &release.images[0].config_digest,
     ] {
-        assert!(dissent.contains(said), "{said}: {dissent}");
+        assert!(dissent.contains(output), "{output}: {dissent}");
     }
 }
 
 /// Asserts that the text, the JSON, the Markdown and the page show both results in full.
 #[track_caller]
-fn assert_all_formats_show(env: &TestEnv, arguments: &[&str], said: &[&str]) -> String {
+fn assert_all_formats_show(env: &TestEnv, arguments: &[&str], output: &[&str]) -> String {
     let summary = env.path("summary.md");
     let _ = fs::remove_file(&summary);
     let job = [("GITHUB_ACTIONS", "true"), ("GITHUB_STEP_SUMMARY", summary.to_str().unwrap())];
@@ -83,7 +83,7 @@ fn assert_all_formats_show(env: &TestEnv, arguments: &[&str], said: &[&str]) -> 
     let page = text_of(&fs::read_to_string(env.path("report.html")).unwrap());
     let markdown = fs::read_to_string(summary).unwrap();
     for form in [&text, &json, &page, &markdown] {
-        for content in said {
+        for content in output {
             assert!(form.contains(content), "{content}: {form}");
         }
     }
@@ -144,31 +144,31 @@ fn the_next_step_names_only_builders_that_can_help() {
         let run = env.quorate(&["verify", &release.reference]).exits(1);
         run.stdout + &run.stderr
     };
-    let said = verify(&whole);
-    assert!(said.contains("2 votes are missing on each platform: github, garnix or basement"), "{said}");
-    assert!(said.contains("no builder of the policy has voted for this image"), "{said}");
+    let output = verify(&whole);
+    assert!(output.contains("2 votes are missing on each platform: github, garnix or basement"), "{output}");
+    assert!(output.contains("no builder of the policy has voted for this image"), "{output}");
     env.attest_all(&release, &["github"]);
     let with = |builder: &str, line: &str| {
         let name = format!("name = \"{builder}\"\n");
         whole.replace(&name, &format!("{name}{line}\n"))
     };
     // A builder that is not for a platform, or is revoked, is not asked for a vote.
-    let said = verify(&with("garnix", "systems = [\"x86_64-linux\"]"));
-    assert!(said.contains("1 vote is missing on linux/amd64: garnix or basement"), "{said}");
-    assert!(said.contains("1 vote is missing on linux/arm64: basement"), "{said}");
+    let output = verify(&with("garnix", "systems = [\"x86_64-linux\"]"));
+    assert!(output.contains("1 vote is missing on linux/amd64: garnix or basement"), "{output}");
+    assert!(output.contains("1 vote is missing on linux/arm64: basement"), "{output}");
     for revoked in ["\"compromised\"", "{ from = 2020-01-01T00:00:00Z }"] {
-        let said = verify(&with("github", &format!("revoked = {revoked}")));
-        assert!(said.contains("2 votes are missing on each platform: garnix or basement"), "{said}");
-        assert!(said.contains("fix the rejected votes"), "{said}");
+        let output = verify(&with("github", &format!("revoked = {revoked}")));
+        assert!(output.contains("2 votes are missing on each platform: garnix or basement"), "{output}");
+        assert!(output.contains("fix the rejected votes"), "{output}");
     }
     // If no vote can help, the message asks for none.
-    let said = verify(&whole.replace("\"linux/arm64\"", "\"linux/386\""));
+    let output = verify(&whole.replace("\"linux/arm64\"", "\"linux/386\""));
     assert!(
-        said.contains("assemble again with the images of all platforms") && !said.contains("missing on"),
-        "{said}"
+        output.contains("assemble again with the images of all platforms") && !output.contains("missing on"),
+        "{output}"
     );
-    let said = verify(&whole.replace("acme/app", "acme/other"));
-    assert!(said.contains("no-rule") && said.contains("add an `[[image]]` for the repository"), "{said}");
+    let output = verify(&whole.replace("acme/app", "acme/other"));
+    assert!(output.contains("no-rule") && output.contains("add an `[[image]]` for the repository"), "{output}");
 }
 
 #[test]
@@ -198,8 +198,8 @@ fn a_promotion_and_several_images_are_one_page() {
     let page = || text_of(&fs::read_to_string(env.path("report.html")).unwrap());
     let promote = ["promote", &release.reference, "--tag", "latest,1.0.0", "--report", "report.html"];
     env.quorate(&promote).exits(0);
-    for said in ["Tags: moved", "latest", "1.0.0", "created", &release.digest] {
-        assert!(page().contains(said), "{said}");
+    for output in ["Tags: moved", "latest", "1.0.0", "created", &release.digest] {
+        assert!(page().contains(output), "{output}");
     }
     env.quorate(&["verify", &env.reference("latest"), &env.reference("absent"), "--report", "report.html"])
         .exits(2);

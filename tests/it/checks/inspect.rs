@@ -81,8 +81,8 @@ fn statements_are_unverified_without_a_policy() {
     let mut command = env.command(&["inspect", &release.reference, "-o", "json"]);
     let output = command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT").output().unwrap();
     assert_eq!(output.status.code(), Some(0));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(said.starts_with("note: the votes are not verified"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(printed.starts_with("note: the votes are not verified"), "{printed}");
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     let seen = &platform(&document, "linux/amd64")["evidence"][0];
     assert_eq!((&seen["standing"], &seen["builder"]), (&json!("unverified"), &Value::Null));

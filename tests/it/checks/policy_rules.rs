@@ -540,12 +540,12 @@ fn attest_can_state_every_field_that_a_policy_may_require() {
     assert_eq!(told(0), "counted");
 
     let bundle = quorate::attestation::Bundle::parse(&fs::read(env.path("bundle.json")).unwrap()).unwrap();
-    let said = bundle.statement().build.to_predicate().unwrap();
-    assert_eq!(said["builtAt"], "2026-01-02T03:04:05Z");
-    assert_eq!(said["flakeLockHash"], image::digest(b"{}"));
-    assert_eq!(said["closureManifest"], image::digest(b"[]"));
-    assert_eq!(said["substituters"], json!(["https://cache.nixos.org", "https://acme.cachix.org"]));
-    assert_eq!(said["invocation"], "https://ci.example/4711");
+    let output = bundle.statement().build.to_predicate().unwrap();
+    assert_eq!(output["builtAt"], "2026-01-02T03:04:05Z");
+    assert_eq!(output["flakeLockHash"], image::digest(b"{}"));
+    assert_eq!(output["closureManifest"], image::digest(b"[]"));
+    assert_eq!(output["substituters"], json!(["https://cache.nixos.org", "https://acme.cachix.org"]));
+    assert_eq!(output["invocation"], "https://ci.example/4711");
 
     // The next run has an equal statement and signs nothing. With another lock file, the statement differs.
     let outcome = |all: &[&str]| {

@@ -204,47 +204,47 @@ impl CaseRepository<'_> {
     }
 
     /// Signs, logs, timestamps and attaches a statement, without the comparisons of `quorate attest`.
-    fn attest(&mut self, said: &quorate_vectors::Statement) -> Vec<u8> {
-        let about = self.image(&said.image, said.push, &said.system);
-        let built = said.built.clone().unwrap_or_else(|| said.image.clone());
-        let config_digest: Digest = match &said.config {
+    fn attest(&mut self, output: &quorate_vectors::Statement) -> Vec<u8> {
+        let about = self.image(&output.image, output.push, &output.system);
+        let built = output.built.clone().unwrap_or_else(|| output.image.clone());
+        let config_digest: Digest = match &output.config {
             Some(name) => Digest::of(name.as_bytes()),
-            None => self.image(&built, 1, &said.system).config_digest.parse().unwrap(),
+            None => self.image(&built, 1, &output.system).config_digest.parse().unwrap(),
         };
-        let nar_hash = Digest::of(said.nar_hash.as_ref().unwrap_or(&built).as_bytes());
+        let nar_hash = Digest::of(output.nar_hash.as_ref().unwrap_or(&built).as_bytes());
         let disputes: Digest = about.manifest_digest.parse().unwrap();
-        let (claim, subject) = match said.claim {
+        let (claim, subject) = match output.claim {
             Claim::Build => (attestation::StatementClaim::Build, disputes),
             Claim::Dissent => (attestation::StatementClaim::Dissent { disputes }, config_digest),
         };
         let own = "ghcr.io/acme/app".to_owned();
-        let name = said.name.as_ref().unwrap_or(&own);
+        let name = output.name.as_ref().unwrap_or(&own);
         let name = name.replace("ghcr.io/", &format!("{}/{}/", self.env.host(), self.name));
         let statement = attestation::Statement {
             name: name.parse().unwrap(),
             subject,
             claim,
             build: BuildPredicate {
-                commit: said.commit.to_string().repeat(40).parse().unwrap(),
-                system: said.system.parse().unwrap(),
+                commit: output.commit.to_string().repeat(40).parse().unwrap(),
+                system: output.system.parse().unwrap(),
                 content: BuildContent { nar_hash: NarHash::from_bytes(*nar_hash.as_bytes()), config_digest },
-                builder: said.builder.clone().unwrap_or_else(|| said.signer.clone()),
-                sequence: said.sequence,
-                source_uri: said.source.clone(),
-                git_ref: said.git_ref.clone(),
-                target: said.target.clone(),
+                builder: output.builder.clone().unwrap_or_else(|| output.signer.clone()),
+                sequence: output.sequence,
+                source_uri: output.source.clone(),
+                git_ref: output.git_ref.clone(),
+                target: output.target.clone(),
                 remarks: BuildRemarks {
-                    built_at: said.stated_value("builtAt").map(|_| said.signed_at.parse().unwrap()),
-                    flake_lock_hash: said.stated_value("flakeLockHash"),
-                    closure_manifest: said.stated_value("closureManifest"),
-                    substituters: said.stated_value("substituters").map(|cache| vec![cache]),
-                    invocation: said.stated_value("invocation"),
+                    built_at: output.stated_value("builtAt").map(|_| output.signed_at.parse().unwrap()),
+                    flake_lock_hash: output.stated_value("flakeLockHash"),
+                    closure_manifest: output.stated_value("closureManifest"),
+                    substituters: output.stated_value("substituters").map(|cache| vec![cache]),
+                    invocation: output.stated_value("invocation"),
                     vote: None,
                 },
             },
         };
-        let kind = said.kind.map_or(statement.predicate_type(), quorate_vectors::ForeignPredicate::as_str);
-        let payload = if said.kind.is_none() {
+        let kind = output.kind.map_or(statement.predicate_type(), quorate_vectors::ForeignPredicate::as_str);
+        let payload = if output.kind.is_none() {
             statement.to_payload().unwrap()
         } else {
             let foreign = ForeignStatement {
@@ -252,26 +252,26 @@ impl CaseRepository<'_> {
                 name: &name,
                 manifest: disputes.to_hex(),
                 commit: statement.build.commit.to_string(),
-                source: said.source.as_deref().unwrap_or("https://git.example/app"),
-                git_ref: said.git_ref.as_deref().unwrap_or("refs/heads/main"),
-                system: &said.system,
+                source: output.source.as_deref().unwrap_or("https://git.example/app"),
+                git_ref: output.git_ref.as_deref().unwrap_or("refs/heads/main"),
+                system: &output.system,
                 nar_hash: statement.build.content.nar_hash.to_string(),
                 builder: &statement.build.builder,
             };
             foreign.payload().into_bytes()
         };
-        let signed_at: jiff::Timestamp = said.signed_at.parse().unwrap();
+        let signed_at: jiff::Timestamp = output.signed_at.parse().unwrap();
         let seconds = u64::try_from(signed_at.as_second()).unwrap();
         self.env.bed.tsa.set_time(Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)));
-        let signer = self.signer(&said.signer);
+        let signer = self.signer(&output.signer);
         let registry = Registry::new(RegistryClientOptions::default()).unwrap();
         let service = ServiceClient::new(&registry);
         // A bundle with the annotation of a type that the policy does not name is not even fetched.
-        let unsaid = said.kind.is_some() && self.case.expect.ignored.iter().any(|r| r == "predicate-type");
+        let unsaid = output.kind.is_some() && self.case.expect.ignored.iter().any(|r| r == "predicate-type");
         let annotation = ("dev.sigstore.bundle.predicateType".to_owned(), kind.to_owned());
         let annotations: BTreeMap<_, _> = (!unsaid).then_some(annotation).into_iter().collect();
         let subject: Descriptor = Manifest::parse(about.manifest).unwrap().descriptor();
-        let slot = said.signer.parse().unwrap_or_else(|_| "stranger".parse().unwrap());
+        let slot = output.signer.parse().unwrap_or_else(|_| "stranger".parse().unwrap());
         let (rekor, stamps) = (self.env.bed.log.url(), self.env.bed.tsa.url());
         self.runtime.block_on(async {
             let message = envelope::pre_auth_encoding(&payload);
@@ -351,11 +351,11 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
         let mut case = case.clone();
         let image = format!("app-{commit}");
         case.child[0].image.clone_from(&image);
-        for said in &mut case.statement {
-            said.image.clone_from(&image);
-            (said.commit, said.sequence) = (commit, sequence);
+        for output in &mut case.statement {
+            output.image.clone_from(&image);
+            (output.commit, output.sequence) = (commit, sequence);
             if !provenance {
-                (said.kind, said.source) = (None, Some("git+https://git.example/app".to_owned()));
+                (output.kind, output.source) = (None, Some("git+https://git.example/app".to_owned()));
             }
         }
         (case.expect.commit, case.expect.sequence) = (Some(commit), Some(sequence));
@@ -375,8 +375,8 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
     assert_eq!(promote(&["latest"], 0)["outcome"], "moved");
     release('b', 2, true);
     refused(&["latest"], "tag-unordered");
-    let said = env.quorate(&["promote", &image, "--policy", "case.toml", "--tag", "latest"]).exits(1).stderr;
-    assert!(said.contains("hint: vote with `quorate attest`"), "{said}");
+    let output = env.quorate(&["promote", &image, "--policy", "case.toml", "--tag", "latest"]).exits(1).stderr;
+    assert!(output.contains("hint: vote with `quorate attest`"), "{output}");
     assert_eq!(promote(&["1.0.0"], 0)["outcome"], "moved");
     env.quorate(&["pack", &image, "--policy", "case.toml", "--out", "pack.json"]).exits(0);
     let digest = env.quorate(&["resolve", &image]).exits(0).stdout;
@@ -384,8 +384,8 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
     let verified =
         env.quorate(&["verify", &packed, "--policy", "case.toml", "--pack", "pack.json", "-ojson"]);
     assert_eq!(quorate_support::describe_cell(&verified.exits(0).json(), "linux/amd64", "github"), "counted");
-    let said = env.quorate(&["verify", &image, "--policy", "case.toml"]).exits(0).stdout;
-    assert!(said.contains("github: unbound: it only confirms the manifest and the commit"), "{said}");
+    let output = env.quorate(&["verify", &image, "--policy", "case.toml"]).exits(0).stdout;
+    assert!(output.contains("github: unbound: it only confirms the manifest and the commit"), "{output}");
     assert_eq!(promote(&["latest", "--allow-rollback"], 0)["tags"][0]["allowed"], "rollback");
     // The release after it cannot be compared either.
     release('c', 3, false);

@@ -264,9 +264,9 @@ fn a_table_of_ten_builders_fits_a_terminal() {
     }
     let table = |policy: &str| {
         env.write("quorate.toml", policy);
-        let said = env.quorate(&["verify", &release.reference]).exits(1).stdout;
-        let from = said.find("\nplatform ").unwrap_or_else(|| panic!("{said}"));
-        said[from + 1..]
+        let output = env.quorate(&["verify", &release.reference]).exits(1).stdout;
+        let from = output.find("\nplatform ").unwrap_or_else(|| panic!("{output}"));
+        output[from + 1..]
             .split_inclusive('\n')
             .take_while(|line| !line.starts_with("To add a vote"))
             .collect::<String>()

@@ -430,7 +430,7 @@ fn a_login_that_fails_names_the_cause_and_no_secret() {
     audit(&plugin("command: ./absent, installHint: ask the platform team"), &[])
         .exits(2)
         .fails_with("ask the platform team");
-    audit(&plugin("command: sh, args: [-c, 'echo expired >&2; exit 1']"), &[]).exits(3).mentions("expired");
+    audit(&plugin("command: sh, args: [-c, 'echo expired >&2; exit 1']"), &[]).exits(3).notes("expired");
     audit(&plugin("command: sh, args: [-c, 'echo hunter2']"), &[])
         .exits(3)
         .fails_with("printed no `ExecCredential`");

@@ -236,7 +236,7 @@ fn the_check_finds_a_registry_that_only_a_mirror_can_reach() {
 
     fs::create_dir_all(env.path("certs.d/_default")).unwrap();
     env.write("certs.d/_default/hosts.toml", "[host.'https://mirror.example']\n");
-    check().exits(0).mentions("not from a mirror in `certs.d/_default/hosts.toml`");
+    check().exits(0).notes("not from a mirror in `certs.d/_default/hosts.toml`");
     env.bed.registry.add_fault(Fault::new(FaultAction::Reset));
     assert_eq!(check().exits(1).json()["problems"][0]["code"], "host-unreachable");
 }

@@ -50,15 +50,15 @@ fn a_pod_runs_only_with_the_judged_digest() {
             ("shop", &"quay.io/acme/app".to_owned(), false, "neither the policy nor an exemption"),
             ("other", &short.reference, true, "2 votes are missing"),
         ] {
-            let said = hook.review("/validate", namespace, &pod_with_image(image)).await;
-            assert_eq!(said["allowed"], allowed, "{image}: {said}");
+            let output = hook.review("/validate", namespace, &pod_with_image(image)).await;
+            assert_eq!(output["allowed"], allowed, "{image}: {output}");
             let heard =
-                if allowed { said["warnings"].to_string() } else { said["status"]["message"].to_string() };
-            assert!(heard.contains(says) && (heard == "null") == says.is_empty(), "{image}: {said}");
+                if allowed { output["warnings"].to_string() } else { output["status"]["message"].to_string() };
+            assert!(heard.contains(says) && (heard == "null") == says.is_empty(), "{image}: {output}");
         }
         // After a new vote, the next requests but a few are approved.
         env.attest_all(&short, &TWO_BUILDERS);
-        let is_met = |said: &Value| !said["warnings"].to_string().contains("not met");
+        let is_met = |output: &Value| !output["warnings"].to_string().contains("not met");
         hook.review_until("/validate", "other", &pod_with_image(&short.reference), is_met).await;
 
         assert_eq!(hook.get_status_page("/healthz").await.0, 200);
@@ -85,15 +85,15 @@ fn gatekeeper_gets_a_reference_or_a_reason_for_each_image() {
             "request": { "keys": [good.reference, short.reference, "nginx", "quay.io/acme/db:1"] },
         });
         let (status, text) = hook.post("/gatekeeper/validate", question.to_string()).await;
-        let said: Value = serde_json::from_str(&text).unwrap();
-        assert_eq!((status, &said["kind"]), (200, &"ProviderResponse".into()));
-        let items = said["response"]["items"].as_array().unwrap();
+        let output: Value = serde_json::from_str(&text).unwrap();
+        assert_eq!((status, &output["kind"]), (200, &"ProviderResponse".into()));
+        let items = output["response"]["items"].as_array().unwrap();
         let keys = items.iter().map(|item| item["key"].as_str().unwrap());
-        assert!(keys.eq(question["request"]["keys"].as_array().unwrap()), "{said}");
+        assert!(keys.eq(question["request"]["keys"].as_array().unwrap()), "{output}");
         assert_eq!(items[0]["value"], format!("{}@{}", good.reference, good.digest));
-        assert!(items[1]["error"].as_str().unwrap().starts_with("2 votes are missing"), "{said}");
+        assert!(items[1]["error"].as_str().unwrap().starts_with("2 votes are missing"), "{output}");
         assert_eq!((&items[2]["value"], items[2].get("error")), (&"nginx".into(), None));
-        assert!(items[3]["error"].as_str().unwrap().contains("ask the cluster administrator"), "{said}");
+        assert!(items[3]["error"].as_str().unwrap().contains("ask the cluster administrator"), "{output}");
         assert_eq!(hook.post("/gatekeeper/validate", "{}".to_owned()).await.0, 400);
     });
 }
@@ -111,7 +111,7 @@ fn many_requests_for_one_image_read_it_once() {
         env.bed.registry.clear_requests();
         let whole = pod_with_image(&format!("{}@{}", env.repository(), good.digest));
         let all = join_all((0..500).map(|_| hook.review("/validate", "shop", &whole))).await;
-        assert!(all.iter().all(|said| said["allowed"] == true));
+        assert!(all.iter().all(|output| output["allowed"] == true));
         let index = format!("/manifests/{}", good.digest);
         let looks =
             env.bed.registry.requests().iter().filter(|request| request.path.ends_with(&index)).count();
@@ -148,10 +148,10 @@ fn slow_images_are_answered_in_time_and_delay_no_others() {
         };
         tokio::select! {
             _ = flood => panic!("an image that never arrives was answered first"),
-            said = other => assert!(!said["warnings"].to_string().contains("in time"), "{said}"),
+            output = other => assert!(!output["warnings"].to_string().contains("in time"), "{output}"),
         }
-        let said = hook.review("/validate?timeout=2s", "shop", &slow[being_read().unwrap()]).await;
-        assert!(said["status"]["message"].as_str().unwrap().contains("has not answered in time"), "{said}");
+        let output = hook.review("/validate?timeout=2s", "shop", &slow[being_read().unwrap()]).await;
+        assert!(output["status"]["message"].as_str().unwrap().contains("has not answered in time"), "{output}");
     });
 }
 
@@ -172,10 +172,10 @@ fn approved_images_still_run_while_their_registry_is_down() {
         let patched =
             hook.review_until("/mutate", "shop", &pod_with_image(&good.reference), is_read_again).await;
         assert!(!patched["patch"].is_null(), "{patched}");
-        let said = hook.review("/validate", "shop", &pod_with_image(&whole)).await;
-        assert_eq!((&said["allowed"], &said["warnings"]), (&true.into(), &Value::Null), "{said}");
-        let said = hook.review("/validate", "other", &pod_with_image(&good.reference)).await;
-        assert!(said["warnings"].to_string().contains("cached votes were used"), "{said}");
+        let output = hook.review("/validate", "shop", &pod_with_image(&whole)).await;
+        assert_eq!((&output["allowed"], &output["warnings"]), (&true.into(), &Value::Null), "{output}");
+        let output = hook.review("/validate", "other", &pod_with_image(&good.reference)).await;
+        assert!(output["warnings"].to_string().contains("cached votes were used"), "{output}");
         let unknown = hook.review("/validate", "shop", &pod_with_image(&other.reference)).await;
         assert_eq!(unknown["allowed"], false);
     });
@@ -209,9 +209,9 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
         block_on(async {
             let patched = hook.review("/mutate", "shop", &pod_with_image(&good.reference)).await;
             assert!(!patched["patch"].is_null(), "{patched}");
-            let said = hook.review("/validate", "shop", &pod_with_image(&whole)).await;
-            assert_eq!(said["allowed"], true, "{said}");
-            assert!(said["warnings"].to_string().contains("cached votes were used"), "{said}");
+            let output = hook.review("/validate", "shop", &pod_with_image(&whole)).await;
+            assert_eq!(output["allowed"], true, "{output}");
+            assert!(output["warnings"].to_string().contains("cached votes were used"), "{output}");
         });
     }
     // A certificate by another authority gives no access.
@@ -230,8 +230,8 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     wait_for_expiry("the kept votes", last_read + Duration::from_secs(2));
     let late = WebhookClient::start(&env);
     block_on(async {
-        let said = late.review("/validate", "shop", &pod_with_image(&whole)).await;
-        assert!(said["allowed"] == false && said["auditAnnotations"]["answer"] == "undecided", "{said}");
+        let output = late.review("/validate", "shop", &pod_with_image(&whole)).await;
+        assert!(output["allowed"] == false && output["auditAnnotations"]["answer"] == "undecided", "{output}");
     });
 }
 
@@ -247,9 +247,9 @@ fn the_webhook_remembers_a_dissent() {
     let other = NAR_HASH.replace("pQpa", "aaaa");
     env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
     let ask = |hook: &WebhookClient| {
-        let mut said = Value::Null;
-        block_on(async { said = hook.review("/validate", "shop", &whole).await });
-        said
+        let mut output = Value::Null;
+        block_on(async { output = hook.review("/validate", "shop", &whole).await });
+        output
     };
     assert!(
         ask(&WebhookClient::start(&env))["status"]["message"]
@@ -278,9 +278,9 @@ fn a_new_replica_copies_a_dissent_if_its_certificate_is_by_the_same_authority() 
     env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
     let whole = pod_with_image(&format!("{}@{}", good.reference, good.digest));
     let allowed = |hook: &WebhookClient| {
-        let mut said = Value::Null;
-        block_on(async { said = hook.review("/validate", "shop", &whole).await["allowed"].clone() });
-        said
+        let mut output = Value::Null;
+        block_on(async { output = hook.review("/validate", "shop", &whole).await["allowed"].clone() });
+        output
     };
     let first = WebhookClient::start(&env);
     assert_eq!(allowed(&first), false);
@@ -345,7 +345,7 @@ fn clients_that_send_slowly_do_not_delay_others() {
             hook.review("/validate", "shop", &pod_with_image("nginx")).await
         };
         tokio::select! {
-            said = good => assert_eq!(said["allowed"], true),
+            output = good => assert_eq!(output["allowed"], true),
             _ = &mut slow => panic!("a slow client was answered first"),
         }
     });
@@ -384,33 +384,33 @@ fn slow_changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
         let until = async |namespace: &str, is: &dyn Fn(&Value) -> bool| {
             let changed = Instant::now();
             loop {
-                let said = hook.review("/validate", namespace, &pod_with_image("quay.io/acme/db")).await;
-                if is(&said) {
+                let output = hook.review("/validate", namespace, &pod_with_image("quay.io/acme/db")).await;
+                if is(&output) {
                     break;
                 }
-                assert!(changed.elapsed() < Duration::from_secs(300), "{said}");
+                assert!(changed.elapsed() < Duration::from_secs(300), "{output}");
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }
         };
-        until("shop", &|said| said["allowed"] == false).await;
+        until("shop", &|output| output["allowed"] == false).await;
         let more = format!("{CLUSTER}[[exempt]]\nrepository = \"quay.io/acme/db\"\nreason = \"ours\"\n");
         env.write("cluster.toml", &more);
-        until("shop", &|said| said["allowed"] == true && said["warnings"].is_null()).await;
+        until("shop", &|output| output["allowed"] == true && output["warnings"].is_null()).await;
         // An invalid file changes nothing, and every answer has a warning.
         env.write("cluster.toml", "version = 2");
-        until("shop", &|said| {
-            said["allowed"] == true && said["warnings"].to_string().contains("still uses the old ones")
+        until("shop", &|output| {
+            output["allowed"] == true && output["warnings"].to_string().contains("still uses the old ones")
         })
         .await;
         assert!(hook.get_status_page("/metrics").await.1.contains("quorate_rules_current 0"));
         env.write("cluster.toml", &more);
-        until("shop", &|said| said["warnings"].is_null()).await;
+        until("shop", &|output| output["warnings"].is_null()).await;
         assert!(hook.get_status_page("/metrics").await.1.contains("quorate_rules_current 1"));
         // Another certificate by the same authority.
         let before = fs::read(env.path("hook/tls.crt")).unwrap();
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
         assert_ne!(fs::read(env.path("hook/tls.crt")).unwrap(), before);
-        until("shop", &|said| said["allowed"] == true).await;
+        until("shop", &|output| output["allowed"] == true).await;
     });
     hook.process.terminate();
     block_on(async {
@@ -678,7 +678,7 @@ fn manifests_warn_if_nodes_would_refuse_the_image_of_the_webhook() {
         env.quorate(&["webhook", "manifests", "--image", &image, "--cluster", "cluster.toml"]).exits(0)
     };
     let exemption = "repository = \"ghcr.io/acme/quorate\"";
-    print("node = \"enforce\"").mentions("nodes refuse the image of the webhook").mentions(exemption);
+    print("node = \"enforce\"").notes("nodes refuse the image of the webhook").notes(exemption);
     assert_eq!(print(&format!("node = \"enforce\"\n[[exempt]]\n{exemption}\nreason = \"own\"")).stderr, "");
     assert_eq!(print("mode = \"enforce\"").stderr, "");
 }
@@ -697,9 +697,9 @@ fn an_update_is_refused_unless_its_new_image_is_approved() {
             ("shop", &env.reference("misspelled"), Some("check the name and the tag")),
             ("other", &short.reference, None),
         ] {
-            let said = hook.review_update("/validate", namespace, &workload("nginx"), &workload(image)).await;
-            assert_eq!(said["allowed"], refusal.is_none(), "{image}: {said}");
-            assert!(refusal.is_none_or(|why| said["status"]["message"].to_string().contains(why)), "{said}");
+            let output = hook.review_update("/validate", namespace, &workload("nginx"), &workload(image)).await;
+            assert_eq!(output["allowed"], refusal.is_none(), "{image}: {output}");
+            assert!(refusal.is_none_or(|why| output["status"]["message"].to_string().contains(why)), "{output}");
         }
         assert!(hook.get_status_page("/metrics").await.1.contains("\nquorate_admission_denials_total 2\n"));
     });
@@ -761,8 +761,8 @@ fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
             };
             let maker =
                 json!({ "apiVersion": version, "kind": kind, "metadata": { "name": "web" }, "spec": spec });
-            let said = hook.review("/mutate", "shop", &maker).await;
-            assert!(said["allowed"] == true && said.get("patch").is_none(), "{kind}: {said}");
+            let output = hook.review("/mutate", "shop", &maker).await;
+            assert!(output["allowed"] == true && output.get("patch").is_none(), "{kind}: {output}");
         }
         assert!(hook.review("/mutate", "shop", &pod_with_image(&good.reference)).await["patch"].is_string());
 
@@ -782,8 +782,8 @@ fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
         for (image, allowed) in [("busybox", true), ("quay.io/acme/tools", false)] {
             let mut new = old.clone();
             new["spec"]["ephemeralContainers"] = json!([{ "name": "debug", "image": image }]);
-            let said = hook.review_update("/validate", "shop", &old, &new).await;
-            assert_eq!(said["allowed"], allowed, "{image}: {said}");
+            let output = hook.review_update("/validate", "shop", &old, &new).await;
+            assert_eq!(output["allowed"], allowed, "{image}: {output}");
         }
     });
 }

@@ -9,4 +9,5 @@ pub(crate) mod fuzz;
 pub(crate) mod input_spellings;
 pub(crate) mod man_pages;
 pub(crate) mod schemas;
+pub(crate) mod snapshots;
 pub(crate) mod upgrading;

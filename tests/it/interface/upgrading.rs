@@ -270,5 +270,5 @@ fn an_empty_list_of_manifests_is_an_error_again() {
         )
     };
     audit("$FILES").fails_with("no login for Kubernetes");
-    assert_ne!(audit(&changelog_line("${FILES")).mentions("FILES: ").code, 0);
+    assert_ne!(audit(&changelog_line("${FILES")).notes("FILES: ").code, 0);
 }

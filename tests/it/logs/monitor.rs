@@ -442,9 +442,9 @@ fn it_runs_until_it_is_terminated() {
     let every = ["monitor", "--state", "state.json", "--log-url", &log, "-o", "json", "--every", "1s"];
     let mut command = env.command(&[&every[..], &["--status", "127.0.0.1:0"]].concat());
     let mut running = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut said = String::new();
-    BufReader::new(running.stderr.as_mut().unwrap()).read_line(&mut said).unwrap();
-    let status = said.trim().strip_prefix("status: listening on ").unwrap();
+    let mut output = String::new();
+    BufReader::new(running.stderr.as_mut().unwrap()).read_line(&mut output).unwrap();
+    let status = output.trim().strip_prefix("status: listening on ").unwrap();
     let get = |path| client::get(status, path, None).unwrap();
     // Each run prints one line, after it has updated the status pages.
     let mut printed = BufReader::new(running.stdout.take().unwrap()).lines().map(Result::unwrap);
@@ -760,6 +760,6 @@ fn the_first_run_needs_the_repositories_of_a_wildcard_rule() {
     let env = TestEnv::start();
     env.write("quorate.toml", env.policy_text(2).replace("/acme/app\"", "/acme/*\""));
 
-    env.quorate(&["monitor", "--state=state.json", "--first"]).exits(2).mentions("`--repository`");
+    env.quorate(&["monitor", "--state=state.json", "--first"]).exits(2).notes("`--repository`");
     assert!(!env.path("state.json").exists());
 }

@@ -132,9 +132,9 @@ fn records_have_the_content_and_the_root_of_a_release() {
         assert_eq!(release.images().len(), images.len());
         for (system, image) in release.images() {
             let nar_hash = format!("sha256:{:x}", image.nar_hash);
-            let said = [image.manifest.to_string(), image.config.to_string(), nar_hash];
+            let output = [image.manifest.to_string(), image.config.to_string(), nar_hash];
             assert_eq!(
-                said,
+                output,
                 ["manifest", "config", "narHash"].map(|hash| images[system][hash].as_str().unwrap())
             );
         }

@@ -76,13 +76,13 @@ fn the_record_lists_counted_votes_and_is_made_once() {
         assert_eq!(manifest["artifactType"], BUNDLE);
         assert_eq!(manifest["subject"]["digest"], release.digest.as_str());
         assert_eq!(manifest["annotations"]["dev.sigstore.bundle.predicateType"], SUMMARY);
-        let said = parse_statement(manifest);
+        let output = parse_statement(manifest);
         let name = env.repository();
-        assert_eq!(said["_type"], "https://in-toto.io/Statement/v1");
-        assert_eq!(said["predicateType"], SUMMARY);
+        assert_eq!(output["_type"], "https://in-toto.io/Statement/v1");
+        assert_eq!(output["predicateType"], SUMMARY);
         let hex = |digest: &str| digest.strip_prefix("sha256:").unwrap().to_owned();
-        assert_eq!(said["subject"], json!([{ "name": name, "digest": { "sha256": hex(&release.digest) } }]));
-        let predicate = &said["predicate"];
+        assert_eq!(output["subject"], json!([{ "name": name, "digest": { "sha256": hex(&release.digest) } }]));
+        let predicate = &output["predicate"];
         assert_eq!(predicate["verificationResult"], "PASSED");
         assert_eq!(predicate["verifiedLevels"], json!(["QUORATE_QUORUM_2"]));
         assert_eq!(predicate["resourceUri"], format!("{name}@{}", release.digest));

@@ -283,9 +283,9 @@ fn ask(workspace: &Workspace, words: &str) -> ProgramOutput {
 /// it should be.
 pub(crate) fn ask_after_tampering(release: &Path, mut on_answer: impl FnMut(String)) {
     let mut refused = |run: &ProgramOutput, name: &str, code: i32, says: &str| {
-        let said = format!("{}{}", run.stdout, run.stderr);
-        if run.code != code || !said.contains(says) {
-            on_answer(format!("{name}: exit code {}, where {code} and {says:?} are right: {said}", run.code));
+        let output = format!("{}{}", run.stdout, run.stderr);
+        if run.code != code || !output.contains(says) {
+            on_answer(format!("{name}: exit code {}, where {code} and {says:?} are right: {output}", run.code));
         }
     };
     for set in question_sets(release) {

@@ -102,18 +102,18 @@ pub(crate) fn current_facts() -> Facts {
             let (indent, first) = (line.len() - text.len(), std::mem::replace(&mut begins, text.is_empty()));
             let mut what = BTreeSet::new();
             if text.is_empty() {
-            } else if let Some((name, said)) = parse_option_line(indent, text, usage, &repeated) {
+            } else if let Some((name, output)) = parse_option_line(indent, text, usage, &repeated) {
                 arguments += usize::from(name.is_none());
                 thing = Some(format!("{command} {}", name.unwrap_or(format!("argument {arguments}"))));
-                what = said;
+                what = output;
             } else if indent < 10 {
                 // A heading, or an example.
                 thing = None;
-            } else if let Some(said) =
+            } else if let Some(output) =
                 text.strip_prefix('[').filter(|_| first).and_then(|t| t.strip_suffix(']'))
             {
                 begins = true;
-                match said.split_once(": ") {
+                match output.split_once(": ") {
                     Some(("env", variable)) => what = [variable.split('=').next().unwrap().to_owned()].into(),
                     Some(("default", value)) => what = [format!("is {value} by default")].into(),
                     Some((_, values)) => {

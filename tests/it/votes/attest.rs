@@ -454,8 +454,8 @@ fn commit_sequence_source_and_ref_come_from_the_checkout() {
         .exits(2)
         .fails_with("has changes that are not in")
         .fails_with(": `flake.nix`");
-    let said = run_inferring_predicate(&env, &["--commit", &commit], &[]).exits(0);
-    assert!(said.stderr.contains("were they built?"), "{}", said.stderr);
+    let output = run_inferring_predicate(&env, &["--commit", &commit], &[]).exits(0);
+    assert!(output.stderr.contains("were they built?"), "{}", output.stderr);
 }
 
 #[cfg(unix)]
@@ -996,8 +996,8 @@ fn options_can_be_inferred() {
     // The system comes from the image, and the builder from the policy, by its key.
     let whole = ["attest", &release.reference, "--key", "garnix.key", "--result", "result-amd64"];
     let run = env.quorate_with(&[&whole[..], &here].concat(), &[("CI", "")]).exits(0);
-    for said in ["using system x86_64-linux of the image", "using builder garnix, the owner of the key"] {
-        assert!(run.stderr.contains(said), "{}", run.stderr);
+    for output in ["using system x86_64-linux of the image", "using builder garnix, the owner of the key"] {
+        assert!(run.stderr.contains(output), "{}", run.stderr);
     }
     let both = ["attest", &release.reference, "--key", "github.key", "--result", "result-amd64"];
     let both = [&both[..], &["--result", "result-arm64"], &here].concat();
@@ -1019,8 +1019,8 @@ fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
     let vote = |builder: &str, key: &str, more: &[&str]| {
         let config = release.images[0].config_digest.as_str();
         let all = ["attest", &release.reference, "--builder", builder, "--key", key, "--system", AMD64.1];
-        let said = ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
-        env.quorate(&[&all[..], &said, &["--no-infer"], more].concat()).exits(0).stderr
+        let output = ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
+        env.quorate(&[&all[..], &output, &["--no-infer"], more].concat()).exits(0).stderr
     };
     for (builder, key, reason) in
         [("garnx", "garnix.key", "builder-claim"), ("garnix", "github.key", "builder-claim")]

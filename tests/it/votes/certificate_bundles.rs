@@ -1263,11 +1263,11 @@ fn a_statement_that_contradicts_its_certificate_is_no_dissent() {
     let vote = fixture.bundle(&pair, None, &vote.to_payload().unwrap(), SigningServicesUsed::New);
     // The job on the main branch signs another result than the vote.
     let verdict = |policy: &Policy, change: &dyn Fn(&mut Statement)| {
-        let mut said = judged.statement();
-        said.build.content.config_digest = Digest::of(b"another");
-        change(&mut said);
-        let said = fixture.signed_bundle(&said.to_payload().unwrap(), SigningServicesUsed::New);
-        let verdict = judged.verdict(policy, &trusts, &[vote.clone(), said]);
+        let mut output = judged.statement();
+        output.build.content.config_digest = Digest::of(b"another");
+        change(&mut output);
+        let output = fixture.signed_bundle(&output.to_payload().unwrap(), SigningServicesUsed::New);
+        let verdict = judged.verdict(policy, &trusts, &[vote.clone(), output]);
         let cell = &verdict.platforms[0].cells[0];
         let code = cell.reason.map_or("", Reason::code);
         format!("{}: {} {code}", verdict.outcome.as_str(), cell.status.as_str())

@@ -69,7 +69,7 @@ fn assert_refused_update_stops_no_pod(cluster: &Cluster, approved: &Release, una
     };
     apply(approved).exits(0);
     let first = wait_for_pod();
-    apply(unapproved).exits(1).mentions(MISSING_VOTE);
+    apply(unapproved).exits(1).notes(MISSING_VOTE);
     assert_eq!(wait_for_pod(), first);
     apply(&cluster.release("5", &TWO_BUILDERS)).exits(0);
     assert_ne!(wait_for_pod(), first);
@@ -142,12 +142,12 @@ fn assert_audit_logs_in_like_kubectl(cluster: &Cluster) {
         let report = run(tls, &user, audit).exits(1).stdout;
         assert!(report.contains("Deployment warned") && report.contains(MISSING_VOTE), "{user}: {report}");
     }
-    run(&verified, &token, "quorate audit").exits(3).mentions("status 403").mentions("--namespace");
-    run(&verified, &token, &format!("{audit} --events")).exits(1).mentions("cannot write all Events");
-    run(&verified, &json!({ "token": "wrong" }), audit).exits(3).mentions("status 401");
+    run(&verified, &token, "quorate audit").exits(3).notes("status 403").notes("--namespace");
+    run(&verified, &token, &format!("{audit} --events")).exits(1).notes("cannot write all Events");
+    run(&verified, &json!({ "token": "wrong" }), audit).exits(3).notes("status 401");
     run(&json!({ "certificate-authority": "../webhook/ca.crt" }), &token, audit)
         .exits(3)
-        .mentions("certificate");
+        .notes("certificate");
 }
 
 fn manage_with_helm(cluster: &Cluster) {
@@ -178,7 +178,7 @@ fn manage_with_helm(cluster: &Cluster) {
     poll_until("a namespace without checks", || !cluster.kubectl(probe).contains("Warning"));
     ProgramOutput::from_command(&mut cluster.script(&format!("kubectl {probe} --namespace=shop")))
         .exits(1)
-        .mentions("denied the request");
+        .notes("denied the request");
 
     assert_wrong_upgrades_fail(cluster, &install, &release);
     assert_audit_job_reports_dissent(cluster, &release);
@@ -198,12 +198,12 @@ fn assert_wrong_upgrades_fail(cluster: &Cluster, install: &str, release: &Releas
     let upgrade = |command: String| ProgramOutput::from_command(&mut cluster.script(&command));
     upgrade(install.replace("--set-file authority=webhook/ca.crt", ""))
         .exits(1)
-        .mentions("could not verify the webhook");
+        .notes("could not verify the webhook");
 
     cluster.run_script("sed s/^quorum/qorum/ quorate.toml >typo.toml");
     upgrade(install.replace("policy=quorate.toml", "policy=typo.toml") + " --timeout=30s")
         .exits(1)
-        .mentions("UPGRADE FAILED");
+        .notes("UPGRADE FAILED");
     assert_eq!(cluster.list_nodes_of_webhook().len(), 2);
     cluster.kubectl(&format!("run probe --image={} --namespace=shop --dry-run=server", release.reference));
 
@@ -220,9 +220,9 @@ fn assert_restart_stops_no_pod(cluster: &Cluster) {
         update(&format!("{set_variable} --dry-run=server")).stderr.contains(DISSENT)
     });
 
-    update(set_variable).exits(1).mentions(DISSENT);
-    update("rollout restart deployment/web").exits(1).mentions(DISSENT);
-    update("set image deployment/web app=registry.test/acne/app:1").exits(1).mentions("denied the request");
+    update(set_variable).exits(1).notes(DISSENT);
+    update("rollout restart deployment/web").exits(1).notes(DISSENT);
+    update("set image deployment/web app=registry.test/acne/app:1").exits(1).notes("denied the request");
     update("label deployment/web team=blue").exits(0);
     assert_eq!(cluster.list("replicasets --namespace=shop --selector=app=web").len(), 1);
 }
@@ -289,7 +289,7 @@ fn assert_updates_work_without_webhook(cluster: &Cluster) {
                 .contains("failed calling webhook")
     });
     let debug = "kubectl debug \"$(kubectl get pods -n shop -l app=web -o name)\" --namespace=shop --image=other --profile=general";
-    ProgramOutput::from_command(&mut cluster.script(debug)).exits(1).mentions("failed calling webhook");
+    ProgramOutput::from_command(&mut cluster.script(debug)).exits(1).notes("failed calling webhook");
 
     cluster.kubectl("label node node1 jobs=run");
     cluster.kubectl("wait --for=condition=Complete job/task --namespace=shop --timeout=5m");

@@ -304,9 +304,9 @@ impl Cluster {
     /// Asserts that the namespace `shop` refuses a Deployment and a Pod with this image, which lacks a vote.
     #[track_caller]
     pub(crate) fn assert_is_refused(&self, name: &str, release: &Release) {
-        self.apply_workload("Deployment", "shop", name, release).exits(1).mentions(MISSING_VOTE);
+        self.apply_workload("Deployment", "shop", name, release).exits(1).notes(MISSING_VOTE);
         let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name }, "spec": pod_spec(release) });
-        self.apply("shop", &pod).exits(1).mentions(MISSING_VOTE);
+        self.apply("shop", &pod).exits(1).notes(MISSING_VOTE);
     }
 
     /// The node of each replica of the webhook that is ready, in alphabetical order.

@@ -75,8 +75,8 @@ impl<'a> Node<'a> {
             // Programs that containerd starts may be anywhere.
             |(name, folder)| (name, env.path(folder)),
         ));
-        let (process, ()) = ServerProcess::start(&mut command, &env.path("node/log"), |said| {
-            said.contains("containerd successfully booted").then_some(())
+        let (process, ()) = ServerProcess::start(&mut command, &env.path("node/log"), |printed| {
+            printed.contains("containerd successfully booted").then_some(())
         });
         Self { env, program, crictl, _process: process }
     }

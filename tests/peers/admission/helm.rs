@@ -247,9 +247,9 @@ fn refuse_values(chart: &Chart<'_>) {
         (json!({ "replicaCount": 3 }), "replicaCount"),
         (json!({ "port": 8080 }), "port"),
     ] {
-        chart.run(&["template", "--api-versions=cert-manager.io/v1"], &values).exits(1).mentions(message);
+        chart.run(&["template", "--api-versions=cert-manager.io/v1"], &values).exits(1).notes(message);
     }
-    chart.run(&["template"], &json!({})).exits(1).mentions("authority=webhook/ca.crt");
+    chart.run(&["template"], &json!({})).exits(1).notes("authority=webhook/ca.crt");
 }
 
 /// A real webhook gets each problem. An alert begins as `pending`, and fires when the problem lasts.

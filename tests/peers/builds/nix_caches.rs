@@ -126,16 +126,16 @@ fn reuse_cached_build(nix: &Path) {
         ],
     ];
     for caches in caches {
-        let (first, said) = machine.build("one", caches);
-        assert!(!said.contains("continues without it"), "{said}");
+        let (first, output) = machine.build("one", caches);
+        assert!(!output.contains("continues without it"), "{output}");
         let tool = first.strip_prefix("one ").unwrap();
         if caches.iter().any(|(name, _)| *name == "ATTIC_TOKEN") {
             assert!(machine.is_kept(&attic));
         }
-        let (again, said) = machine.build("one", caches);
-        assert_eq!(again, first, "{said}");
-        let (other, said) = machine.build("two", caches);
-        assert_eq!(other, format!("two {tool}"), "{said}");
+        let (again, output) = machine.build("one", caches);
+        assert_eq!(again, first, "{output}");
+        let (other, output) = machine.build("two", caches);
+        assert_eq!(other, format!("two {tool}"), "{output}");
         // No login stays behind.
         let left = fs::read_dir(machine.folder.path()).unwrap().map(|entry| entry.unwrap().file_name());
         let left: Vec<_> = left.filter(|name| name.to_string_lossy().starts_with("tmp.")).collect();
@@ -144,14 +144,14 @@ fn reuse_cached_build(nix: &Path) {
     // Who may only read gives nothing.
     let public = [("CACHIX_NAME", "acme")];
     for _ in 0..2 {
-        let (_, said) = machine.build("three", &public);
-        assert!(said.contains("-tool' from 'file:") && said.contains("-app.drv'..."), "{said}");
+        let (_, output) = machine.build("three", &public);
+        assert!(output.contains("-tool' from 'file:") && output.contains("-app.drv'..."), "{output}");
     }
 
     // Who only gives takes nothing.
     let gives = [("TAKE", ""), ("ATTIC_ENDPOINT", &attic), ("ATTIC_TOKEN", "to.ken")];
-    let (first, said) = machine.build("four", &gives);
-    assert!(said.contains("-app' to 'file:"), "{said}");
+    let (first, output) = machine.build("four", &gives);
+    assert!(output.contains("-app' to 'file:"), "{output}");
     assert_ne!(machine.build("four", &gives).0, first);
 
     let (one, _) = machine.build("one", &[]);
@@ -168,10 +168,10 @@ fn survive_failing_cache(nix: &Path) {
         ("CACHIX_NAME", "down"),
         ("FOLDER", &no_folder),
     ];
-    let (image, said) = machine.build("one", &caches);
-    assert!(image.starts_with("one "), "{said}");
+    let (image, output) = machine.build("one", &caches);
+    assert!(image.starts_with("one "), "{output}");
     assert!(!machine.is_kept(&machine.path("attic").display().to_string()));
     for failed in ["attic use failed", "attic push failed", "cachix use failed", "nix copy failed"] {
-        assert!(said.contains(&format!("{failed}, and the build continues without it")), "{failed}: {said}");
+        assert!(output.contains(&format!("{failed}, and the build continues without it")), "{failed}: {output}");
     }
 }

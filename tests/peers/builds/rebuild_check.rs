@@ -104,7 +104,7 @@ fn fail_to_build() {
     check(&env, &[]).exits(2).fails_with("no script `build-image`");
     check(&env, &["--build", "echo no compiler; exit 1"])
         .exits(3)
-        .mentions("| no compiler")
-        .mentions("read the log");
+        .notes("| no compiler")
+        .notes("read the log");
     check(&env, &["--every", "1m"]).exits(2).fails_with("cannot be used with");
 }

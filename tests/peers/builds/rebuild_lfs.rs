@@ -101,7 +101,7 @@ fn other_server() {
         project.git(&["config", "--file", ".lfsconfig", key, &other.url("origin.git/info/lfs")]);
         add_model(&project, "origin");
         project.release_image(&build_image("amd64", "one").docker_archive());
-        build_from(&project, &server, &[]).exits(2).mentions(&format!("`--git-host {}`", other.host()));
+        build_from(&project, &server, &[]).exits(2).notes(&format!("`--git-host {}`", other.host()));
         assert_eq!(other.connections(), 0);
         build_from(&project, &server, &["--git-host", &other.host()]).exits(0);
         assert_eq!(project.read("seen"), "origin");

@@ -165,7 +165,7 @@ fn missing_ids() {
     ImageBuildTool::Buildah.prepare(&project, WITH_OWNERS);
     ImageBuildTool::Buildah.release(&project);
     let failed = ImageBuildTool::Buildah.run(&project, TestAccount::UserWithoutIds, REBUILD).exits(3);
-    failed.mentions("add the line `home:165536:65536` to /etc/subuid and /etc/subgid");
+    failed.notes("add the line `home:165536:65536` to /etc/subuid and /etc/subgid");
     // This account has that line. The build is repeated without a pause.
     ImageBuildTool::Buildah.run(&project, TestAccount::UserWithIds, REBUILD).exits(0);
 }
@@ -251,22 +251,22 @@ fn faulty_machines(account: TestAccount) {
         ),
         (kernel("unprivileged_userns_clone", 0), "`sudo sysctl kernel.unprivileged_userns_clone=1`"),
     ] {
-        let refused = run(&change, COPY).exits(2).mentions(expected);
+        let refused = run(&change, COPY).exits(2).notes(expected);
         assert!(!refused.stderr.contains("building"), "{}", refused.stderr);
     }
 
     let no_exec = "install -d -o home state; mount --bind state state; mount -o remount,bind,noexec state";
-    run(no_exec, "cp /bin/true .; ./true").exits(3).notes("building").mentions("mounted `noexec`");
+    run(no_exec, "cp /bin/true .; ./true").exits(3).notes("building").notes("mounted `noexec`");
 
     let chown = format!("chown 42 .; {COPY}");
-    let failed = run(&hide("newuidmap"), &chown).exits(3).mentions("`apt-get install uidmap`");
+    let failed = run(&hide("newuidmap"), &chown).exits(3).notes("`apt-get install uidmap`");
     assert!(failed.stderr.starts_with("warning: builds get no subordinate IDs"), "{}", failed.stderr);
-    run("set -- --no-new-privs \"$@\"", &chown).exits(3).mentions("remove `NoNewPrivileges=`");
+    run("set -- --no-new-privs \"$@\"", &chown).exits(3).notes("remove `NoNewPrivileges=`");
 
     project.install_script("compiler", "true");
     let failed = run("", "echo one; echo two; compiler").exits(3);
     assert_eq!(failed.json()["builds"][0]["log"], json!(["one", "two", "sh: 1: compiler: not found"]));
     assert!(first_build_detail(&failed).ends_with("compiler: not found"), "{}", failed.stdout);
-    failed.mentions(&format!("add `--mount {}`", project.env.path("bin").display()));
+    failed.notes(&format!("add `--mount {}`", project.env.path("bin").display()));
     run("", &chown).exits(0);
 }

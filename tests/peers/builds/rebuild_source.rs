@@ -79,7 +79,7 @@ fn check_signed_tags(create_keys: &str, key_folder: &str) {
     run_script(&project, &sign_tag("owner", "v1.0.0"));
     build().exits(0);
     for unusable in ["", "missing", "quorate.toml", "github.key"] {
-        sign(&project, &["--signed-by", unusable]).exits(2).mentions("--signed-by");
+        sign(&project, &["--signed-by", unusable]).exits(2).notes("--signed-by");
     }
     assert_eq!(list_build_statuses(&sign(&project, &SIGNED_BY).exits(0)), ["v1.0.0 voted"]);
 }

@@ -874,9 +874,9 @@ fn set_up_program(act: &Path) {
         .envs([("EARLIER", ""), ("KEEP", "")])
         .env("TEMP", checkout.path("runner"))
         .env("GITHUB_PATH", checkout.path("path"));
-    let said = String::from_utf8(run_successfully(&mut script)).unwrap();
+    let output = String::from_utf8(run_successfully(&mut script)).unwrap();
     let source = source.canonicalize().unwrap();
-    assert!(said.contains(&format!("cargo in {}\n", source.display())), "{said}");
+    assert!(output.contains(&format!("cargo in {}\n", source.display())), "{output}");
     assert_eq!(
         fs::read_to_string(checkout.path("path")).unwrap().trim(),
         checkout.path("runner/quorate/bin").canonicalize().unwrap().to_str().unwrap()

@@ -394,8 +394,8 @@ fn refuse_forked_log(mut fixture: WitnessFixture) {
         fixture.assert_verdict(&pushed.1, false);
     }
     for witness in [&fixture.one, &fixture.two] {
-        let said = witness.output();
-        assert!(said.contains("refused (409)") && said.contains("refused (422)"), "{said}");
+        let output = witness.output();
+        assert!(output.contains("refused (409)") && output.contains("refused (422)"), "{output}");
         assert_eq!(
             witness.refusal_reasons(),
             [

@@ -302,8 +302,8 @@ fn check_startable_programs() {
         (&file("arm64"), "sparc", "is not an architecture"),
     ] {
         let output = image(program, architecture);
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert!(!output.status.success() && said.contains(why), "{said}");
+        let printed = String::from_utf8(output.stderr).unwrap();
+        assert!(!output.status.success() && printed.contains(why), "{printed}");
         assert!(!file("image").exists(), "{why}");
     }
     assert!(image(&file("arm64"), "arm64").status.success());

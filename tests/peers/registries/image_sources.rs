@@ -184,16 +184,16 @@ fn mount_between_repositories(program: &Path, start: StartRegistry) {
     let mut command = project.command(&["--verbose", "assemble", &target, &project.candidate()]);
     let output = command.env_remove("QUORATE_POLICY").output().unwrap();
     assert!(output.status.success(), "{}", combined_output(&output));
-    let said = combined_output(&output);
-    assert!(said.contains(&digest), "{said}");
+    let printed = combined_output(&output);
+    assert!(printed.contains(&digest), "{printed}");
     assert_complete(&registry, "c", &index, &builds);
-    let lines = |all: &[&str]| said.lines().filter(|line| all.iter().all(|part| line.contains(part))).count();
+    let lines = |all: &[&str]| printed.lines().filter(|line| all.iter().all(|part| line.contains(part))).count();
     // Each image has a configuration and a layer. 201: it is there; 202 would ask for its bytes.
-    assert_eq!(lines(&["POST http", "/v2/mirror/app/blobs/uploads/", " 201"]), 4, "{said}");
-    assert_eq!(lines(&["POST http"]), 4, "{said}");
-    assert_eq!(lines(&["PUT http", "/blobs/"]), 0, "{said}");
+    assert_eq!(lines(&["POST http", "/v2/mirror/app/blobs/uploads/", " 201"]), 4, "{printed}");
+    assert_eq!(lines(&["POST http"]), 4, "{printed}");
+    assert_eq!(lines(&["PUT http", "/blobs/"]), 0, "{printed}");
     for BuiltImage { image, .. } in &builds {
-        assert_eq!(lines(&["method=GET", &image.layer_digest]), 0, "{said}");
+        assert_eq!(lines(&["method=GET", &image.layer_digest]), 0, "{printed}");
     }
 }
 

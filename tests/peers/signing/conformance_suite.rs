@@ -33,19 +33,19 @@ fn run_suite(suite: &Path) {
         let path = artifact.to_str().unwrap().to_owned();
         for artifact in [path, image::digest(&fs::read(&artifact).unwrap())] {
             let output = run_client(case, &artifact);
-            let said = String::from_utf8_lossy(&output.stderr).into_owned();
+            let printed = String::from_utf8_lossy(&output.stderr).into_owned();
             // What could not be judged is no refusal.
             let judged =
-                !said.contains("Unsupported") && !said.contains("Usage:") && !said.contains("panicked");
+                !printed.contains("Unsupported") && !printed.contains("Usage:") && !printed.contains("panicked");
             let holds = match output.status.code() {
                 Some(0) => true,
                 Some(1) => false,
-                other => panic!("{name}: {other:?}: {said}"),
+                other => panic!("{name}: {other:?}: {printed}"),
             };
             if judged && holds != name.ends_with("_fail") {
                 right += 1;
             } else {
-                wrong.push(format!("{name} {artifact}: {said}"));
+                wrong.push(format!("{name} {artifact}: {printed}"));
             }
         }
     }

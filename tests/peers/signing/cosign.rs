@@ -298,13 +298,13 @@ fn bundles_are_judged(registry: &RealRegistry, services: &SigstoreServices, cosi
             .unwrap();
         let ours = project.run_json(i32::from(*expected != "holds"), &["verify", &image]);
         let cell = &ours["platforms"][0]["cells"][0];
-        let said = match (&ours["ignored"][0]["reason"], &cell["reason"]) {
+        let output = match (&ours["ignored"][0]["reason"], &cell["reason"]) {
             (Value::String(reason), _) | (_, Value::String(reason)) => reason,
             _ if cell["status"] == "counted" => "holds",
             _ => "missing",
         };
-        if (theirs.status.success(), said) != (*cosign_takes_it, *expected) {
-            differs.push(format!("{what}: quorate: {said}, cosign: {}", self::combined_output(&theirs)));
+        if (theirs.status.success(), output) != (*cosign_takes_it, *expected) {
+            differs.push(format!("{what}: quorate: {output}, cosign: {}", self::combined_output(&theirs)));
         }
     }
     assert!(differs.is_empty(), "{}", differs.join("\n\n"));

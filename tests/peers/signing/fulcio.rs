@@ -188,11 +188,11 @@ pub(crate) fn keyless_policy(project: &PeerProject, san: impl Fn(&str) -> String
 pub(crate) fn build_arguments<'a>(built: &'a BuiltImage, system: &'a str) -> [&'a str; 13] {
     let config = &built.image.config_digest;
     #[rustfmt::skip]
-    let said = [
+    let output = [
         "--no-infer", "--system", system, "--commit", COMMIT, "--sequence", SEQUENCE,
         "--config-digest", config, "--source-uri", SOURCE, "--ref", MAIN,
     ];
-    said
+    output
 }
 
 /// The name in a builder's certificates.

@@ -49,11 +49,11 @@ fn compare(python: &Path, writer: &Path, seed: u64) {
         .unwrap();
     let judged = Command::new(python).arg("-B").arg(script("decide.py")).arg(&pipe).output().unwrap();
     let written = writing.wait_with_output().unwrap();
-    let said = output_text(&judged);
-    assert!(judged.status.success(), "seed {seed}: {said}");
+    let output = output_text(&judged);
+    assert!(judged.status.success(), "seed {seed}: {output}");
     assert!(written.status.success(), "seed {seed}: {}", self::output_text(&written));
-    assert!(said.contains(&format!("judged {CASES}, agreed {CASES}")), "seed {seed}: {said}");
-    eprintln!("seed {seed}: {}", said.trim());
+    assert!(output.contains(&format!("judged {CASES}, agreed {CASES}")), "seed {seed}: {output}");
+    eprintln!("seed {seed}: {}", output.trim());
 }
 
 fn output_text(output: &Output) -> String {

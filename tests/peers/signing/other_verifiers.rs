@@ -68,8 +68,8 @@ fn takes_no_key(python: &Path) {
         let mut command = Command::new(python);
         command.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("verify");
         command.arg(root).args([SAN, ISSUER]);
-        let said = run_successfully(command.arg(save_bundle(&project, "bundle.json", &bundles[0])));
-        assert_eq!(String::from_utf8(said).unwrap(), "InvalidBundle: expected certificate in bundle\n");
+        let output = run_successfully(command.arg(save_bundle(&project, "bundle.json", &bundles[0])));
+        assert_eq!(String::from_utf8(output).unwrap(), "InvalidBundle: expected certificate in bundle\n");
     }
 }
 

@@ -145,8 +145,8 @@ fn verify_with_other_tools(
     let by_python = |san: &str, issuer: &str, bundles: &[PathBuf]| {
         let mut verify = Command::new(python);
         verify.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("verify");
-        let said = run_successfully(verify.arg(&root).args([san, issuer]).args(bundles));
-        String::from_utf8(said).unwrap().lines().map(str::to_owned).collect::<Vec<_>>()
+        let output = run_successfully(verify.arg(&root).args([san, issuer]).args(bundles));
+        String::from_utf8(output).unwrap().lines().map(str::to_owned).collect::<Vec<_>>()
     };
     for (at, system, builder) in all_builder_systems() {
         let held = by_cosign(&san(builder), issuer, &builds[at]);
@@ -165,7 +165,7 @@ fn verify_with_other_tools(
         let refused = by_cosign(san, issuer, &builds[0]);
         assert!(!refused.status.success(), "{why}: {}", combined_output(&refused));
         let refused = by_python(san, issuer, &bundles("github"));
-        assert!(refused.iter().all(|said| said.starts_with("VerificationError")), "{why}: {refused:?}");
+        assert!(refused.iter().all(|output| output.starts_with("VerificationError")), "{why}: {refused:?}");
     }
 }
 

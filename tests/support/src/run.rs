@@ -81,13 +81,6 @@ impl ProgramOutput {
         assert!(self.stderr.contains(text), "{text:?} is not in: {}", self.stderr);
         self
     }
-
-    /// Asserts that stderr contains `text`, in a warning, a note or the error of another program.
-    #[track_caller]
-    pub fn mentions(self, text: &str) -> Self {
-        assert!(self.stderr.contains(text), "{text:?} is not in: {}", self.stderr);
-        self
-    }
 }
 
 impl From<Output> for ProgramOutput {

@@ -928,9 +928,9 @@ fn malleate_signature(signature: &[u8]) -> Vec<u8> {
 fn copies_of_a_vote_are_one_vote() {
     let fixture = SigningFixture::new();
     let built = Image::build("linux", "amd64", None, &[("app", b"hello", 0o755)]);
-    let mut said = statement(&built.manifest);
-    said.build.content.config_digest = built.config_digest.parse().unwrap();
-    let signed = fixture.sign(&fixture.garnix, &said.to_payload().unwrap());
+    let mut output = statement(&built.manifest);
+    output.build.content.config_digest = built.config_digest.parse().unwrap();
+    let signed = fixture.sign(&fixture.garnix, &output.to_payload().unwrap());
     let good = fixture.bundle(&signed);
     let bytes = serde_json::to_vec(&good).unwrap();
 

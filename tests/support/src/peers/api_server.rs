@@ -45,8 +45,8 @@ impl ApiServer {
         command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
         command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
         command.args(["--initial-cluster", &format!("default={peers}")]);
-        let (etcd, ()) = ServerProcess::start(&mut command, &file("etcd.txt"), |said| {
-            said.contains("ready to serve client requests").then_some(())
+        let (etcd, ()) = ServerProcess::start(&mut command, &file("etcd.txt"), |printed| {
+            printed.contains("ready to serve client requests").then_some(())
         });
 
         // Tokens of its own accounts are signed with a key, as all builders have one.

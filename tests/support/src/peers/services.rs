@@ -99,8 +99,8 @@ impl SigstoreServices {
 
     /// Starts the log, or starts it again with what it holds.
     pub fn start_log(&mut self) {
-        let said = self.path("rekor.txt");
-        let (log, ()) = ServerProcess::start(&mut self.command, &said, |_| {
+        let output = self.path("rekor.txt");
+        let (log, ()) = ServerProcess::start(&mut self.command, &output, |_| {
             let answer = client::get(&self.rekor.to_string(), "/healthz", None).ok()?;
             let health: Value = serde_json::from_slice(&answer.body).ok()?;
             (health["status"] == "SERVING").then_some(())
