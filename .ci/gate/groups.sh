@@ -21,7 +21,7 @@ declare -rA GROUP_TOOLS=(
         mount nix skopeo git-lfs mmdebstrap debian-keys base-images go other-go dpkg rpm zip jar ssh-keygen gpg dbus-uuidgen'
     [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper'
-    [page]='clang llvm-ar npm chromium'
+    [page]='clang llvm-ar npm chromium mdbook'
     [packages]='crane npm zip musl-gcc'
     [contract]='npm'
     [static]='musl-gcc arm64-gcc arm64-libc qemu'
@@ -126,6 +126,7 @@ run_group_cluster() {
 
 run_group_page() {
     install_tools
+    stage site build_site
     stage page-build build_page
     stage page .ci/page test "$scratch/page.html"
 }

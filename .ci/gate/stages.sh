@@ -23,7 +23,7 @@ check_toolchain() {
 }
 
 check_scripts() {
-    shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run} examples/rebuilder/rebuild \
+    shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run,site} examples/rebuilder/rebuild \
         crates/init/src/templates/build-image .github/actions/build/build.sh \
         tests/peers/causes/build tests/peers/cluster/{cluster,cluster-node,control-plane}
 }
@@ -119,6 +119,11 @@ with_contract() {
     QUORATE_CONTRACT_TOOLS="$made/node_modules" \
         expect_result "$SOME_PASSED; 0 failed; 0 ignored" test_with_contract_feature --test contract
     expect_result '2 passed' test_with_contract_feature --test it -- released::stored_files_open released::the_command_line
+}
+
+build_site() {
+    PATH="$(dirname "$(<"$scratch/peers/mdbook")"):$PATH" .ci/site "$scratch/site" https://git.example/quorate
+    grep -q 'Withdraw a release' "$scratch"/site/searchindex*
 }
 
 # The empty release page, for the stage `page`.

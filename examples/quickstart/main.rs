@@ -2,7 +2,7 @@
 //!
 //! Run it with `cargo run --example quickstart`. Options follow after `--`:
 //!
-//! - `--keep` leaves the servers running, and prepares the trial of `docs/first-release.md`.
+//! - `--keep` leaves the servers running, and prepares the trial of `docs/examples.md`.
 //! - `--program PATH` uses an installed `quorate`.
 //! - `--picture FILE` draws the refusal of the second release as an SVG image, for the README.
 
@@ -205,11 +205,11 @@ fn move_latest_by_hand(project: &Project) {
     assert_eq!(shell.run(1, &format!("verify {image}:latest")).matches("0 (2 needed)").count(), 2);
 }
 
-/// Creates the state in which the trial of `docs/first-release.md` begins.
+/// Creates the state in which the trial of `docs/examples.md` begins.
 fn prepare_trial(trial: &Project) {
     trial.push_image(&trial.build_image("amd64", "from before"), "latest");
     trial.push_images(&FIRST);
-    print_title("For the trial in docs/first-release.md, paste this into a second terminal");
+    print_title("For the trial in docs/examples.md, paste this into a second terminal");
     println!("cd '{}'", trial.shell.folder().display());
     println!("export PATH=\"$PWD/bin:$PATH\"");
     println!("export IMAGE={}", trial.image);

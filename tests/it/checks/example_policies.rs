@@ -307,7 +307,10 @@ fn a_log_must_be_witnessed() {
     let output = example.env.quorate(&check).exits(0).stdout;
     let expected = "entries in 1 log, cosigned by 2 of 3 witnesses \
          (witness.example/one, witness.example/two, witness.example/three)";
-    assert!(output.replace("\n    ", " ").contains(expected) && !output.contains("witnesses-apart"), "{output}");
+    assert!(
+        output.replace("\n    ", " ").contains(expected) && !output.contains("witnesses-apart"),
+        "{output}"
+    );
     let document = example.env.quorate(&[&check[..], &["-o", "json"]].concat()).exits(0).json();
     assert_eq!(document["trusts"][0]["witnesses"]["need"], 2);
     let text = fs::read_to_string(example.env.path("quorate.toml")).unwrap();

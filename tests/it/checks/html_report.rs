@@ -168,7 +168,10 @@ fn the_next_step_names_only_builders_that_can_help() {
         "{output}"
     );
     let output = verify(&whole.replace("acme/app", "acme/other"));
-    assert!(output.contains("no-rule") && output.contains("add an `[[image]]` for the repository"), "{output}");
+    assert!(
+        output.contains("no-rule") && output.contains("add an `[[image]]` for the repository"),
+        "{output}"
+    );
 }
 
 #[test]

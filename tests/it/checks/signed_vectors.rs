@@ -375,7 +375,8 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
     assert_eq!(promote(&["latest"], 0)["outcome"], "moved");
     release('b', 2, true);
     refused(&["latest"], "tag-unordered");
-    let output = env.quorate(&["promote", &image, "--policy", "case.toml", "--tag", "latest"]).exits(1).stderr;
+    let output =
+        env.quorate(&["promote", &image, "--policy", "case.toml", "--tag", "latest"]).exits(1).stderr;
     assert!(output.contains("hint: vote with `quorate attest`"), "{output}");
     assert_eq!(promote(&["1.0.0"], 0)["outcome"], "moved");
     env.quorate(&["pack", &image, "--policy", "case.toml", "--out", "pack.json"]).exits(0);

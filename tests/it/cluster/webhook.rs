@@ -52,8 +52,11 @@ fn a_pod_runs_only_with_the_judged_digest() {
         ] {
             let output = hook.review("/validate", namespace, &pod_with_image(image)).await;
             assert_eq!(output["allowed"], allowed, "{image}: {output}");
-            let heard =
-                if allowed { output["warnings"].to_string() } else { output["status"]["message"].to_string() };
+            let heard = if allowed {
+                output["warnings"].to_string()
+            } else {
+                output["status"]["message"].to_string()
+            };
             assert!(heard.contains(says) && (heard == "null") == says.is_empty(), "{image}: {output}");
         }
         // After a new vote, the next requests but a few are approved.
@@ -151,7 +154,10 @@ fn slow_images_are_answered_in_time_and_delay_no_others() {
             output = other => assert!(!output["warnings"].to_string().contains("in time"), "{output}"),
         }
         let output = hook.review("/validate?timeout=2s", "shop", &slow[being_read().unwrap()]).await;
-        assert!(output["status"]["message"].as_str().unwrap().contains("has not answered in time"), "{output}");
+        assert!(
+            output["status"]["message"].as_str().unwrap().contains("has not answered in time"),
+            "{output}"
+        );
     });
 }
 
@@ -231,7 +237,10 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     let late = WebhookClient::start(&env);
     block_on(async {
         let output = late.review("/validate", "shop", &pod_with_image(&whole)).await;
-        assert!(output["allowed"] == false && output["auditAnnotations"]["answer"] == "undecided", "{output}");
+        assert!(
+            output["allowed"] == false && output["auditAnnotations"]["answer"] == "undecided",
+            "{output}"
+        );
     });
 }
 
@@ -697,9 +706,13 @@ fn an_update_is_refused_unless_its_new_image_is_approved() {
             ("shop", &env.reference("misspelled"), Some("check the name and the tag")),
             ("other", &short.reference, None),
         ] {
-            let output = hook.review_update("/validate", namespace, &workload("nginx"), &workload(image)).await;
+            let output =
+                hook.review_update("/validate", namespace, &workload("nginx"), &workload(image)).await;
             assert_eq!(output["allowed"], refusal.is_none(), "{image}: {output}");
-            assert!(refusal.is_none_or(|why| output["status"]["message"].to_string().contains(why)), "{output}");
+            assert!(
+                refusal.is_none_or(|why| output["status"]["message"].to_string().contains(why)),
+                "{output}"
+            );
         }
         assert!(hook.get_status_page("/metrics").await.1.contains("\nquorate_admission_denials_total 2\n"));
     });
@@ -733,7 +746,7 @@ fn the_manual_lists_all_metrics() {
         assert!(types.len() > 4, "{metrics}");
         for (name, kind) in types {
             let row = format!("\n| `{name}{}` |", if kind == "counter" { "_total" } else { "" });
-            assert!(include_str!("../../../docs/kubernetes.md").contains(&row), "{row}");
+            assert!(include_str!("../../../docs/cluster-reference.md").contains(&row), "{row}");
         }
     });
 }

@@ -5,7 +5,7 @@
 #[test]
 fn help_pages_are_as_reviewed() {
     trycmd::TestCases::new()
-        .case("tests/cmd/*.md")
+        .case("docs/cli/*.md")
         .case("docs/commands.md")
         .env("COLUMNS", "100")
         .env("GITHUB_ACTIONS", "");

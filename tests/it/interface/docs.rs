@@ -17,54 +17,23 @@ use serde_json::Value;
 
 const README: &str = "README.md";
 /// The page whose command lines run first. Those of the other pages continue from there.
-const FIRST_RELEASE: &str = "docs/first-release.md";
-const RELEASE: &str = "docs/promote.md";
-const KUBERNETES: &str = "docs/kubernetes.md";
+const FIRST_RELEASE: &str = "docs/examples.md";
+const INDEX: &str = "docs/README.md";
 const MONITOR: &str = "docs/monitor.md";
-const OPERATIONS: &str = "docs/operations.md";
+
 const POLICY: &str = "docs/policy.md";
 const COMMANDS: &str = "docs/commands.md";
 const SECURITY: &str = "docs/threat-model.md";
 const PREDICATES: &str = "docs/predicates.md";
 const CONTRACT: &str = "docs/contract.md";
 
-/// A chapter of `RELEASE` about several releases, with its own policy.
-const VERSIONS: &str = "Maintain several versions";
-/// A chapter of `MONITOR` that changes the policy.
-const RELEASE_LOG: &str = "Prevent rollbacks with a release log";
-/// A chapter of `OPERATIONS` that blocks the release.
-const DISAGREEMENT: &str = "A builder disagrees";
-
-/// The README and the manual, in the order in which their command lines are run. `OPERATIONS` is the last one,
-/// because it blocks the release.
-const PAGES: &[&str] = &[
-    README,
-    FIRST_RELEASE,
-    "docs/reproducible.md",
-    "docs/rebuilder.md",
-    "docs/images.md",
-    "docs/attest.md",
-    RELEASE,
-    "docs/status.md",
-    "docs/verify.md",
-    "docs/release-page.md",
-    KUBERNETES,
-    POLICY,
-    "docs/github-actions.md",
-    "docs/other-ci.md",
-    "docs/nix.md",
-    "docs/other-tools.md",
-    "docs/concepts.md",
-    "docs/comparison.md",
-    MONITOR,
-    COMMANDS,
-    SECURITY,
-    PREDICATES,
-    CONTRACT,
-    "docs/reasons.md",
-    OPERATIONS,
-];
-
+/// These two pages are about several releases, with their own policy.
+const VERSIONS: &str = "docs/versions.md";
+const WITHDRAWAL: &str = "docs/withdraw.md";
+/// This page changes the policy.
+const RELEASE_LOG: &str = "docs/release-log.md";
+/// This page blocks the release, so its command lines run last.
+const DISSENT: &str = "docs/dissent.md";
 const BENCHMARKS: &str = "benches/README.md";
 
 /// Pages outside of the manual, to which it links.
@@ -79,12 +48,34 @@ const OTHER_PAGES: &[&str] = &[
     "tests/peers/README.md",
 ];
 
-fn path(of: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(of)
+fn path(file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(file)
 }
 
-fn read(of: &str) -> String {
-    fs::read_to_string(path(of)).unwrap_or_else(|error| panic!("{of}: {error}"))
+fn read(file: &str) -> String {
+    fs::read_to_string(path(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
+}
+
+/// The README, the index, and the pages in the order of the index. `cmd` checks the help pages.
+fn list_pages() -> Vec<String> {
+    let index = read(INDEX);
+    let links = index.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(')'));
+    let pages = links.filter(|link| !link.starts_with("cli/")).map(|link| format!("docs/{link}"));
+    [README, INDEX].map(str::to_owned).into_iter().chain(pages).collect()
+}
+
+/// A policy with the tables of a fragment. They replace its `[[image]]`, and a builder of the same name.
+fn complete_policy(whole: &str, fragment: &str) -> String {
+    if fragment.starts_with("version = 1") {
+        return fragment.to_owned();
+    }
+
+    let identify = |table: &str| {
+        table.split("\nrepository").next().unwrap().split("\noperator").next().unwrap().to_owned()
+    };
+    let replaced: Vec<String> = fragment.split("\n\n").map(identify).collect();
+    let kept = whole.split("\n\n").filter(|table| !replaced.contains(&identify(table)));
+    kept.chain([fragment]).collect::<Vec<_>>().join("\n\n")
 }
 
 /// A chapter of a page, and the rest of this page.
@@ -146,7 +137,7 @@ fn sections(text: &str) -> Vec<String> {
 #[test]
 fn every_section_that_creates_a_key_links_to_the_warning() {
     let creates_key = |section: &String| section.contains("quorate key generate");
-    for page in PAGES {
+    for page in &list_pages() {
         for section in sections(&read(page)).iter().filter(|section| creates_key(section)) {
             let heading = section.lines().next().unwrap_or_default();
             assert!(section.contains("threat-model.md#keys-that-vote)"), "{page}: {heading}");
@@ -160,8 +151,13 @@ fn every_section_that_creates_a_key_links_to_the_warning() {
 /// Other projects own the name `quorate` on `PyPI` and npm, and this project has published no package or file yet.
 #[test]
 fn no_page_names_a_package_or_a_download() {
-    let help_pages = fs::read_dir(path("tests/cmd")).unwrap().map(|entry| entry.unwrap().path());
-    for page in PAGES.iter().chain(&["CHANGELOG.md", "SECURITY.md"]).map(|page| path(page)).chain(help_pages)
+    let help_pages = fs::read_dir(path("docs/cli")).unwrap().map(|entry| entry.unwrap().path());
+    for page in list_pages()
+        .iter()
+        .map(String::as_str)
+        .chain(["CHANGELOG.md", "SECURITY.md"])
+        .map(path)
+        .chain(help_pages)
     {
         let text = fs::read_to_string(&page).unwrap();
         for name in [
@@ -194,7 +190,7 @@ fn anchor(heading: &str) -> String {
 #[test]
 fn links_are_valid() {
     let moved = moved_pages();
-    for page in PAGES.iter().chain(OTHER_PAGES).copied().chain(moved.iter().map(String::as_str)) {
+    for page in list_pages().iter().chain(&moved).map(String::as_str).chain(OTHER_PAGES.iter().copied()) {
         let text = read(page);
         let forms = [("](", ')'), (" href=\"", '"'), (" src=\"", '"')];
         let links = forms.iter().flat_map(|&(start, end)| {
@@ -213,14 +209,41 @@ fn links_are_valid() {
     }
 }
 
+#[test]
+fn the_links_of_released_programs_keep_working() {
+    for link in [
+        "attest.md#what-attest-compares",
+        "images.md#push-an-image",
+        "operations.md#a-builder-disagrees",
+        "operations.md#log-in-to-registries",
+        "policy.md#anchor",
+        "policy.md#other-types",
+        "policy.md#platforms",
+        "policy.md#rules-on-time",
+        "policy.md#tags",
+        "policy.md#trust",
+        "policy.md#versions",
+        "policy.md#withdrawn-releases",
+        "predicates.md#dissent",
+        "predicates.md#vote",
+        "promote.md#sign-a-record-for-other-tools",
+        "verify.md#publish-a-release-page",
+    ] {
+        let (page, place) = link.split_once('#').unwrap();
+        assert!(
+            read(&format!("docs/{page}")).lines().any(|line| line.starts_with('#') && anchor(line) == place),
+            "{link}"
+        );
+    }
+}
+
 /// Pages that only name the new place of their content.
 fn moved_pages() -> Vec<String> {
     let mut pages = Vec::new();
     for folder in ["docs", "docs/predicates"] {
         for entry in fs::read_dir(path(folder)).unwrap() {
             let page = format!("{folder}/{}", entry.unwrap().file_name().display());
-            if Path::new(&page).extension().is_some_and(|end| end == "md") && !PAGES.contains(&page.as_str())
-            {
+            if Path::new(&page).extension().is_some_and(|end| end == "md") && !list_pages().contains(&page) {
                 pages.push(page);
             }
         }
@@ -230,10 +253,6 @@ fn moved_pages() -> Vec<String> {
 
 #[test]
 fn every_page_is_listed_or_has_moved() {
-    let readme = read(README);
-    for page in PAGES.iter().filter(|page| **page != README) {
-        assert!(readme.contains(&format!("]({page})")), "the README does not link to {page}");
-    }
     for page in moved_pages() {
         let text = read(&page);
         assert!(
@@ -275,12 +294,13 @@ fn the_figures_in_the_readme_are_measured() {
 #[test]
 fn commands_are_described_as_in_their_help_pages() {
     let page = read(COMMANDS);
-    let help = read("tests/cmd/quorate.md");
+    let help = read("docs/cli/quorate.md");
     let (_, codes) = help.split_once("\nExit codes:\n").unwrap();
     assert!(page.contains(codes.split("\n```").next().unwrap().trim_end()), "exit codes and variables");
-    for entry in fs::read_dir(path("tests/cmd")).unwrap() {
+    for entry in fs::read_dir(path("docs/cli")).unwrap() {
         let name = entry.unwrap().file_name().display().to_string();
-        assert!(name == "quorate.md" || page.contains(&format!("](../tests/cmd/{name})")), "{name}");
+        assert!(name == "quorate.md" || page.contains(&format!("](cli/{name})")), "{name}");
+        assert!(read(INDEX).contains(&format!("](cli/{name})")), "{name}");
     }
 }
 
@@ -322,8 +342,9 @@ fn every_policy_loads() {
         }
     }
     assert!(loaded >= 3, "there are examples");
-    for block in blocks(&read(POLICY), "toml") {
-        load(POLICY, &block);
+    let examples = blocks(&read(POLICY), "toml");
+    for example in &examples {
+        load(POLICY, &complete_policy(&examples[0], example));
     }
 }
 
@@ -408,11 +429,15 @@ impl Walk {
         let policy = blocks(&read(FIRST_RELEASE), "toml").remove(0);
         fs::write(walk.folder.path().join("quorate.toml"), walk.real(&policy)).unwrap();
         // The first line of each of these files is its name.
-        let pages = [chapter(RELEASE, VERSIONS).1, read(OPERATIONS), read(KUBERNETES)];
-        let named = pages.iter().flat_map(|page| [blocks(page, "toml"), blocks(page, "yaml")].concat());
-        for file in named {
-            let (name, _) = file.strip_prefix("# ").and_then(|named| named.split_once('\n')).unwrap();
-            fs::write(walk.folder.path().join(name), walk.real(&file)).unwrap();
+        for page in ["promote-to", "replace-key", "add-platform", "kubernetes", "nodes"] {
+            let text = read(&format!("docs/{page}.md"));
+            for file in [blocks(&text, "toml"), blocks(&text, "yaml")].concat() {
+                let (name, content) =
+                    file.strip_prefix("# ").and_then(|named| named.split_once('\n')).unwrap();
+                let content =
+                    if content.starts_with("[[") { complete_policy(&policy, content) } else { file.clone() };
+                fs::write(walk.folder.path().join(name), walk.real(&content)).unwrap();
+            }
         }
         let root = keyless_root(&[&walk.bed.log], &[], &[&walk.bed.tsa], &[&walk.fulcio]);
         fs::write(walk.folder.path().join("trusted_root.json"), root.to_string()).unwrap();
@@ -488,18 +513,16 @@ impl Walk {
 fn command_lines_print_what_the_pages_show() {
     let mut walk = Walk::start();
     let mut run = BTreeMap::new();
-    for page in PAGES {
-        let text = match *page {
-            RELEASE => chapter(RELEASE, VERSIONS).1,
-            MONITOR => chapter(MONITOR, RELEASE_LOG).1,
-            // `cmd` runs the command line of `COMMANDS`, and the README has its own test.
-            COMMANDS | README => continue,
-            page => read(page),
-        };
-        for block in blocks(&text, "console") {
-            *run.entry(*page).or_insert(0) += walk.run(page, &block);
+    // These pages have tests of their own.
+    let mut pages = list_pages();
+    pages.retain(|page| ![README, COMMANDS, VERSIONS, WITHDRAWAL, RELEASE_LOG].contains(&page.as_str()));
+    pages.sort_by_key(|page| page == DISSENT);
+    for page in &pages {
+        for block in blocks(&read(page), "console") {
+            *run.entry(page.as_str()).or_insert(0) += walk.run(page, &block);
         }
     }
+
     let first = run.remove(FIRST_RELEASE).unwrap_or(0);
     assert!(first >= 10, "only {first} command lines of the first release were run");
     let others: usize = run.values().sum();
@@ -528,7 +551,7 @@ fn the_release_commands_of_the_readme_give_the_shown_result() {
         fs::write(folder.join(format!("{architecture}.tar")), image.docker_archive()).unwrap();
         image.push(&walk.bed.registry.host(), "acme/new", &format!("{candidate}-{architecture}")).unwrap();
     }
-    assert_eq!(walk.run(README, &blocks(&section, "console")[0].replace(CANDIDATE, &candidate)), 5);
+    assert_eq!(walk.run(README, &blocks(&section, "console")[0].replace(CANDIDATE, &candidate)), 6);
 }
 
 #[test]
@@ -550,7 +573,7 @@ fn the_manual_names_the_fields_of_a_notification() {
 #[test]
 fn the_chapter_about_several_versions_is_correct() {
     let mut walk = Walk::start();
-    let (versions, _) = chapter(RELEASE, VERSIONS);
+    let versions = read(VERSIONS) + &read(WITHDRAWAL);
     let policy = walk.real(&blocks(&versions, "toml").remove(0));
     fs::write(walk.folder.path().join("quorate.toml"), &policy).unwrap();
     walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[0]);
@@ -570,11 +593,11 @@ fn the_chapter_about_several_versions_is_correct() {
              --result x86_64-linux=built-x86_64-linux --source-uri git+https://github.com/acme/app \
              --ref refs/tags/{git_tag} --commit {commit} --sequence {sequence}\n"
         );
-        walk.run(RELEASE, &jobs);
+        walk.run(VERSIONS, &jobs);
     }
     let mut run = 0;
     for block in blocks(&versions, "console") {
-        run += walk.run(RELEASE, &block);
+        run += walk.run(VERSIONS, &block);
         // The printed lines go into the rule of the first image.
         if let Some((_, lines)) = block.split_once("[[image.withdrawn]]") {
             let (before, after) = policy.rsplit_once("[[image]]").unwrap();
@@ -589,7 +612,7 @@ fn the_chapter_about_several_versions_is_correct() {
 #[test]
 fn the_chapter_about_release_logs_is_correct() {
     let mut walk = Walk::start();
-    let (release_log, _) = chapter(MONITOR, RELEASE_LOG);
+    let release_log = read(RELEASE_LOG);
     for block in blocks(&read(FIRST_RELEASE), "console") {
         walk.run(FIRST_RELEASE, &block);
     }
@@ -598,7 +621,7 @@ fn the_chapter_about_release_logs_is_correct() {
     let witnesses = ["one", "two", "three"].map(|name| Witness::start(&format!("witness-{name}.example")));
     let mut run = 0;
     for (number, block) in blocks(&release_log, "console").into_iter().enumerate() {
-        run += walk.run(MONITOR, &block);
+        run += walk.run(RELEASE_LOG, &block);
         if number > 0 {
             continue;
         }
@@ -700,8 +723,8 @@ fn the_deployment_script_starts_only_the_judged_image() {
     let image = format!("set image deployment/app app={repository}@sha256:ebe18d87");
     assert!(started.starts_with(&image) && started.lines().count() == 1, "{started}");
 
-    for block in blocks(&chapter(OPERATIONS, DISAGREEMENT).0, "console") {
-        walk.run(OPERATIONS, &block);
+    for block in blocks(&read(DISSENT), "console") {
+        walk.run(DISSENT, &block);
     }
     assert_eq!(deploy(&walk), (Some(1), None));
 }

@@ -47,7 +47,9 @@ fn the_files_and_steps_of_init() {
     ] {
         let checkout = Checkout::with_origin(&format!("git@{host}:Acme/My-App.git"));
         checkout.write("Dockerfile", "FROM scratch\nARG VERSION\n");
-        let run = checkout.run(&[&["init", "--pieces", &PIECES.replace("github.com", host)], options].concat()).exits(0);
+        let run = checkout
+            .run(&[&["init", "--pieces", &PIECES.replace("github.com", host)], options].concat())
+            .exits(0);
 
         let mut text = run.stderr;
         for file in run.stdout.lines() {
@@ -60,11 +62,21 @@ fn the_files_and_steps_of_init() {
 #[test]
 fn the_reports_about_images() {
     let env = TestEnv::start();
-    for (file, architecture, message) in [("amd64.tar", "amd64", "a"), ("arm64.tar", "arm64", "a"), ("other.tar", "amd64", "b")] {
+    for (file, architecture, message) in
+        [("amd64.tar", "amd64", "a"), ("arm64.tar", "arm64", "a"), ("other.tar", "amd64", "b")]
+    {
         env.write(file, build_image(architecture, message).docker_archive());
     }
 
-    let commands = ["push amd64.tar IMAGE:git-1 --suffix arch", "assemble IMAGE:git-1", "push arm64.tar IMAGE:git-1 --suffix arch", "assemble IMAGE:git-1", "inspect IMAGE:git-1", "resolve IMAGE:git-1", "compare ./amd64.tar ./other.tar"];
+    let commands = [
+        "push amd64.tar IMAGE:git-1 --suffix arch",
+        "assemble IMAGE:git-1",
+        "push arm64.tar IMAGE:git-1 --suffix arch",
+        "assemble IMAGE:git-1",
+        "inspect IMAGE:git-1",
+        "resolve IMAGE:git-1",
+        "compare ./amd64.tar ./other.tar",
+    ];
     assert_snapshot("images", &record(&env, &commands));
 }
 
@@ -75,7 +87,10 @@ fn the_reports_of_a_release() {
     let promote = "promote IMAGE:git-1 --tag 1.4.2,latest";
 
     env.attest_all(&release, &["github"]);
-    assert_snapshot("waiting", &record(&env, &["policy check quorate.toml", "verify IMAGE:git-1", promote, "explain dissent"]));
+    assert_snapshot(
+        "waiting",
+        &record(&env, &["policy check quorate.toml", "verify IMAGE:git-1", promote, "explain dissent"]),
+    );
 
     env.attest_all(&release, &["garnix"]);
     env.write("pod.yaml", format!("{{ apiVersion: v1, kind: Pod, metadata: {{ name: web }}, spec: {{ containers: [{{ name: app, image: '{}' }}] }} }}", env.reference("1.4.2")));

@@ -81,7 +81,10 @@ fn the_record_lists_counted_votes_and_is_made_once() {
         assert_eq!(output["_type"], "https://in-toto.io/Statement/v1");
         assert_eq!(output["predicateType"], SUMMARY);
         let hex = |digest: &str| digest.strip_prefix("sha256:").unwrap().to_owned();
-        assert_eq!(output["subject"], json!([{ "name": name, "digest": { "sha256": hex(&release.digest) } }]));
+        assert_eq!(
+            output["subject"],
+            json!([{ "name": name, "digest": { "sha256": hex(&release.digest) } }])
+        );
         let predicate = &output["predicate"];
         assert_eq!(predicate["verificationResult"], "PASSED");
         assert_eq!(predicate["verifiedLevels"], json!(["QUORATE_QUORUM_2"]));

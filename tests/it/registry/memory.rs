@@ -108,7 +108,7 @@ fn bodies_without_measure() {
         ),
         ("600 MiB announced", "registry-too-large", Box::new(move |out| out.write_all(announced.as_bytes()))),
         (
-            "600 MiB said to be compressed",
+            "600 MiB declared as compressed",
             "registry-malformed",
             Box::new(move |out| write_endless_response(out, &gzip)),
         ),

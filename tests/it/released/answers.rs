@@ -156,7 +156,7 @@ impl QuestionSet {
 }
 
 /// A change of one character, the first letter or digit after a text in a file, and what the question
-/// is answered then: the exit code, and a part of what is said.
+/// is answered then: the exit code, and a part of the output.
 type Tampering = (&'static str, &'static str, &'static str, i32, &'static str);
 
 const FILE_TAMPERINGS: &[Tampering] = &[
@@ -198,7 +198,7 @@ const REGISTRY_TAMPERINGS: &[Tampering] = &[
 /// The start tag of the data in a release page.
 pub(crate) const PAGE_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
-/// What is said in words, which may become better ones, and when it was asked.
+/// Messages, whose wording is free, and the time of the run.
 const FREE_TEXT_FIELDS: [&str; 7] = ["detail", "message", "causes", "hint", "text", "time", "since"];
 /// The key of an answer under which the step outputs stand, and those that a command may have. One that was not
 /// set is `null`, and has to stay so: jobs deploy what an output names.
@@ -285,7 +285,10 @@ pub(crate) fn ask_after_tampering(release: &Path, mut on_answer: impl FnMut(Stri
     let mut refused = |run: &ProgramOutput, name: &str, code: i32, says: &str| {
         let output = format!("{}{}", run.stdout, run.stderr);
         if run.code != code || !output.contains(says) {
-            on_answer(format!("{name}: exit code {}, where {code} and {says:?} are right: {output}", run.code));
+            on_answer(format!(
+                "{name}: exit code {}, where {code} and {says:?} are right: {output}",
+                run.code
+            ));
         }
     };
     for set in question_sets(release) {

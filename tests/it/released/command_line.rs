@@ -95,7 +95,7 @@ pub(crate) fn current_facts() -> Facts {
         let usage = help.lines().find(|line| line.starts_with("Usage: ")).unwrap();
         let repeated = repeatable_options(&command, &completions);
         let (mut thing, mut arguments) = (None, 0);
-        // What clap adds stands in paragraphs of its own, behind what is said of the option.
+        // clap adds its own paragraphs after the description of the option.
         let mut begins = false;
         for line in help.lines() {
             let text = line.trim_start();
@@ -145,7 +145,7 @@ pub(crate) fn is_still_accepted(thing: &str) -> bool {
     words.last().is_some_and(|word| word.starts_with("--")) && !run(&words).1.contains(&unknown)
 }
 
-/// What every command has, said once.
+/// Lists the options of every command once.
 pub(crate) fn fold_common_facts(mut facts: Facts) -> Facts {
     let commands = all_commands();
     let first: Vec<String> = facts.keys().filter(|thing| thing.starts_with("quorate --")).cloned().collect();
@@ -161,7 +161,7 @@ pub(crate) fn fold_common_facts(mut facts: Facts) -> Facts {
     facts
 }
 
-/// The same, said of each command again.
+/// Repeats the common options for each command.
 pub(crate) fn unfold_common_facts(facts: Facts) -> Facts {
     let commands = facts.iter().filter(|(_, what)| what.contains(COMMAND));
     let commands: Vec<String> = commands.map(|(command, _)| command.clone()).collect();

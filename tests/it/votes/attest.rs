@@ -1019,7 +1019,8 @@ fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
     let vote = |builder: &str, key: &str, more: &[&str]| {
         let config = release.images[0].config_digest.as_str();
         let all = ["attest", &release.reference, "--builder", builder, "--key", key, "--system", AMD64.1];
-        let output = ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
+        let output =
+            ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
         env.quorate(&[&all[..], &output, &["--no-infer"], more].concat()).exits(0).stderr
     };
     for (builder, key, reason) in

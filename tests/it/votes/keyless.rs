@@ -778,7 +778,8 @@ impl KeylessEnv {
         self.env.quorate(&["assemble", &reference, &self.env.reference(&pushed)]).exits(0);
         let config = image.config_digest.as_str();
         let arguments = ["attest", &reference, "--builder", "own", "--system", AMD64.1];
-        let output = ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
+        let output =
+            ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
         let source = ["--source-uri", SOURCE, "--ref", MAIN_REF, "--no-infer", "-o", "json"];
         let arguments = [&arguments[..], &output, &source, &["--identity-token", "env:JOB_TOKEN"]].concat();
         (reference.clone(), arguments.into_iter().map(str::to_owned).collect())

@@ -154,14 +154,15 @@ fn manage_with_helm(cluster: &Cluster) {
     let release = cluster.release("1", &TWO_BUILDERS);
     cluster.run_script("cluster-node up 1");
     cluster.prepare_installation();
-    let [install, uninstall]: [String; 2] = read_blocks("Install with Helm", "sh").try_into().unwrap();
+    let [install, uninstall]: [String; 2] =
+        read_blocks("Install the webhook with Helm", "sh").try_into().unwrap();
     let read = |path: &str| fs::read_to_string(cluster.env.path(path)).unwrap();
     let keys = ["github", "garnix", "basement"].map(|builder| format!("{builder}.key.pub"));
     let keys: Value = keys.iter().map(|path| (path, read(path))).collect();
     let values =
         json!({ "files": keys, "trustedRoot": read("root.json"), "caFile": read(&cluster.authority) });
     cluster.env.write("test.json", values.to_string());
-    cluster.env.write("values.yaml", read_blocks("Install with Helm", "yaml").remove(0));
+    cluster.env.write("values.yaml", read_blocks("Install the webhook with Helm", "yaml").remove(0));
     let install = install.trim_end().replace("templates/helm", &format!("'{ROOT}/templates/helm'"))
         + " --values test.json";
     cluster.run_script(&install);

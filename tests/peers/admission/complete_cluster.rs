@@ -353,9 +353,11 @@ fn build_idle_image(version: &str) -> Image {
     build_image("/bin/sleep".as_ref(), &["infinity"], version)
 }
 
-/// The code blocks of a section of docs/kubernetes.md, each with its language, for the registry of the cluster.
+/// The code blocks of a section of the guides for clusters, each with its language, for the registry of the cluster.
 fn read_section(section: &str) -> Vec<(String, String)> {
-    let page = fs::read_to_string(format!("{ROOT}/docs/kubernetes.md")).unwrap().replace("ghcr.io", REGISTRY);
+    // The title of a page counts as a section.
+    let read_page = |name| format!("\n#{}", fs::read_to_string(format!("{ROOT}/docs/{name}.md")).unwrap());
+    let page = ["kubernetes", "helm", "nodes"].map(read_page).concat().replace("ghcr.io", REGISTRY);
     let (_, text) = page.split_once(&format!("\n## {section}\n")).unwrap();
     let blocks = text.split("\n## ").next().unwrap().split("\n```").skip(1).step_by(2);
     let blocks = blocks.map(|block| block.split_once('\n').unwrap());

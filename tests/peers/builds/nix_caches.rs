@@ -59,7 +59,7 @@ impl Machine {
         self.folder.path().join(name)
     }
 
-    /// Builds on a machine that has built nothing yet: the image, and what was said.
+    /// Builds on a machine that has built nothing yet: the image, and the log.
     fn build(&self, app: &str, caches: &[(&str, &str)]) -> (String, String) {
         for folder in ["nix", "source/result"] {
             let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.path(folder)).output().unwrap();
@@ -172,6 +172,9 @@ fn survive_failing_cache(nix: &Path) {
     assert!(image.starts_with("one "), "{output}");
     assert!(!machine.is_kept(&machine.path("attic").display().to_string()));
     for failed in ["attic use failed", "attic push failed", "cachix use failed", "nix copy failed"] {
-        assert!(output.contains(&format!("{failed}, and the build continues without it")), "{failed}: {output}");
+        assert!(
+            output.contains(&format!("{failed}, and the build continues without it")),
+            "{failed}: {output}"
+        );
     }
 }

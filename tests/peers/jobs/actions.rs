@@ -123,7 +123,7 @@ fn service_json(url: &str, version: u32) -> Value {
 /// What a run of a workflow came to.
 pub(crate) struct WorkflowResult {
     code: i32,
-    /// What act says, and after it once more what each step said.
+    /// The log of act, followed by the output of each step.
     pub(crate) log: String,
 }
 
@@ -400,7 +400,7 @@ fn pinned_actions() -> Vec<String> {
 fn run_release(act: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "yes".into())]);
-    // A branch may have such a name. It is said of the build as it is.
+    // A branch may have such a name. The vote states it unchanged.
     let branch = "it's-$(touch${IFS}planted)-`touch${IFS}planted`-\"&";
     checkout.git(&["branch", "-m", branch]);
     checkout.default_branch = branch;

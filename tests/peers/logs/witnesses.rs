@@ -112,7 +112,7 @@ impl Witness {
         self.running = None;
     }
 
-    /// What it has said since it was started.
+    /// Its log since the start.
     fn output(&self) -> String {
         fs::read_to_string(self.config.with_extension("txt")).unwrap()
     }
@@ -467,7 +467,7 @@ fn survive_witness_outage(mut fixture: WitnessFixture) {
     let bundle = fixture.attest(&held, &["--no-attach"]);
     fixture.assert_bundle_refused("nobody cosigned", &held.1, &bundle);
 
-    // Once they are back, what was said is not said again unasked.
+    // When they are back, only `--again` repeats a vote.
     fixture.one.start();
     fixture.two.start();
     for pushed in [&stopped, &frozen, &nobody] {

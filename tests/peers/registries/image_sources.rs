@@ -187,7 +187,8 @@ fn mount_between_repositories(program: &Path, start: StartRegistry) {
     let printed = combined_output(&output);
     assert!(printed.contains(&digest), "{printed}");
     assert_complete(&registry, "c", &index, &builds);
-    let lines = |all: &[&str]| printed.lines().filter(|line| all.iter().all(|part| line.contains(part))).count();
+    let lines =
+        |all: &[&str]| printed.lines().filter(|line| all.iter().all(|part| line.contains(part))).count();
     // Each image has a configuration and a layer. 201: it is there; 202 would ask for its bytes.
     assert_eq!(lines(&["POST http", "/v2/mirror/app/blobs/uploads/", " 201"]), 4, "{printed}");
     assert_eq!(lines(&["POST http"]), 4, "{printed}");

@@ -1,4 +1,4 @@
-//! A release goes from one registry to another that nobody here wrote, with what builders said of
+//! A release goes from one registry to another that nobody here wrote, with the votes on
 //! it, and as a proof pack.
 
 use std::fs;

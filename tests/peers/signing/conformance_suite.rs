@@ -35,8 +35,9 @@ fn run_suite(suite: &Path) {
             let output = run_client(case, &artifact);
             let printed = String::from_utf8_lossy(&output.stderr).into_owned();
             // What could not be judged is no refusal.
-            let judged =
-                !printed.contains("Unsupported") && !printed.contains("Usage:") && !printed.contains("panicked");
+            let judged = !printed.contains("Unsupported")
+                && !printed.contains("Usage:")
+                && !printed.contains("panicked");
             let holds = match output.status.code() {
                 Some(0) => true,
                 Some(1) => false,

@@ -1,6 +1,6 @@
 //! Genuine bundles, mutated at random, before quorate and before sigstore-python: what both say of
 //! each kind of mutation stands in `mutations/`, a file for each kind of bundle, and nothing else may
-//! be said. What quorate takes although the other refuses it comes first there.
+//! be stated. Bundles that only quorate accepts come first there.
 //!
 //! `QUORATE_SEED` is a number above 0; each makes other mutants.
 

@@ -317,7 +317,7 @@ codes! {
                 cause: "the build is not reproducible, or a builder is compromised",
                 fix: "compare the builds: `verify --explain-split` shows what differs. If only the narHashes differ, \
                       set `agree = \"image\"` in the policy",
-                see: "operations.md#a-builder-disagrees";
+                see: "dissent.md";
             BuilderSilent = "builder-silent",
                 meaning: "The builder has not voted, but the policy requires a vote from every builder.",
                 cause: "the builder is slow or down, or an attacker hides its vote",
@@ -326,7 +326,7 @@ codes! {
                 meaning: "The builder signed that its build differs from this image.",
                 cause: "its build result was another one",
                 fix: "compare the builds: `verify --explain-split` shows what differs",
-                see: "operations.md#a-builder-disagrees";
+                see: "dissent.md";
             Equivocation = "equivocation",
                 meaning: "The builder signed two different results for one build.",
                 cause: "the build is not reproducible on one machine, or the key was stolen",
@@ -376,7 +376,7 @@ codes! {
                     longer meets the policy",
                 fix: "leave the tag out with `--tag`, or restore or withdraw the newer release; for an image from before \
                     `quorate`, add `--adopt DIGEST`",
-                see: "promote.md#a-tag-names-an-unapproved-image";
+                see: "promotion-rules.md#a-tag-names-an-unapproved-image";
             TagFeed = "tag-feed",
                 meaning: "The tag does not accept releases with this target, git ref or version.",
                 cause: "a build of a branch or another target, or votes without a git ref",
@@ -520,7 +520,7 @@ codes! {
                 meaning: "The pushed configuration is not the configuration that this builder got.",
                 fix: "`quorate compare IMAGE BUILD` names the field or file that differs; `--record-dissent` signs the \
                     disagreement and blocks the release",
-                see: "operations.md#a-builder-disagrees";
+                see: "dissent.md";
             ConfigAbsent = "config-absent",
                 meaning: "The registry does not have the configuration.",
                 fix: "push the image again: the registry lacks its configuration";
@@ -619,12 +619,12 @@ codes! {
             Setup = "registry-setup",
                 meaning: "The certificates or TLS roots cannot be loaded.",
                 fix: "check `--ca-file`, `SSL_CERT_FILE` and the folder `certs.d`",
-                see: "operations.md#log-in-to-registries";
+                see: "registries.md#logins";
             Unreachable = "registry-unreachable",
                 meaning: "There was no connection, or it broke each time.",
                 fix: "check host and network; add `--plain-http HOST` for a server without TLS, or `--ca-file FILE` for \
                     your own certificate authority",
-                see: "operations.md#log-in-to-registries";
+                see: "registries.md#logins";
             Timeout = "registry-timeout",
                 meaning: "The answer was not complete in time.",
                 fix: "try again with a longer `--timeout`";

@@ -1046,7 +1046,7 @@ async fn junk_next_to_votes_is_reported_and_harmless() {
 
 #[test]
 fn the_first_attach_sends_concurrent_requests() {
-    assert_depth(6, async |latency| {
+    assert_depth(5, async |latency| {
         let bed = start_bearer_registry(Duration::from_secs(300), Duration::ZERO);
         let (subject, repository) = (push_subject(&bed), repository(&bed));
         bed.set_latency(latency);

@@ -47,7 +47,14 @@ fn play_two_years(start_registry: impl Fn() -> RealRegistry) {
 
 /// The command or the policy line in the guide that begins with this text.
 fn find_in_guide(start: &str) -> &'static str {
-    let mut parts = include_str!("../../../../docs/operations.md").split(['\n', '`']);
+    let mut parts = concat!(
+        include_str!("../../../../docs/replace-key.md"),
+        include_str!("../../../../docs/change-policy.md"),
+        include_str!("../../../../docs/roll-back.md"),
+        include_str!("../../../../docs/dissent.md"),
+        include_str!("../../../../docs/clean-up.md")
+    )
+    .split(['\n', '`']);
     parts.find(|part| part.starts_with(start)).unwrap_or_else(|| panic!("the guide lacks `{start}`"))
 }
 

@@ -24,7 +24,7 @@ pub struct ServerProcess(Child);
 
 impl ServerProcess {
     /// Starts the program and waits until `ready` finds what it looks for, in what the program has
-    /// said so far or elsewhere. What it says goes to the file `log`.
+    /// printed so far or elsewhere. Its output goes to the file `log`.
     pub fn start<T>(command: &mut Command, log: &Path, ready: impl Fn(&str) -> Option<T>) -> (Self, T) {
         let file = fs::File::create(log).unwrap();
         command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file);

@@ -201,7 +201,7 @@ pub fn run_successfully(command: &mut Command) -> Vec<u8> {
     output.stdout
 }
 
-/// Everything a program said.
+/// The whole output of a program.
 pub fn combined_output(output: &Output) -> String {
     format!("{}{}", to_text(&output.stdout), to_text(&output.stderr))
 }

@@ -37,7 +37,7 @@ fn serve_tunnel(mut client: TcpStream, server: impl Fn(&str) -> Option<SocketAdd
         return client.write_all(b"HTTP/1.1 405 Method Not Allowed\r\n\r\n");
     };
     let server = TcpStream::connect(server)?;
-    // What was said in several pieces is not to wait for an acknowledgement of the first.
+    // A message in several pieces must not wait for an acknowledgement of the first.
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;

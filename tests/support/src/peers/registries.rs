@@ -191,7 +191,7 @@ impl RealRegistry {
     }
 }
 
-/// A token service for the one user. Tokens are good for `lifetime`, and said to be good for
+/// A token service for the one user. Tokens are good for `lifetime`, and declared as good for
 /// `claimed`, in whole seconds.
 pub fn start_token_service(lifetime: u64, claimed: u64) -> TokenService {
     let [lifetime, claimed_lifetime] = [lifetime, claimed].map(Duration::from_secs);
