@@ -355,6 +355,7 @@ impl VoteCache {
     /// The error in an outage, if the kept votes of an image, or the kept digest of a tag, are too old.
     fn explain_expired_votes(&self, image: &Reference, outage: &Error) -> Option<Error> {
         let read_at = self.folder.last_read(image).filter(|time| *time > Timestamp::UNIX_EPOCH)?;
+        let outage = outage.to_string_with_causes();
         Some(Error::outage(format!(
             "{outage}, and the kept votes of {read_at:.0} are too old; a higher `stale` in the cluster file accepts them"
         )))
