@@ -792,8 +792,7 @@ fn a_project_keeps_its_build_script() {
         let checkout = Checkout::with_origin("https://github.com/acme/app");
         checkout.write("Dockerfile", "FROM scratch\n");
         checkout.write(script, text);
-        let run =
-            checkout.run(&["init", "--pieces", PIECES]).exits(0).notes(&format!("--build '{command}'\n"));
+        let run = checkout.run(&["init", "--pieces", PIECES]).exits(0).notes(&format!(" {command} (from "));
         assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_WORKFLOW}\n"));
         assert_eq!(run.stderr.contains("check the build"), is_doubted, "{}", run.stderr);
         assert_eq!(checkout.read(script), text);

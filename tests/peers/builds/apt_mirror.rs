@@ -29,7 +29,7 @@ impl AptMirror {
 
         let folder = mirror.folder.path().to_owned();
         std::thread::spawn(move || {
-            listener.incoming().flatten().for_each(|connection| serve_file(&connection, &folder))
+            listener.incoming().flatten().for_each(|connection| serve_file(&connection, &folder));
         });
         mirror
     }
