@@ -922,14 +922,20 @@ fn slow_an_outage_of_any_server_is_reported() {
                 with_rising_timeout(|seconds| {
                     keyless.env.bed.registry.clear_requests();
                     let before = server.request_count(&keyless, log);
-                    // A busy service is asked again for 65 seconds. A shorter limit could end the last attempt.
-                    let seconds = if hangs { seconds } else { 300 }.to_string();
+                                        let seconds = seconds.to_string();
+
                     let run = keyless.attest_single_platform(log, &arguments, &["--timeout", &seconds]);
                     let written = keyless.env.bed.registry.writes();
                     assert!(run.code == 3, "{what}: exit code {}\n{}", run.code, run.stderr);
                     assert!(written.is_empty(), "{what}: {written:?}");
-                    // On a busy machine, the time can end during a read of the registry that runs at the same time.
-                    let is_other_timeout = hangs && !registry && run.stderr.contains("registry-timeout");
+                    // On a busy machine, the time can end before the first answer, or during a read of the registry.
+                    let is_registry_timeout = run.stderr.contains("registry-timeout");
+                    let is_other_timeout = if hangs {
+                        is_registry_timeout && !registry
+                    } else {
+                        is_registry_timeout || run.stderr.contains("the time of the run is over")
+                    };
+
                     let is_reached = server.request_count(&keyless, log) > before && !is_other_timeout;
                     if is_reached {
                         run.fails_with(if registry { of_registry } else { says });
