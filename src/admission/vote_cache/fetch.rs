@@ -125,6 +125,7 @@ impl VoteCache {
 
         let VoteSelection { bundles_to_keep: bundles, bundles_to_remove } =
             select_votes_to_keep(&parts, &kept_digests, &gathered.verified_bundles, MAX_ENTRY_BYTES);
+        let mut has_unsaved_dissent = false;
         if !bundles.is_empty() {
             let about = KeptVotesHeader {
                 repository: repository.clone(),
@@ -136,8 +137,11 @@ impl VoteCache {
             let has_dissent = has_dissent_or_conflict(&verdict, &gathered.verified_bundles);
             let votes = NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry };
 
+            let written = self.write_votes(votes).await;
+            has_unsaved_dissent = has_dissent && written.is_none();
+
             // Another replica may have added votes that this read has not judged.
-            if let Some(file) = self.write_votes(votes).await
+            if let Some(file) = written
                 && file.bundles.iter().all(|digest| parts.bundles.contains_key(digest))
             {
                 revision = file.number;
@@ -145,7 +149,13 @@ impl VoteCache {
         }
 
         let read = CachedImage::new(gathered.candidate, gathered.evidence, &parts, answered, revision);
-        Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), completeness, ..read }))
+        let read = Arc::new(CachedImage { read_at: Some(Instant::now()), completeness, ..read });
+
+        // Otherwise, requests only get the result of a refresh through the folder.
+        if has_unsaved_dissent {
+            generation.lock_cache().insert(by_digest, &read);
+        }
+        Ok(read)
     }
 
     /// Records that a tag names `image` now, if the image has kept votes.

@@ -470,3 +470,20 @@ async fn a_tag_that_moves_back_keeps_its_latest_digest() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_dissent_of_a_refresh_counts_although_it_cannot_be_written() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let rules = fixture.generation_with(&[0, 1, 2]);
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
+
+    fixture.attach_vote(2, 2).await;
+    std::fs::remove_dir_all(fixture.folder.path()).unwrap();
+    cache.refresh_votes(&rules, &fixture.image.clone().into()).await.unwrap();
+    assert!(cache.take_storage_error().is_some());
+
+    fixture.registry.add_fault(Fault::status(503));
+    age_cached_images(&rules, REFUSAL_MAX_AGE);
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
+}
