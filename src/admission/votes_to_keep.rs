@@ -6,8 +6,8 @@ use std::sync::Arc;
 use quorate_cluster::kept::MAX_HEADER_BYTES;
 use quorate_types::oci::Digest;
 use quorate_types::oci::pack::{ImageParts, MAX_PARTS};
-use quorate_verify::attestation::Signer;
 use quorate_verify::attestation::predicate::DISSENT_V1;
+use quorate_verify::attestation::{BuildContent, Signer};
 use quorate_verify::policy::{Verdict, VoteStatus};
 
 use crate::ops::image_parts::{AnyAttestation, VerifiedBundle};
@@ -74,7 +74,7 @@ pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[VerifiedBundl
         || proven.iter().any(|vote| is_dissent(&vote.attestation))
 }
 
-/// The first and last bundle with each statement, by signer: dissents first, then by age.
+/// The first and last bundle with each statement, by signer: dissents, one vote for each result, then the others by age.
 fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&VerifiedBundle>> {
     let seen_times = |vote: &VerifiedBundle| vote.attestation.verified_time_range().unzip();
 
@@ -101,8 +101,25 @@ fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&
 
     for bundles in signers.values_mut() {
         bundles.sort_by_key(|vote| (!is_dissent(&vote.attestation), seen_times(vote).0));
+
+        // A vote with another result blocks the image, too.
+        let mut results = BTreeSet::new();
+        let (decisive, repeated): (Vec<&VerifiedBundle>, Vec<&VerifiedBundle>) =
+            bundles.iter().copied().partition(|vote| {
+                is_dissent(&vote.attestation) || results.insert(stated_result(&vote.attestation))
+            });
+        *bundles = [decisive, repeated].concat();
     }
     signers
+}
+
+/// The manifest of a vote, and the hashes that it states.
+fn stated_result(attestation: &AnyAttestation) -> (Digest, Option<BuildContent>) {
+    let content = match attestation {
+        AnyAttestation::Statement(vote) => Some(vote.statement().build.content),
+        AnyAttestation::Provenance(_) => None,
+    };
+    (attestation.manifest_digest(), content)
 }
 
 fn is_dissent(attestation: &AnyAttestation) -> bool {

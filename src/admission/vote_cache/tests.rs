@@ -487,3 +487,16 @@ async fn a_dissent_of_a_refresh_counts_although_it_cannot_be_written() {
     age_cached_images(&rules, REFUSAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
 }
+
+#[tokio::test]
+async fn repeated_votes_of_a_builder_do_not_crowd_out_its_other_results() {
+    let fixture = VotedImageFixture::start().await;
+    let rules = fixture.generation_with(&[0, 1, 2]);
+    let repeated = (2..200).map(|sequence| fixture.sign_vote(0, 1, sequence));
+    let conflicts = [fixture.sign_vote(0, 2, 200), fixture.sign_vote(0, 3, 201)];
+    let votes = fixture.votes_of_other_replica(repeated.chain(conflicts.clone())).await;
+
+    let bundles = reduce_votes_to_size(&rules.rules, &votes.kept, 64 << 10).parts.bundles;
+    assert!(bundles.len() < 100);
+    assert!(conflicts.iter().all(|vote| bundles.contains_key(&Digest::of(vote))));
+}
