@@ -287,10 +287,19 @@ impl VoteCache {
         *lock(&self.storage_error) = Some(error);
     }
 
-    /// An image from memory, unless the folder has received other votes since.
+    /// An image from memory, unless the folder has received other votes, or another digest for the tag, since.
     fn find_in_memory(&self, generation: &RulesGeneration, image: &Reference) -> Option<Arc<CachedImage>> {
-        let cached = generation.lock_cache().get(image);
-        cached.filter(|cached| self.has_all_kept_votes(&image.repository, cached))
+        let cached = generation.lock_cache().get(image)?;
+
+        // A request would keep the previous digest of the tag again, with a later time.
+        if let Some((digest, read_at)) = self.folder.find_tag_digest(image)
+            && digest != cached.candidate.digest()
+            && clock::elapsed_since(read_at) < TAG_MAX_AGE
+        {
+            return None;
+        }
+
+        self.has_all_kept_votes(&image.repository, &cached).then_some(cached)
     }
 
     fn has_all_kept_votes(&self, repository: &Repository, image: &CachedImage) -> bool {

@@ -500,3 +500,24 @@ async fn repeated_votes_of_a_builder_do_not_crowd_out_its_other_results() {
     assert!(bundles.len() < 100);
     assert!(conflicts.iter().all(|vote| bundles.contains_key(&Digest::of(vote))));
 }
+
+#[tokio::test]
+async fn a_kept_move_of_a_tag_ends_its_digest_in_memory() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let rules = fixture.generation_with(&[0, 1]);
+    let tag: Tag = "latest".parse().unwrap();
+    let name = ImageName::from(fixture.image.repository.at_tag(tag.clone()));
+    let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
+    cache.get_or_fetch_votes(&rules, &name, "", deadline).await.unwrap();
+
+    let child = Descriptor { platform: Some("linux/amd64".parse().unwrap()), ..fixture.child.clone() };
+    let index = ImageIndex::assemble(vec![child], [("a".to_owned(), "b".to_owned())].into()).unwrap();
+    client::put_manifest(&fixture.registry.host(), "app", "latest", media_type::INDEX, index.bytes())
+        .unwrap();
+    let moved = cache.refresh_votes(&rules, &name).await.unwrap();
+    cache.keep_tag_digest(&rules.rules, &tag, &moved).await;
+
+    let found = cache.get_or_fetch_votes(&rules, &name, "", deadline).await.unwrap();
+    assert_eq!(found.image.candidate.digest(), moved.candidate.digest());
+}
