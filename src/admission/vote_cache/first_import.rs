@@ -60,7 +60,11 @@ impl VoteCache {
         };
         let digest = match name.reference.target {
             TagOrDigest::Digest(digest) => Some(digest),
-            TagOrDigest::Tag(_) => find_early().await.map(|votes| votes.image.candidate.digest()),
+            TagOrDigest::Tag(_) => match find_votes().await {
+                Ok(votes) if !votes.uses_kept_votes => Some(votes.image.candidate.digest()),
+                Err(error) if !error.is_outage() => return Err(error),
+                _ => None,
+            },
         };
 
         if let Some(digest) = digest

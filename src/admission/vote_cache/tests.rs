@@ -521,3 +521,17 @@ async fn a_kept_move_of_a_tag_ends_its_digest_in_memory() {
     let found = cache.get_or_fetch_votes(&rules, &name, "", deadline).await.unwrap();
     assert_eq!(found.image.candidate.digest(), moved.candidate.digest());
 }
+
+#[tokio::test]
+async fn a_missing_tag_does_not_wait_for_the_first_import() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let rules = fixture.generation_with(&[0, 1]);
+    cache.begin_first_import(None, false);
+
+    let tag: Tag = "missing".parse().unwrap();
+    let name = ImageName::from(fixture.image.repository.at_tag(tag));
+    let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
+    let error = cache.get_or_fetch_votes(&rules, &name, "", deadline).await.err().unwrap();
+    assert!(!error.to_string().contains("has just started"), "{error}");
+}
