@@ -72,10 +72,13 @@ impl AdmissionEffect {
                 !may_be_placeholder && !old_images.contains(&image_use.written)
             }
             Self::ReplacesPods { old_images } => {
+                // Other valid names of one word, such as `redis`, are images of Docker Hub.
                 let is_one_word = !image_use.written.contains(['/', ':', '@']);
+                let names_no_image = image_use.written == "auto" || (is_one_word && image_use.image.is_err());
+
                 let old_image = old_images.get(&(image_use.role, image_use.name.clone()));
                 let replaces_image = old_image.is_some_and(|old| *old != image_use.written);
-                !may_be_placeholder || !is_one_word || replaces_image
+                !may_be_placeholder || !names_no_image || replaces_image
             }
             Self::Harmless => false,
         }
@@ -482,7 +485,7 @@ mod tests {
             Some("good") => AdmissionDecision::Met(digest),
             Some("bad") => AdmissionDecision::Refused(digest),
             Some("down") => AdmissionDecision::Undecided(ErrorKind::Undecided),
-            Some("auto") => AdmissionDecision::Uncovered,
+            Some("auto" | "redis") => AdmissionDecision::Uncovered,
             _ => AdmissionDecision::Undecided(ErrorKind::Request),
         };
         let all = workload.uses.iter().map(|one| DecidedImage {
@@ -523,6 +526,7 @@ mod tests {
         assert!(update(1, &[("a", "good:2"), ("b", "bad:1")]).0.is_some());
         assert!(update(1, &[("a", "auto")]).0.is_some());
         assert!(update(1, &[("c", "auto:1")]).0.is_some());
+        assert!(update(1, &[("a", "good:1"), ("c", "redis")]).0.is_some());
     }
 
     #[test]
@@ -531,6 +535,7 @@ mod tests {
             ("StatefulSet", 1, "bad:1", true),
             ("Deployment", 1, "down:1", true),
             ("DaemonSet", 1, "auto:1", true),
+            ("StatefulSet", 1, "redis", true),
             ("StatefulSet", 1, "good:1", false),
             ("StatefulSet", 0, "bad:1", false),
             ("Deployment", 1, "auto", false),
