@@ -59,11 +59,13 @@ impl UsedImages {
 pub(super) async fn follow_running_images(guard: Arc<AdmissionGuard>, store: Arc<KubernetesVoteStore>) {
     loop {
         match list_running_images(&guard.rules(), &store.client).await {
-Ok(running) => guard.used_images.replace_with_running(running),
-Err(error) => guard.votes.report_storage_error(error.hint(
-"if the webhook lacks the right to list Pods, install it again; until then, it refreshes the images that it has admitted",
-)),
-}
+            Ok(running) => guard.used_images.replace_with_running(running),
+            Err(error) => {
+                let hint = "if the webhook lacks the right to list Pods, install it again; \
+                            until then, it refreshes the images that it has admitted";
+                guard.votes.report_storage_error(error.hint(hint));
+            }
+        }
 
         // A changed `stale` applies at once.
         let listed_at = Instant::now();
