@@ -103,11 +103,16 @@ pub(super) async fn run_logged(command: &mut Command, log: &Path) -> Result<(), 
     if status.success() { Ok(()) } else { Err(Error::undecided(format!("the build failed ({status})"))) }
 }
 
-/// Runs a program, and passes its output to `consume`.
+/// Runs a program, and returns the beginning of its stderr.
+pub(super) async fn run_for_messages(command: &mut Command) -> Result<String, Error> {
+    stream_output(command, |_| Ok(())).await
+}
+
+/// Runs a program, passes its output to `consume`, and returns the beginning of its stderr.
 async fn stream_output(
     command: &mut Command,
     consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
-) -> Result<(), Error> {
+) -> Result<String, Error> {
     let program = command.as_std().get_args().nth(2).unwrap_or_default().display().to_string();
     let failed = || Error::undecided(format!("`{program}` failed"));
 
@@ -115,14 +120,13 @@ async fn stream_output(
     let output =
         run.stream_output(consume).await.map_err(|error| failed().caused_by(format!("it {error}")))?;
 
+    let messages = String::from_utf8_lossy(&output.stderr).into_owned();
     match output.status.code() {
-        Some(0) => Ok(()),
+        Some(0) => Ok(messages),
         Some(EXIT_CODE_NOT_FOUND) => {
             Err(Error::invalid_request(format!("`{program}` is not installed, or not on PATH")))
         }
-        _ => Err(failed().caused_by(truncate_explanation(to_printable_line(
-            String::from_utf8_lossy(&output.stderr).trim(),
-        )))),
+        _ => Err(failed().caused_by(truncate_explanation(to_printable_line(messages.trim())))),
     }
 }
 

@@ -5,8 +5,11 @@ use quorate_verify::policy::Glob;
 
 use super::job::RebuildJob;
 use super::mirror::GitMirror;
-use super::programs::run_for_text;
+use super::programs::{run_for_messages, run_for_text};
 use super::signer_keys::SignerKeys;
+
+/// How gpg and ssh-keygen begin the line about a signature by a valid key.
+const GOOD_SIGNATURE_PREFIXES: [&str; 2] = ["[GNUPG:] GOODSIG ", "Good \"git\" signature for "];
 
 /// What the owner of this builder requires of each source.
 pub(crate) struct SourceRequirements {
@@ -81,14 +84,19 @@ async fn find_signature_problem(
             return Ok(Some(format!("the git tag was created as {signed_name:.100}, and renamed")));
         }
 
-        verify.args(["verify-tag", &job.git_ref]);
+        verify.args(["verify-tag", "--raw", &job.git_ref]);
         "git tag"
     } else {
-        verify.args(["verify-commit", job.commit.as_str()]);
+        verify.args(["verify-commit", "--raw", job.commit.as_str()]);
         "commit"
     };
 
-    let Err(error) = run_for_text(&mut verify).await else { return Ok(None) };
-    tracing::debug!("{}", error.to_string_with_causes());
+    // The exit code is not enough: git 2.56 also succeeds for an expired OpenPGP key.
+    let is_good = |line: &str| GOOD_SIGNATURE_PREFIXES.iter().any(|prefix| line.starts_with(*prefix));
+    match run_for_messages(&mut verify).await {
+        Ok(status) if status.lines().any(is_good) => return Ok(None),
+        Ok(status) => tracing::debug!("{status:?}"),
+        Err(error) => tracing::debug!("{}", error.to_string_with_causes()),
+    }
     Ok(Some(format!("the {object} has no signature by a valid key of `--signed-by`")))
 }

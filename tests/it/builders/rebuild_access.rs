@@ -182,3 +182,26 @@ fn a_registry_that_requires_the_subject_gets_a_copy_of_the_image() {
     let copy = format!("{votes}:{}.q-subject", image.replace(':', "-"));
     assert_eq!(project.env.quorate(&["resolve", &copy]).exits(0).stdout.trim(), image);
 }
+
+/// Replaces one command of git with a script.
+fn replace_git_command(project: &UpstreamProject, command: &str, script: &str) {
+    let real_git = "PATH=${PATH#*:}; exec git \"$@\"";
+    project.install_script(
+        "git",
+        &format!("case \"$*\" in *' {command} '*) {script}; exit ;; esac\n{real_git}"),
+    );
+}
+
+#[test]
+fn an_expired_key_is_refused_even_if_git_accepts_it() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    project.install_script("gpg", "true");
+    project.env.write("keys.asc", "-----BEGIN PGP PUBLIC KEY BLOCK-----\n");
+
+    for (status, expected) in [("EXPKEYSIG", "v1.0.0 source-unsigned"), ("GOODSIG", "v1.0.0 voted")] {
+        let script = format!("echo '[GNUPG:] {status} 37B5F1A308945CE7 owner' >&2");
+        replace_git_command(&project, "verify-tag", &script);
+        assert_eq!(list_build_statuses(&project.rebuild(&["--signed-by", "keys.asc"])), [expected]);
+    }
+}
