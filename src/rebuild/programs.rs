@@ -126,8 +126,23 @@ async fn stream_output(
         Some(EXIT_CODE_NOT_FOUND) => {
             Err(Error::invalid_request(format!("`{program}` is not installed, or not on PATH")))
         }
-        _ => Err(failed().caused_by(truncate_explanation(to_printable_line(messages.trim())))),
+        _ => {
+            Err(failed().caused_by(truncate_explanation(to_printable_line(&remove_logins(messages.trim())))))
+        }
     }
+}
+
+/// Removes the login from each URL in a message. Git prints a token that is the user name, in an encoding of its own.
+fn remove_logins(message: &str) -> String {
+    let mut parts = message.split("://");
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let authority = part.split(['/', ' ', '\n']).next().unwrap_or_default();
+        let host_start = authority.rfind('@').map_or(0, |at| at + 1);
+        text.push_str("://");
+        text.push_str(part.get(host_start..).unwrap_or_default());
+    }
+    text
 }
 
 #[cfg(test)]

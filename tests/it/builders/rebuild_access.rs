@@ -205,3 +205,13 @@ fn an_expired_key_is_refused_even_if_git_accepts_it() {
         assert_eq!(list_build_statuses(&project.rebuild(&["--signed-by", "keys.asc"])), [expected]);
     }
 }
+
+#[test]
+fn a_failed_fetch_does_not_show_the_login_of_the_source() {
+    let project = new_project();
+    let script = "echo \"could not read Password for 'https://s3cr%2Bet@git.example'\" >&2; exit 128";
+    replace_git_command(&project, "fetch", script);
+
+    let detail = first_build_detail(&project.rebuild(&[]).exits(3));
+    assert!(detail.ends_with("Password for 'https://git.example'"), "{detail}");
+}
