@@ -32,24 +32,19 @@ pub(super) struct SourceCheckArgs {
 
 impl SourceCheckArgs {
     pub(super) async fn read_requirements(&self, state: &Path) -> Result<SourceRequirements, Error> {
-        let key_files = require_members("--signed-by", &self.signed_by)?;
+        let key_files = flatten_lists(&self.signed_by);
         let signers =
             if key_files.is_empty() { None } else { Some(SignerKeys::read(&key_files, state).await?) };
 
-        let names = require_members("--on-branch", &self.on_branch)?;
+        let names = flatten_lists(&self.on_branch);
+        if names.iter().any(String::is_empty) {
+            return Err(
+                Error::invalid_request("`--on-branch` is empty").hint("give it a value, or leave it out")
+            );
+        }
+
         let branches =
             names.iter().map(|name| Glob::new(name.strip_prefix("refs/heads/").unwrap_or(name))).collect();
         Ok(SourceRequirements { signers, branches })
     }
-}
-
-/// The values of an option. An empty value, as from a variable that is not set, must not turn a check off.
-fn require_members<T: Clone>(option: &str, lists: &[SeparatedList<T>]) -> Result<Vec<T>, Error> {
-    let members = flatten_lists(lists);
-    if members.is_empty() && !lists.is_empty() {
-        return Err(
-            Error::invalid_request(format!("`{option}` is empty")).hint("give it a value, or leave it out")
-        );
-    }
-    Ok(members)
 }

@@ -215,3 +215,11 @@ fn a_failed_fetch_does_not_show_the_login_of_the_source() {
     let detail = first_build_detail(&project.rebuild(&[]).exits(3));
     assert!(detail.ends_with("Password for 'https://git.example'"), "{detail}");
 }
+
+#[test]
+fn an_empty_check_of_the_source_is_a_usage_error() {
+    let project = new_project();
+    for option in ["--on-branch", "--signed-by"] {
+        project.rebuild(&[option, ""]).exits(2).fails_with("is empty");
+    }
+}
