@@ -120,7 +120,10 @@ impl LoginCheck<'_> {
 /// Each option that passes a text to the build, with this text.
 fn list_passed_texts(machine: &BuildMachine) -> Vec<(String, String)> {
     let names = machine.sandbox.iter().flat_map(|sandbox| &sandbox.variables);
-    let variables = names.filter_map(|name| Some((format!("--pass-env {name}"), std::env::var(name).ok()?)));
+    let variables = names.filter_map(|name| {
+        let value = std::env::var_os(name)?;
+        Some((format!("--pass-env {name}"), value.to_string_lossy().into_owned()))
+    });
     let login = machine
         .pull_login
         .iter()

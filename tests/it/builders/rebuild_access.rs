@@ -1,5 +1,8 @@
 //! The logins of `rebuild` and of its builds, the place of its votes, and votes that it cannot count.
 
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_bed::CannedResponse;
@@ -97,6 +100,11 @@ fn a_build_never_gets_the_login_that_pushes_votes() {
             .fails_with("`--pass-env PULL_SECRET` would give the build the login that pushes");
     }
     pass("read-token").exits(0);
+
+    let mut not_utf8 = project.rebuild_command(&["--dry-run", "--pass-env", "NETRC"]);
+    not_utf8.env("NETRC", OsStr::from_bytes(b"login ren\xe9 password push-token"));
+    ProgramOutput::from_command(&mut not_utf8).exits(2).fails_with("the login that pushes");
+
     project.env.write("helper.json", r#"{"auths":{"base.example":{}},"credsStore":"desktop"}"#);
     project.rebuild(&["--pull-login", "helper.json"]).exits(2).fails_with("contains no login");
 }
@@ -222,4 +230,24 @@ fn an_empty_check_of_the_source_is_a_usage_error() {
     for option in ["--on-branch", "--signed-by"] {
         project.rebuild(&[option, ""]).exits(2).fails_with("is empty");
     }
+}
+
+#[test]
+fn a_check_refuses_a_login_that_can_push_votes() {
+    let project = new_project();
+    let own = private_registry("token");
+    project.commit_and_tag("v1.0.0");
+    project.env.write("pull.json", docker_config(&own.host(), "token"));
+
+    let votes = format!("--attach-to={}/home/votes", own.host());
+    let mut check = project.rebuild_command_without_key(&[
+        "--check",
+        "--build=true",
+        "--pull-login=../pull.json",
+        "--policy=../quorate.toml",
+        &votes,
+    ]);
+    ProgramOutput::from_command(check.current_dir(project.env.path("origin")))
+        .exits(2)
+        .fails_with("can push to");
 }
