@@ -101,11 +101,6 @@ fn the_reports_of_a_release() {
 fn the_report_of_a_second_builder() {
     let project = new_project();
     publish_and_vote(&project, "v1.0.0");
-    let run = project.rebuild(&["--quiet"]);
-    let report = run.json();
-
-    let text = format_run(&project.env, "rebuild --quiet", &run)
-        .replace(report["builds"][0]["commit"].as_str().unwrap(), "COMMIT")
-        .replace(report["time"].as_str().unwrap(), "TIME");
-    assert_snapshot("rebuild", &text);
+    let run = project.rebuild(&["--quiet", "-o", "text"]);
+    assert_snapshot("rebuild", &format_run(&project.env, "rebuild --quiet", &run));
 }
