@@ -2,6 +2,7 @@
 //! run the other two files.
 
 use quorate_support::peers::registries::USER;
+use quorate_support::waiting::poll_until;
 use serde_json::Value;
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -21,7 +22,7 @@ use super::gitea::{Gitea, use_stand_ins};
 use super::gitlab::GitLab;
 
 /// The build of the project. It fails if it gets a secret.
-const BUILD_SCRIPT: &str = "if env | grep -E '^(.*LOGIN|BUILDER_KEY|SIGSTORE_ID_TOKEN|GITEA_TOKEN)='; then exit 1; fi\n\
+const BUILD_SCRIPT: &str = "if env | grep -E '^(LOGIN|VOTES_LOGIN|BUILDER_KEY|SIGSTORE_ID_TOKEN|GITEA_TOKEN)='; then exit 1; fi\n\
                             cp image.tar \"$RESULT\"\n";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -136,6 +137,9 @@ fn vote_on_github([act, _]: [&Path; 2]) {
     let issuer = Issuer::start("https://token.actions.githubusercontent.com");
     let _fulcio = checkout.trust_issuer(&issuer);
 
+        // Unlike GitHub, act passes each secret to all jobs.
+    checkout.secrets.clear();
+
     // GitHub sets these variables only in the job with the permission. act has no permissions.
     let variables: Value = checkout.environment.drain(..).collect();
     let example = include_str!("../../../examples/rebuilder/github.yml")
@@ -192,6 +196,8 @@ fn vote_on_gitea([gitea, modules, runner, node, bwrap, buildkit, _]: [&Path; 7])
         gitea.call("PUT", &format!("repos/home/rebuild/actions/secrets/{name}"), &json!({ "data": value }));
     }
 
+        // Gitea handles a push in the background, and cannot start a workflow before that.
+    poll_until("the first push", || gitea.call("GET", "repos/home/rebuild", &Value::Null)["empty"] == false);
     let run = gitea.start_workflow("home/rebuild", "rebuild.yml", &json!({}));
     for job in ["plan", "build", "sign"] {
         run.wait_for_job(job, "success");

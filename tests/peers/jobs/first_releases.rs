@@ -237,7 +237,7 @@ fn release_dockerfile([act, buildkit]: [&Path; 2]) {
     fs::create_dir_all(env.path("repository/.github/workflows")).unwrap();
     env.write("repository/.github/workflows/docker.yml", OLD_WORKFLOW);
     env.push("latest", "amd64", "from before");
-    let moves = format!("`latest` then moves from {} to the release", env.tag_digest("latest").unwrap());
+    let moves = format!("`latest` then moves from {}:", env.tag_digest("latest").unwrap());
     let next = project.release_on_github(&[]);
     for text in [".github/workflows/docker.yml:9: tags: registry.example/acme/app:latest", &moves] {
         assert!(next.contains(text), "{text}: {next}");
