@@ -14,7 +14,7 @@ use crate::sync::lock;
 pub(crate) const MAX_BLOBS_IN_PROGRESS: usize = 128;
 
 /// A request of which `n` may run at a time takes one `n`-th of these shares.
-const ALL_SHARES: u32 = 128;
+const ALL_SHARES: u32 = 384;
 
 /// The most HEAD requests and downloads of layers at a time over HTTP/2, where they share one connection. Runtimes mount
 /// at most 128 layers.
@@ -25,7 +25,7 @@ const MAX_THROTTLED_READS: u32 = 8;
 
 /// A blob is large from this size on.
 const LARGE_BLOB_BYTES: u64 = 4 << 20;
-const MAX_SMALL_TRANSFERS: u32 = 16;
+const MAX_SMALL_TRANSFERS: u32 = 24;
 const MAX_LARGE_TRANSFERS: u32 = 4;
 const MAX_THROTTLED_TRANSFERS: u32 = 2;
 
@@ -112,13 +112,13 @@ mod tests {
     }
 
     #[test]
-    fn a_large_transfer_replaces_four_small_ones() {
+    fn a_large_transfer_replaces_six_small_ones() {
         let registry = Registry::new(RegistryClientOptions::default()).unwrap();
-        assert_eq!(take_free_turns(&registry, LARGE_BLOB_BYTES - 1).len(), 16);
+        assert_eq!(take_free_turns(&registry, LARGE_BLOB_BYTES - 1).len(), 24);
         let mut large = take_free_turns(&registry, LARGE_BLOB_BYTES);
         assert_eq!(large.len(), 4);
         large.truncate(3);
-        assert_eq!(take_free_turns(&registry, 0).len(), 4);
+        assert_eq!(take_free_turns(&registry, 0).len(), 6);
     }
 
     #[test]
