@@ -335,10 +335,7 @@ fn load_log_key(source: &KeySource, passphrase_variable: &str) -> Result<KeyPair
     }
 
     let hint = "use a file or `env:NAME`; `quorate anchor key LOG FILE` creates a key";
-    let pair = KeyPair::load(source, passphrase_variable).map_err(|error| {
-        let encrypted = error.to_string().contains("encrypted, and");
-        if encrypted { error } else { error.hint(hint) }
-    })?;
+    let pair = KeyPair::load_with_hint(source, passphrase_variable, Some(hint))?;
 
     if pair.public().algorithm() == KeyAlgorithm::Ed25519 {
         return Ok(pair);

@@ -125,18 +125,9 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
         if let PolicyError::Rule { line, .. } = &mut error {
             *line = line.filter(|line| *line <= own_lines);
         }
-        let hint = policy_hint(&error.to_string());
+        let hint = "correct the policy, then check it with `quorate policy check`";
         Error::invalid_request(format!("the policy `{shown_path}` is refused")).caused_by(error).hint(hint)
     })
-}
-
-/// How to correct a policy, given the message of the parser.
-fn policy_hint(message: &str) -> &'static str {
-    if message.contains("invalid type: map, expected a sequence") {
-        "a table that can be repeated has two brackets: `[[image]]`, `[[builder]]`, `[[image.tag]]`"
-    } else {
-        "correct the policy, then check it with `quorate policy check`"
-    }
 }
 
 /// Reads the file of a cluster that uses `policy`.

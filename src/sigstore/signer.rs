@@ -63,6 +63,26 @@ impl KeyPair {
     /// # Errors
     /// When the key is missing, unsupported or cannot be decrypted. Errors never contain a part of it.
     pub fn load(source: &KeySource, passphrase_variable: &str) -> Result<Self, Error> {
+        Self::load_with_hint(source, passphrase_variable, None)
+    }
+
+    /// Like [`Self::load`]. `key_hint` replaces the hints about the key itself, which are written for builders.
+    pub(crate) fn load_with_hint(
+        source: &KeySource,
+        passphrase_variable: &str,
+        key_hint: Option<&str>,
+    ) -> Result<Self, Error> {
+        let with_hint = |error: Error| match key_hint {
+            Some(hint) => error.hint(hint),
+            None => error,
+        };
+
+        let text = Self::read_pem_text(source).map_err(with_hint)?;
+        let passphrase = Self::read_passphrase(&text, source, passphrase_variable)?;
+        Self::from_pem_text(&text, source, &passphrase).map_err(with_hint)
+    }
+
+    fn read_pem_text(source: &KeySource) -> Result<String, Error> {
         if source.is_inline_key() {
             // The value is a secret, so the error does not show it.
             return Err(Error::invalid_request("`--key` contains a private key")
@@ -83,13 +103,23 @@ impl KeyPair {
                 .caused_by(error)
                 .hint("`--key` takes a key file, or `env:NAME` for a variable")
         })?;
-        let text = pem::normalize_pem_block(&text, PKCS8_LABEL);
+        Ok(pem::normalize_pem_block(&text, PKCS8_LABEL).into_owned())
+    }
 
-        Self::from_pem_text(&text, source, passphrase_variable)
+    /// The passphrase for a key in PEM. It is empty if the key is not encrypted.
+    fn read_passphrase(text: &str, source: &KeySource, variable: &str) -> Result<String, Error> {
+        if decode_pem_block(text, ENCRYPTED_PKCS8_LABEL).is_none() {
+            return Ok(String::new());
+        }
+
+        read_secret_variable(variable).map_err(|why| {
+            Error::invalid_request(format!("the key `{source}` is encrypted, and {why}"))
+                .hint("put the passphrase into that variable, or name another: `--key-passphrase-env NAME`")
+        })
     }
 
     /// Parses a private key in PEM, and decrypts it if necessary. `source` names the key in errors.
-    fn from_pem_text(text: &str, source: &KeySource, passphrase_variable: &str) -> Result<Self, Error> {
+    fn from_pem_text(text: &str, source: &KeySource, passphrase: &str) -> Result<Self, Error> {
         let refused = |why: &str| {
             Error::invalid_request(format!("the key `{source}` cannot be used: {why}"))
                 .hint("`quorate key generate` creates a key; `openssl pkcs8 -topk8` converts other formats")
@@ -98,12 +128,7 @@ impl KeyPair {
         let unsupported_key = "it is neither an ECDSA P-256 key with its public key inside, nor Ed25519";
 
         if let Some(encrypted) = decode_pem_block(text, ENCRYPTED_PKCS8_LABEL) {
-            let secret = read_secret_variable(passphrase_variable).map_err(|why| {
-                Error::invalid_request(format!("the key `{source}` is encrypted, and {why}")).hint(
-                    "put the passphrase into that variable, or name another: `--key-passphrase-env NAME`",
-                )
-            })?;
-            let pkcs8 = decrypt_pkcs8(&encrypted.map_err(broken_base64)?, &secret).map_err(refused)?;
+            let pkcs8 = decrypt_pkcs8(&encrypted.map_err(broken_base64)?, passphrase).map_err(refused)?;
             return Self::from_pkcs8(&pkcs8).ok_or_else(|| refused(unsupported_key));
         }
 

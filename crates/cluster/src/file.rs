@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_types::fields;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Repository};
 use quorate_types::reason::WeakSpotCode;
@@ -84,6 +85,7 @@ pub fn find_image_coverage<'a>(
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table of cluster settings")]
 struct RawClusterSettings {
+    #[serde(deserialize_with = "fields::parse_positive")]
     version: u32,
     #[serde(default)]
     mode: EnforcementMode,

@@ -5,6 +5,8 @@
 #![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
 
 pub mod error;
+pub mod fields;
+
 pub mod git_address;
 pub mod glob;
 pub mod limits;

@@ -479,6 +479,7 @@ fn a_table_instead_of_a_list_is_explained() {
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     for (right, wrong, hint) in [
         ("[[image]]", "[image]", "two brackets: `[[image]]`"),
+        ("quorum = 2", "quorum = \"2\"", "without quotes"),
         ("key = \"github.key.pub\"", "keys = [\"github.key.pub\"]", "`keys = [{ key = "),
     ] {
         env.write("wrong.toml", policy.replace(right, wrong));

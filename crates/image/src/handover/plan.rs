@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_types::fields;
 use quorate_types::oci::json::JsonShape;
 use quorate_types::oci::{Digest, NixSystem, Repository, Tag, json};
 use serde::Deserialize;
@@ -36,6 +37,7 @@ pub struct AssemblyPlan {
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `version`, `repository` and `images`")]
 struct RawAssemblyPlan {
+    #[serde(deserialize_with = "fields::parse_positive")]
     version: u64,
     repository: String,
     images: Vec<RawPlannedImage>,

@@ -1,5 +1,6 @@
 //! Parses `[[anchor]]`.
 
+use quorate_types::fields;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Reference, Repository};
 use serde::Deserialize;
@@ -25,12 +26,12 @@ pub(super) struct RawAnchor {
     unreachable: UnreachableAction,
     images: Option<Vec<String>>,
     address: Option<String>,
-    #[serde(default, deserialize_with = "super::numbers::unsigned")]
+    #[serde(default, deserialize_with = "fields::parse_unsigned")]
     chain: Option<u64>,
-    #[serde(default, deserialize_with = "super::numbers::positive")]
+    #[serde(default, deserialize_with = "fields::parse_positive")]
     quorum: Option<usize>,
     rpc: Option<Vec<String>>,
-    #[serde(default, deserialize_with = "super::numbers::positive")]
+    #[serde(default, deserialize_with = "fields::parse_positive")]
     agree: Option<usize>,
 }
 

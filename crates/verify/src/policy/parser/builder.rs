@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_types::fields;
 use quorate_types::oci::{NixSystem, Slot};
 use serde::Deserialize;
 
@@ -22,13 +23,13 @@ pub(super) struct RawBuilder {
     pub(super) name: String,
     operator: String,
     key: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::parse_tables")]
     keys: Vec<RawBuilderKey>,
     issuer: Option<String>,
     san: Option<String>,
     claims: Option<CommitClaimSource>,
     require: Option<BTreeMap<CertificateClaim, String>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::parse_tables")]
     identities: Vec<RawBuilderIdentity>,
     trust: Option<String>,
     revoked: Option<RawRevocation>,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
+use quorate_types::fields;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{NixSystem, Platform, Repository};
 use serde::Deserialize;
@@ -29,9 +30,9 @@ pub(super) struct RawImageRule {
     since: BTreeMap<String, RawSequence>,
     #[serde(default)]
     single: bool,
-    #[serde(default, deserialize_with = "super::numbers::positive")]
+    #[serde(default, deserialize_with = "fields::parse_positive")]
     quorum: Option<NonZeroU32>,
-    #[serde(default, deserialize_with = "super::numbers::quorums")]
+    #[serde(default, deserialize_with = "fields::parse_quorums")]
     environments: Option<BTreeMap<String, NonZeroU32>>,
     verify: Option<String>,
     #[serde(default)]
@@ -53,15 +54,16 @@ pub(super) struct RawImageRule {
     max_age: Option<PolicyDuration>,
     verify_max_age: Option<PolicyDuration>,
     epoch: Option<PolicyTimestamp>,
-    #[serde(default, deserialize_with = "super::numbers::unsigned")]
+    #[serde(default, deserialize_with = "fields::parse_unsigned")]
     min_sequence: u64,
     #[serde(default)]
     types: Vec<String>,
     #[serde(default)]
     unbound: bool,
     git_tags: Option<String>,
+    #[serde(default, deserialize_with = "fields::parse_optional_tables")]
     tag: Option<Vec<RawTagRule>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::parse_tables")]
     withdrawn: Vec<RawWithdrawal>,
 }
 

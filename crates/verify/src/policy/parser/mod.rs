@@ -5,7 +5,6 @@ mod builder;
 mod contract;
 pub mod error;
 mod image;
-mod numbers;
 mod shared_repository;
 mod tag;
 mod trust;
@@ -16,6 +15,7 @@ use anchor::RawAnchor;
 use builder::RawBuilder;
 use error::{PolicyError, check_name, line_at_offset, parse_toml, table_error};
 use image::RawImageRule;
+use quorate_types::fields;
 use quorate_types::oci::Digest;
 use serde::Deserialize;
 use toml::Spanned;
@@ -29,17 +29,17 @@ use crate::attestation::{NamedTrusts, TransparencyRequirement, pem};
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a policy")]
 struct RawPolicy {
-    #[serde(deserialize_with = "numbers::positive")]
+    #[serde(deserialize_with = "fields::parse_positive")]
     version: u32,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::parse_tables")]
     image: Vec<Spanned<RawImageRule>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::parse_tables")]
     builder: Vec<Spanned<RawBuilder>>,
     #[serde(default)]
     trust: BTreeMap<String, Spanned<RawTrust>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::parse_tables")]
     waive: Vec<Spanned<RawWaiver>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::parse_tables")]
     anchor: Vec<Spanned<RawAnchor>>,
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
+use quorate_types::fields;
 use serde::Deserialize;
 
 use super::error::{PolicyError, check_text, table_error};
@@ -22,12 +23,12 @@ pub(super) struct RawTrust {
     tuf_root: Option<String>,
     #[serde(default)]
     transparency: TransparencyLevel,
-    #[serde(default, deserialize_with = "super::numbers::positive")]
+    #[serde(default, deserialize_with = "fields::parse_positive")]
     logs: Option<NonZeroUsize>,
-    #[serde(default, deserialize_with = "super::numbers::positive")]
+    #[serde(default, deserialize_with = "fields::parse_positive")]
     operators: Option<NonZeroUsize>,
     log_operators: Option<BTreeMap<String, String>>,
-    #[serde(default, deserialize_with = "super::numbers::positive")]
+    #[serde(default, deserialize_with = "fields::parse_positive")]
     witnesses: Option<NonZeroUsize>,
     witness_keys: Option<Vec<String>>,
 }
