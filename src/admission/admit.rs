@@ -3,10 +3,12 @@
 //! Votes are cached, not verdicts: each request is decided by the current rules and the current time.
 
 #[cfg(feature = "anchor-evm")]
+use crate::sync::lock_for_reading;
+use crate::sync::lock_for_writing;
 use std::collections::BTreeSet;
 #[cfg(feature = "anchor-evm")]
 use std::sync::Mutex;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -76,7 +78,7 @@ impl AdmissionGuard {
     }
 
     fn generation(&self) -> Arc<RulesGeneration> {
-        self.generation.read().unwrap_or_else(PoisonError::into_inner).clone()
+        lock_for_reading(&self.generation).clone()
     }
 
     /// The current rules.
@@ -110,7 +112,7 @@ impl AdmissionGuard {
 
     /// Replaces the rules from the next request on. All votes are verified again.
     pub fn replace_rules(&self, rules: AdmissionRules) {
-        *self.generation.write().unwrap_or_else(PoisonError::into_inner) = RulesGeneration::new(rules);
+        *lock_for_writing(&self.generation) = RulesGeneration::new(rules);
     }
 
     /// Reloads logins, and forgets the detected features of registries.

@@ -25,10 +25,11 @@ pub(crate) mod vote_import;
 pub(crate) mod vote_store;
 mod votes_to_keep;
 
+use crate::sync::lock_for_writing;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
 use admit::AdmissionGuard;
@@ -101,7 +102,7 @@ impl AdmissionWebhook {
     /// clears it.
     pub fn set_settings_problem(&self, problem: Option<String>) {
         self.metrics.set_rules_current(problem.is_none());
-        *self.settings_problem.write().unwrap_or_else(PoisonError::into_inner) = problem;
+        *lock_for_writing(&self.settings_problem) = problem;
     }
 
     /// Handles a request of the API server, Gatekeeper or another replica.

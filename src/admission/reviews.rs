@@ -1,7 +1,8 @@
 //! Answers the API server at `/mutate` and `/validate`.
 
+use crate::sync::lock_for_reading;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -151,9 +152,7 @@ impl AdmissionWebhook {
         let mode = enforcement_mode(&request.namespace, &rules);
         let mut response =
             AdmissionResponse::for_validation(mode, &request.effect, rules.policy.digest(), &decisions);
-        response
-            .warnings
-            .extend(self.settings_problem.read().unwrap_or_else(PoisonError::into_inner).clone());
+        response.warnings.extend(lock_for_reading(&self.settings_problem).clone());
 
         self.count_review(
             AdmissionPhase::Validate.metrics_label(),

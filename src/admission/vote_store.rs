@@ -1,10 +1,11 @@
 //! The folder in which a cluster keeps votes: one file for each image, with a limit on the total size.
 
+use crate::sync::lock;
 use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::SystemTime;
 
 use jiff::Timestamp;
@@ -276,7 +277,7 @@ impl VoteFolder {
         let NewVotes { kept: new, bundles_to_remove, has_dissent, origin } = new;
         let image = new.about.image();
 
-        let _adding = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _adding = lock(&self.write_lock);
         // Another process may use the same folder, if the file system supports locks.
         let _shared = File::create(self.path.join(".lock")).and_then(|file| file.lock().map(|()| file));
 
@@ -381,7 +382,7 @@ impl VoteFolder {
     }
 
     fn lock_index(&self) -> MutexGuard<'_, VoteFolderIndex> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.index)
     }
 }
 

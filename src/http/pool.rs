@@ -1,9 +1,10 @@
 //! The `reqwest` clients of a run, with their TLS certificates, proxies and name resolution.
 
+use crate::sync::lock;
 use std::collections::HashMap;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use quorate_types::error::Error;
@@ -131,7 +132,7 @@ impl ClientPool {
         let host = url.host_str().unwrap_or_default();
         let name = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
         let key = (route, name);
-        if let Some(known) = self.clients_by_host.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
+        if let Some(known) = lock(&self.clients_by_host).get(&key) {
             return Ok(known.clone());
         }
 
@@ -146,7 +147,7 @@ impl ClientPool {
             None => None,
         };
 
-        self.clients_by_host.lock().unwrap_or_else(PoisonError::into_inner).insert(key, client.clone());
+        lock(&self.clients_by_host).insert(key, client.clone());
         Ok(client)
     }
 

@@ -1,7 +1,8 @@
 //! Reads the release logs, proofs and images that the [rules of release logs](quorate_verify::anchor::check) need.
 
+use crate::sync::lock;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::{join_all, try_join_all};
 use quorate_types::error::Error;
@@ -282,7 +283,7 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
         _: bool,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         let cell = {
-            let mut logs = self.logs.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut logs = lock(&self.logs.0);
             logs.entry(anchor.key().to_verifier_key()).or_default().clone()
         };
 

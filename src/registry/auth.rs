@@ -1,8 +1,9 @@
 //! Authentication with basic credentials and bearer tokens (distribution token specification, `token/scope`,
 //! `token/oauth`).
 
+use crate::sync::lock;
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
@@ -91,8 +92,7 @@ impl Registry {
                 problem: Some("the repository's name cannot be looked up".to_owned()),
             },
             Ok(repository) => {
-                let is_only_registry =
-                    self.shared.hosts.lock().unwrap_or_else(PoisonError::into_inner).len() == 1;
+                let is_only_registry = lock(&self.shared.hosts).len() == 1;
                 self.shared.credentials.find_login(&repository, is_only_registry).await
             }
         };

@@ -1,7 +1,8 @@
 //! Manifests and tags (distribution-spec, "Pulling manifests", "Pushing manifests").
 
+use crate::sync::lock;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
@@ -114,7 +115,7 @@ impl Registry {
         };
         let raw = fetched.into_manifest()?;
 
-        let mut held = held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = lock(held);
         if let Some(same) = held.get(&raw.digest).filter(|same| same.media_type == raw.media_type) {
             return Ok(Some(same.clone()));
         }

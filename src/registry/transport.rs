@@ -1,8 +1,9 @@
 //! One request and its answer: limits, redirects, retries.
 
+use crate::sync::lock;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
@@ -497,7 +498,7 @@ impl Registry {
 
         let receiver = if status.is_success() { request.receiver.as_ref() } else { None };
         let feed = |sink: &BodySink, piece: Option<&[u8]>| {
-            (sink.lock().unwrap_or_else(PoisonError::into_inner))(piece);
+            (lock(sink))(piece);
         };
         if let Some(BodyReceiver::Sink(sink)) = receiver {
             feed(sink, None);

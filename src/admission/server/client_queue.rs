@@ -1,8 +1,9 @@
 //! Clients that have not sent a complete request. When they use too much memory or too many connections, the
 //! client that waits longest is dropped.
 
+use crate::sync::lock;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
@@ -53,7 +54,7 @@ impl WaitingClients {
     }
 
     fn lock_queue(&self) -> MutexGuard<'_, ClientQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.queue)
     }
 }
 

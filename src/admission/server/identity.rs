@@ -1,6 +1,8 @@
 //! The certificate and key of a server. A replica also uses them as a client, and to sign shared data.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use crate::sync::lock_for_reading;
+use crate::sync::lock_for_writing;
+use std::sync::{Arc, RwLock};
 
 use quorate_types::error::Error;
 use rustls::SignatureScheme;
@@ -46,13 +48,13 @@ impl ServerIdentity {
     /// As [`ServerIdentity::new`]. The old certificate stays in use then.
     pub fn replace_certificate(&self, certificate: &[u8], key: &[u8]) -> Result<(), Error> {
         let new = Arc::new(ReplicaKey::new(certificate, key)?);
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = new;
+        *lock_for_writing(&self.0) = new;
         Ok(())
     }
 
     /// The key that is in use now.
     pub(crate) fn current_key(&self) -> Arc<ReplicaKey> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        lock_for_reading(&self.0).clone()
     }
 }
 

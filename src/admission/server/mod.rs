@@ -4,9 +4,10 @@ mod client_queue;
 mod clients;
 mod identity;
 
+use crate::sync::lock;
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -229,7 +230,7 @@ impl ClientConnection {
     }
 
     fn lock_state(&self) -> MutexGuard<'_, ConnectionState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     /// Returns when the connection must be closed: it is idle for too long, or another client needs its

@@ -9,9 +9,11 @@ mod fetch;
 mod first_import;
 mod read_queue;
 
+use crate::sync::lock_for_reading;
+use crate::sync::lock_for_writing;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -268,12 +270,12 @@ impl VoteCache {
     }
 
     pub(super) fn registry(&self) -> Registry {
-        self.registry.read().unwrap_or_else(PoisonError::into_inner).clone()
+        lock_for_reading(&self.registry).clone()
     }
 
     /// Forgets logins and what is known of registries.
     pub(super) fn reset_registry_state(&self) {
-        let mut registry = self.registry.write().unwrap_or_else(PoisonError::into_inner);
+        let mut registry = lock_for_writing(&self.registry);
         *registry = registry.for_new_run();
     }
 

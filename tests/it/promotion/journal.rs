@@ -1,5 +1,6 @@
 //! `promote --journal`: records an interrupted run, so that the next one can continue.
 
+use super::steps::promote;
 use std::fs;
 use std::process::Stdio;
 
@@ -9,11 +10,6 @@ use quorate_support::{AMD64, ProgramOutput, Release, TestEnv};
 use serde_json::Value;
 
 const PROMOTE_OPTIONS: [&str; 4] = ["--tag", "f1,f2,v2", "--journal", "journal.jsonl"];
-
-fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> ProgramOutput {
-    env.bed.registry.clear_requests();
-    env.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
-}
 
 /// Promotes, and kills the process when `f1` is written and the write of `f2` hangs.
 fn promote_and_kill(env: &TestEnv, release: &Release, more: &[&str]) {

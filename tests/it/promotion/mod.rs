@@ -11,4 +11,5 @@ pub(crate) mod promote_record;
 pub(crate) mod promote_to;
 pub(crate) mod promote_wait;
 pub(crate) mod same_image;
+mod steps;
 pub(crate) mod tags;

@@ -1,5 +1,7 @@
 //! Options of `promote`, and promotions while another client moves the same tags.
 
+use super::steps::list_writes;
+use super::steps::promote;
 use std::collections::BTreeMap;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
@@ -10,13 +12,6 @@ use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, ProgramOutput, Release
 use serde_json::Value;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
-
-fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> ProgramOutput {
-    let mut arguments = vec!["promote", &release.reference, "-o", "json"];
-    arguments.extend(more);
-    env.bed.registry.clear_requests();
-    env.quorate(&arguments)
-}
 
 /// Starts a promotion and does not wait for it.
 fn start_promote(env: &TestEnv, release: &Release, more: &[&str]) -> Child {
@@ -42,10 +37,6 @@ fn move_by_hand(env: &TestEnv, tag: &str, digest: &str) {
 
 fn tag_result<'a>(report: &'a Value, name: &str) -> &'a Value {
     report["tags"].as_array().unwrap().iter().find(|tag| tag["tag"] == name).unwrap()
-}
-
-fn list_writes(env: &TestEnv) -> Vec<String> {
-    env.bed.registry.writes().into_iter().map(|r| format!("{} {}", r.method, r.path)).collect()
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! `promote --record`: attaches a signed summary to the index before tags move.
 
+use super::steps::list_writes;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_bed::{Fault, RegistryOptions, client, image};
@@ -19,9 +20,7 @@ fn start_with_release(referrers: bool) -> (TestEnv, Release) {
 }
 
 fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> ProgramOutput {
-    env.bed.registry.clear_requests();
-    let arguments = ["promote", &release.reference, "--tag", "latest", "-o", "json"];
-    env.quorate(&[&arguments[..], more].concat())
+    super::steps::promote(env, release, &[&["--tag", "latest"], more].concat())
 }
 
 const RECORD_OPTIONS: [&str; 3] = ["--record", "--key", "gate.key"];
@@ -53,10 +52,6 @@ fn parse_statement(manifest: &Value) -> Value {
     };
     let bundle = decode(&manifest["layers"][0]["data"]);
     decode(&bundle["dsseEnvelope"]["payload"])
-}
-
-fn list_writes(env: &TestEnv) -> Vec<String> {
-    env.bed.registry.writes().into_iter().map(|r| format!("{} {}", r.method, r.path)).collect()
 }
 
 #[test]

@@ -28,9 +28,7 @@ fn write_policy_for(env: &TestEnv, to: &str) {
 }
 
 fn promote(env: &TestEnv, release: &Release, to: &str, more: &[&str]) -> ProgramOutput {
-    env.bed.registry.clear_requests();
-    let arguments = ["promote", &release.reference, "--to", to, "--tag", "latest,1.0.0", "-o", "json"];
-    env.quorate(&[&arguments[..], more].concat())
+    super::steps::promote(env, release, &[&["--to", to, "--tag", "latest,1.0.0"], more].concat())
 }
 
 fn tag_digest(host: &str, repository: &str, tag: &str) -> Option<String> {

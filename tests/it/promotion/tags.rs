@@ -1,5 +1,6 @@
 //! Tags for release lines, versions, prereleases and withdrawn releases.
 
+use super::steps::promote;
 use std::fs;
 
 use quorate_bed::{CannedResponse, Fault, FaultAction, client, image};
@@ -39,10 +40,6 @@ fn vote(env: &TestEnv, release: &Release, git_ref: &str, sequence: &str) {
             env.attest(release, builder, system, &more).exits(0);
         }
     }
-}
-
-fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> ProgramOutput {
-    env.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
 /// Makes `tag` name the index of another tag.
