@@ -329,7 +329,7 @@ impl<'a> Checkout<'a> {
             ("ORIGIN", self.path("repository").display().to_string()),
             ("SEEN", self.path("seen").display().to_string()),
             ("OUTPUTS", self.path("outputs").display().to_string()),
-            ("SAID", steps.path().display().to_string()),
+            ("STEP_OUTPUTS", steps.path().display().to_string()),
         ];
         for (name, value) in self.environment.iter().chain(&environment) {
             act.arg("--env").arg(format!("{name}={value}"));

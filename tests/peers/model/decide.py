@@ -628,7 +628,7 @@ def statement(text):
         return e
 
 
-class Said:
+class SignedStatement:
     """A proven statement by a builder of the policy, and what the policy makes of it."""
 
     def __init__(self, st, builder, key, times):
@@ -673,7 +673,7 @@ def index_children(image):
     return index["manifests"]
 
 
-def the_child(child, said, manifests, configs, rule):
+def the_child(child, declared, manifests, configs, rule):
     """The manifest and configuration behind a descriptor; gives the platform and the
     configuration's digest. Of one image without an index the configuration says the platform."""
     why = "child-malformed"
@@ -717,12 +717,12 @@ def the_child(child, said, manifests, configs, rule):
     def fits(p):
         return own == p or without and p.startswith(config["os"] + "/arm/")
 
-    if said is None:
+    if declared is None:
         named = [p for p in rule.required + rule.optional if fits(p)]
         need(len(named) < 2, "child-platform", *named)
-        said = named[0] if named else own
-    need(fits(said), "child-platform", own)
-    return said, manifest["config"]["digest"]
+        declared = named[0] if named else own
+    need(fits(declared), "child-platform", own)
+    return declared, manifest["config"]["digest"]
 
 
 def descriptor(d, why):
@@ -814,10 +814,10 @@ class Image:
         return [p for p, s in since if self.whole and s <= sequence and p not in self.has]
 
 
-def their_build(rule, repository, expect, said):
+def their_build(rule, repository, expect, declared):
     """Point 2: is it this build? What this refuses is about another build, and disagrees with
     nothing here (policy.md, "Rules on time")."""
-    st = said.st
+    st = declared.st
     if st.name not in (rule.names or [repository]):
         return "name-mismatch"
     for value, listed, word in (
@@ -849,7 +849,7 @@ def two_things(own, backed, manifest):
 
 def they_are_ambiguous(groups, backings, found):
     """policy.md, "Other types": what speaks of one of several builds or platforms does not count."""
-    builds = {s.st.group for said in groups.values() for s in said if s.heard}
+    builds = {s.st.group for declared in groups.values() for s in declared if s.heard}
     for b in backings:
         of = [g for g in builds if (g[0], g[3]) == (b.st.name, b.st.commit)]
         at = [p for p, (manifest, _) in found.items() if manifest == b.st.manifest]
@@ -874,12 +874,12 @@ def their_agreement(here, backed, manifest, config):
     if most:
         content = most[0][0] if len(most) == 1 or most[0][1] > most[1][1] else None
         return content, content is not None, here
-    # Nobody votes. Then one content alone differs from nothing, unless it is said of this manifest
+    # Nobody votes. Then one content alone differs from nothing, unless it is stated of this manifest
     # and does not fit it.
-    said = [s.st for s in here]
-    if len({st.content for st in said}) == 1:
-        st = said[0]
-        if st.config == config or all(st.manifest != manifest for st in said):
+    declared = [s.st for s in here]
+    if len({st.content for st in declared}) == 1:
+        st = declared[0]
+        if st.config == config or all(st.manifest != manifest for st in declared):
             return st.content, False, here
     return None, False, here
 
@@ -892,7 +892,7 @@ def their_objections(own, backed, manifest, agreed, voted, honest, disputes):
     if two_things(own, backed, manifest):
         return "equivocation"
     # policy.md, "Other types": a narHash that is not that of what is agreed, or where nobody votes,
-    # of what is said. Of another manifest than the index's it says nothing.
+    # of what is stated. Of another manifest than the index's it says nothing.
     backed = [b for b in backed if b.st.manifest == manifest]
     others = {agreed[0]} if voted else {s.st.content[0] for s in honest}
     if any(b.st.nar is not None and others - {b.st.nar} for b in backed):
@@ -902,71 +902,71 @@ def their_objections(own, backed, manifest, agreed, voted, honest, disputes):
     return None
 
 
-def their_standing(policy, rule, expect, now, said):
+def their_standing(policy, rule, expect, now, declared):
     """Point 5: time, revocation, waivers, and who may vote. Only a revocation and a waiver take
     away the voice to disagree."""
-    st, key, times = said.st, said.key, said.times
+    st, key, times = declared.st, declared.key, declared.times
     if key.revoked == 0:
-        said.heard, said.reason = False, "key-compromised"
+        declared.heard, declared.reason = False, "key-compromised"
         return
     if key.revoked is not None and any(t >= key.revoked for t in times):
-        said.heard = any(t < key.revoked for t in times)
-        said.reason = "key-revoked"
-        if not said.heard:
+        declared.heard = any(t < key.revoked for t in times)
+        declared.reason = "key-revoked"
+        if not declared.heard:
             return
     if policy.waived.get(st.digest, now) > now:
-        said.heard, said.waived, said.reason = False, True, "waived"
+        declared.heard, declared.waived, declared.reason = False, True, "waived"
         return
     if not times:
-        said.reason = "no-verified-time"
+        declared.reason = "no-verified-time"
         return
     if max(times) > now + 60 * 10**9:
-        said.reason = "time-in-future"
+        declared.reason = "time-in-future"
         return
     signed = min(times)
     limit = rule.max_age[expect["purpose"]]
-    if st.builder not in said.builder.ids:
-        said.reason = "builder-claim"
-    elif st.platform is not None and st.platform not in said.builder.platforms:
-        said.reason = "system-not-allowed"
+    if st.builder not in declared.builder.ids:
+        declared.reason = "builder-claim"
+    elif st.platform is not None and st.platform not in declared.builder.platforms:
+        declared.reason = "system-not-allowed"
     elif rule.refs is not None and not any(glob(r, st.ref or "") for r in rule.refs):
-        said.reason = "ref-not-allowed"
+        declared.reason = "ref-not-allowed"
     elif not st.fields.issuperset(rule.fields):
-        said.reason = "field-missing"
+        declared.reason = "field-missing"
     elif key.start is not None and any(t < key.start for t in times):
-        said.reason = "key-outside-window"
+        declared.reason = "key-outside-window"
     elif key.end is not None and any(t >= key.end for t in times):
-        said.reason = "key-outside-window"
+        declared.reason = "key-outside-window"
     elif st.sequence is not None and st.sequence * 10**9 > signed + 600 * 10**9:
-        said.reason = "sequence-ahead"
+        declared.reason = "sequence-ahead"
     elif limit is not None and now - signed > limit:
-        said.reason = "too-old"
+        declared.reason = "too-old"
     elif rule.epoch is not None and signed < rule.epoch:
-        said.reason = "before-epoch"
+        declared.reason = "before-epoch"
     elif st.sequence is not None and st.sequence < rule.min_sequence:
-        said.reason = "sequence-too-low"
+        declared.reason = "sequence-too-low"
 
 
 class Group:
-    """What is said of one build, held against the index."""
+    """What is stated of one build, held against the index."""
 
-    def __init__(self, policy, rule, n, raised, image, said, backings):
+    def __init__(self, policy, rule, n, raised, image, declared, backings):
         found = image.found
         self.raised = raised
         # policy.md, "What builders agree on"
-        for s in said + backings:
+        for s in declared + backings:
             s.st.nar = s.st.stated if rule.agree == "build" else None
-        for s in said:
+        for s in declared:
             s.st.content = (s.st.nar, s.st.config)
-        self.commit, self.sequence = said[0].st.commit, said[0].st.sequence
-        self.group = said[0].st.group
+        self.commit, self.sequence = declared[0].st.commit, declared[0].st.sequence
+        self.group = declared[0].st.group
         name, source, target, commit, sequence = self.group
         self.backings = [b for b in backings if b.st.joins(self.group)]
         self.order = (sequence, commit, name, source or "", target or "")
         self.cells, self.have, self.full = {}, {}, {}
         # By platform, who counts, with the git ref that is stated.
         self.ballots, self.n, self.distinct = {}, n, rule.distinct
-        about = [s for s in said + self.backings if s.heard]
+        about = [s for s in declared + self.backings if s.heard]
         votes = [s for s in about if not s.st.dissents and s.reason in VALIDLY_CAST]
         self.cast = {
             p: [(s.builder, s.st.ref) for s in votes if s.st.manifest == manifest]
@@ -982,9 +982,9 @@ class Group:
         def left_out(st, p):
             return st.platform == p and st.manifest not in index
 
-        spoken = {s.st.platform for s in said + self.backings} - {None}
+        spoken = {s.st.platform for s in declared + self.backings} - {None}
         for p in spoken | set(found):
-            here = [s for s in said if s.st.platform == p]
+            here = [s for s in declared if s.st.platform == p]
             manifest, config = found.get(p, (None, None))
             backed = [
                 b
@@ -996,7 +996,7 @@ class Group:
             # platform that was left out of the index can still be disputed.
             disputes = [
                 s
-                for s in said
+                for s in declared
                 if s.st.dissents
                 and (s.st.manifest == manifest if p in found else left_out(s.st, p))
             ]
@@ -1032,7 +1032,7 @@ class Group:
                 self.full[p] = voices(full, rule.distinct)
                 self.ordered &= self.full[p] >= n
         # A group that nobody may speak in is none, and statements of other types make none.
-        self.speaks = any(s.heard for s in said)
+        self.speaks = any(s.heard for s in declared)
         self.word = next((w for w in WORDS if w in objections), "short" if short or silent else "met")
         self.lacks = image.lacks(self.sequence)
         if self.lacks and self.word == "met":
@@ -1041,8 +1041,8 @@ class Group:
     def states(self, wanted, n=None):
         """Whether n voices state such a git ref, for every platform."""
         return all(
-            voices([b for b, ref in said if wanted(ref)], self.distinct) >= (n or self.n)
-            for said in self.ballots.values()
+            voices([b for b, ref in declared if wanted(ref)], self.distinct) >= (n or self.n)
+            for declared in self.ballots.values()
         )
 
     def enough(self, rule, tag):
@@ -1050,7 +1050,7 @@ class Group:
         return min(self.n, max(rule.bar(tag), self.raised))
 
     def versions(self, rule, n=None, short: bool = False):
-        refs = {ref for said in self.ballots.values() for _, ref in said}
+        refs = {ref for declared in self.ballots.values() for _, ref in declared}
         stated = {v.text: v for v in (version_of(ref, rule.git_tags, short) for ref in refs) if v}
 
         def is_one(version):
@@ -1081,7 +1081,7 @@ class Group:
 
     def stated_versions(self, rule: "Rule", short: bool = False) -> list[Version]:
         """The versions that at least one counted vote states."""
-        refs = {ref for said in self.ballots.values() for _, ref in said}
+        refs = {ref for declared in self.ballots.values() for _, ref in declared}
         return [v for v in (version_of(ref, rule.git_tags, short) for ref in refs) if v]
 
     def is_ordered(self, n: int) -> bool:
@@ -1154,7 +1154,7 @@ class Commits:
 
     def could_get(self, g: Group, tag: Tag, name: str) -> bool:
         """Whether the commit would get the tag if each of its git refs had the quorum."""
-        refs = {ref for said in g.ballots.values() for _, ref in said} if g.word == "met" else g.refs
+        refs = {ref for declared in g.ballots.values() for _, ref in declared} if g.word == "met" else g.refs
         stated = g.stated_versions if g.word == "met" else g.version_names
         versions = stated(self.rule, short=False)
         named = [v for v in versions if not tag.by_version or tag.gives(v) == name]
@@ -1254,7 +1254,7 @@ def they_withdrew(everywhere, rule, found, groups):
     if any(configs & set(w["configs"]) for r in everywhere for w in r.withdrawn):
         return True
     index = {manifest for manifest, _ in found.values()}
-    votes = [s.st for said in groups.values() for s in said if s.heard and not s.st.dissents]
+    votes = [s.st for declared in groups.values() for s in declared if s.heard and not s.st.dissents]
     voted = {st.commit for st in votes if st.manifest in index}
     return any(w.get("commit") in voted for w in rule.withdrawn)
 
@@ -1275,27 +1275,27 @@ def decide_under(case, pol, rules, rule):
         if not full and st.type not in rule.types:
             notes.append(f"{raw['signer']}: {st.type}")
             continue
-        said = Said(st, builder, builder.keys[raw["signer"]], [moment(t) for t in raw["times"]])
-        proven.append(said)
-        their_standing(pol, rule, expect, now, said)
-        other = their_build(rule, case["repository"], expect, said)
+        declared = SignedStatement(st, builder, builder.keys[raw["signer"]], [moment(t) for t in raw["times"]])
+        proven.append(declared)
+        their_standing(pol, rule, expect, now, declared)
+        other = their_build(rule, case["repository"], expect, declared)
         # Other commits than the expected one still show the versions and withdrawals of the image.
-        excluded = their_build(rule, case["repository"], {**expect, "commit": None}, said)
+        excluded = their_build(rule, case["repository"], {**expect, "commit": None}, declared)
         if not excluded and full:
-            groups.setdefault(st.group, []).append(said)
-        elif not excluded and said.heard:
-            backings.append(said)
-        said.foreign = other not in (None, "commit-unexpected")
+            groups.setdefault(st.group, []).append(declared)
+        elif not excluded and declared.heard:
+            backings.append(declared)
+        declared.foreign = other not in (None, "commit-unexpected")
         if st.platform and any(m == st.manifest and p != st.platform for p, (m, _) in found.items()):
             excluded = excluded or "system-mismatch"
-            said.foreign |= said.heard
-        said.reason = said.reason or excluded
-        notes.append(f"{builder.name} {st.platform} {st.commit[:7]}@{st.sequence}: {said.reason or other}")
+            declared.foreign |= declared.heard
+        declared.reason = declared.reason or excluded
+        notes.append(f"{builder.name} {st.platform} {st.commit[:7]}@{st.sequence}: {declared.reason or other}")
     they_are_ambiguous(groups, backings, found)
     raised = expect["quorum"] or 0
     if expect["purpose"] == "verify" and raised <= rule.to_run:
         raised = 0
-    judged = [Group(pol, rule, n, raised, image, said, backings) for said in groups.values()]
+    judged = [Group(pol, rule, n, raised, image, declared, backings) for declared in groups.values()]
     commits = Commits(rules, rule, judged, expect)
     best = commits.select()
     platforms = {}
@@ -1349,12 +1349,12 @@ def answer(word, group=None, platforms=None, note=None, version=None, tags=None)
 
 
 def differences(case, own):
-    said = case["verdict"]
+    declared = case["verdict"]
     for key in ("verdict", "group", "version", "tags"):
-        if said[key] != own[key]:
-            yield f"{key}: case {said[key]}, model {own[key]}"
-    for p in sorted({*said["platforms"], *own["platforms"]}):
-        theirs, ours = said["platforms"].get(p), own["platforms"].get(p)
+        if declared[key] != own[key]:
+            yield f"{key}: case {declared[key]}, model {own[key]}"
+    for p in sorted({*declared["platforms"], *own["platforms"]}):
+        theirs, ours = declared["platforms"].get(p), own["platforms"].get(p)
         if theirs is None or ours is None:
             yield f"{p}: case {theirs}, model {ours}"
             continue

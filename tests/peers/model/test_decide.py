@@ -33,8 +33,8 @@ class Release:
         for p in platforms:
             self.add(p, p)
 
-    def add(self, said, built):
-        os, architecture, *variant = said.split("/")
+    def add(self, declared, built):
+        os, architecture, *variant = declared.split("/")
         there = dict(zip(("os", "architecture", "variant"), built.split("/")))
         config = text({**there, "rootfs": {"type": "layers", "diff_ids": [digest(built)]}})
         manifest = text(
@@ -42,14 +42,14 @@ class Release:
                 "schemaVersion": 2,
                 "mediaType": decide.OCI[0],
                 "config": self.describe(decide.OCI[1], config),
-                "layers": [{"mediaType": "layer", "digest": digest(said), "size": 3}],
+                "layers": [{"mediaType": "layer", "digest": digest(declared), "size": 3}],
             }
         )
         self.configs[digest(config)] = config
         self.manifests[digest(manifest)] = manifest
         p = {"os": os, "architecture": architecture, **dict(zip(["variant"], variant))}
         self.children.append({**self.describe(decide.OCI[0], manifest), "platform": p})
-        self.of.setdefault(said, (digest(manifest), digest(config)))
+        self.of.setdefault(declared, (digest(manifest), digest(config)))
 
     @staticmethod
     def describe(media_type, body):
@@ -153,8 +153,8 @@ class Concepts(Case):
     def row(self, amd64, arm64, word):
         self.release = Release("linux/amd64", "linux/arm64")
         self.policy = policy(platforms=("linux/amd64", "linux/arm64"))
-        for at, said in (("linux/amd64", amd64), ("linux/arm64", arm64)):
-            for who, contents in zip(THREE, said.split()):
+        for at, declared in (("linux/amd64", amd64), ("linux/arm64", arm64)):
+            for who, contents in zip(THREE, declared.split()):
                 for content in contents.replace("-", ""):
                     self.say(who, content, at)
         return self.check(word)
@@ -452,8 +452,8 @@ class OtherTypes(Case):
                 "predicate": predicate,
             }
         )
-        said = {"signer": who, "payload": payload, "times": [SIGNED], "bundle": digest(payload)}
-        self.statements.append(said)
+        declared = {"signer": who, "payload": payload, "times": [SIGNED], "bundle": digest(payload)}
+        self.statements.append(declared)
 
     def slsa(self, who, commit=COMMIT, source=SOURCE, builder=None, manifest=None):
         web = source.removeprefix("git+")
