@@ -11,6 +11,7 @@ use crate::entries::REMOVE_SHADOW_DAYS;
 use crate::fix::{FixAction, SuggestedFix, is_safe_word};
 use crate::installers::check_installer;
 use crate::listing::LayerListing;
+use crate::shell::COMMAND_PREFIX_WORDS;
 use jiff::Timestamp;
 
 const SECONDS_PER_DAY: u64 = 86_400;
@@ -289,8 +290,11 @@ impl BuildStage {
 
         let mut warnings = Vec::new();
         for command in step.list_commands() {
-            let words: Vec<&str> =
-                command.iter().map(String::as_str).skip_while(|word| word.contains('=')).collect();
+            let words: Vec<&str> = command
+                .iter()
+                .map(String::as_str)
+                .skip_while(|word| word.contains('=') || COMMAND_PREFIX_WORDS.contains(word))
+                .collect();
             let of_program = match words[..] {
                 ["echo" | "printf", ..] => continue,
                 ["go", "build" | "install", ..] => self.warn_once_about_go(),

@@ -9,9 +9,10 @@ use crate::content::{FileFacts, JAVA_ARCHIVES, extension_of};
 use crate::difference::DifferenceCauseCode;
 use crate::fix::FixAction;
 use crate::groups::CauseFinding;
+use crate::history::copies_files;
 use crate::listing::{EntryType, LayerListing, ListedEntry, list_folders_above};
 use crate::packages::ChangedPackages;
-use crate::table::{DifferenceCause, FixLine, PathMatch, find_path_rule};
+use crate::table::{DifferenceCause, FixLine, NO_UV_METADATA, PathMatch, find_path_rule};
 use crate::timeless::TimedFormat;
 
 /// The bits that a umask usually clears.
@@ -180,11 +181,12 @@ impl<'a> EntryRules<'a> {
             return Some(vec![of_content(finding)]);
         }
 
-        let cause = find_time_cause(pair)
+        let cause = find_time_cause(pair, step)
             .or_else(|| find_lfs_cause(pair))
             .map(of_content)
             .or_else(|| find_go_cause(pair))
             .or_else(|| self.packages.find_cause(pair.path, pair.sides))
+            .or_else(|| self.find_uv_record_cause(pair).map(of_content))
             .or_else(|| self.find_leftover_cause(pair, step).map(of_content))?;
         causes.push(cause);
         Some(causes)
@@ -259,6 +261,23 @@ impl<'a> EntryRules<'a> {
         })
     }
 
+    /// The `RECORD` of a Python package has the digest of `uv_cache.json`, so both files differ together.
+    fn find_uv_record_cause(&self, pair: EntryPair<'_>) -> Option<CauseFinding> {
+        let package = pair.path.strip_suffix(".dist-info/RECORD")?;
+        if pair.both().is_none() || pair.is_program() || !pair.present().all(is_plain_file_or_folder) {
+            return None;
+        }
+
+        let cache_path = format!("{package}.dist-info/uv_cache.json");
+        let ours = self.listings[0].get(&cache_path)?;
+        let theirs = self.listings[1].get(&cache_path)?;
+        if ours.content == theirs.content {
+            return None;
+        }
+
+        Some(CauseFinding::with_lines(DifferenceCause::InstallRecords, &[NO_UV_METADATA]))
+    }
+
     /// The cause of a data file or folder that only one side has.
     fn find_leftover_cause(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
         let (_, entry) = pair
@@ -330,7 +349,7 @@ fn file_name_of(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-fn find_time_cause(pair: EntryPair<'_>) -> Option<CauseFinding> {
+fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
     let (ours, theirs) = pair.both()?;
     let (format, _) = ours.timeless?;
     if ours.kind != theirs.kind || ours.timeless != theirs.timeless {
@@ -340,7 +359,11 @@ fn find_time_cause(pair: EntryPair<'_>) -> Option<CauseFinding> {
     Some(match format {
         TimedFormat::Pyc => CauseFinding::from_cause(DifferenceCause::PycTimes),
         TimedFormat::Zip if JAVA_ARCHIVES.contains(&extension_of(pair.path)) => {
-            CauseFinding::from_cause(DifferenceCause::JarTimes)
+            let mut finding = CauseFinding::from_cause(DifferenceCause::JarTimes);
+            if step.is_some_and(copies_files) {
+                finding.fixes.retain(|fix| fix.action != FixAction::ChangeCommand);
+            }
+            finding
         }
         TimedFormat::Zip => CauseFinding::from_cause(DifferenceCause::ZipTimes),
         TimedFormat::Gzip => CauseFinding::from_cause(DifferenceCause::GzipTimes),

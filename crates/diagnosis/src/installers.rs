@@ -154,7 +154,12 @@ impl<'a> InstallCommand<'a> {
 
     fn is_locked_for_node(&self, context: &DriftContext<'_>) -> bool {
         if !self.packages.is_empty() {
-            return self.has_only_pinned_tools("@");
+            // For npm, `10` and `10.1.x` are ranges.
+            let is_exact = |package: &&str| {
+                let patch = package.split('.').nth(2).unwrap_or_default();
+                package.contains('$') || patch.starts_with(|c: char| c.is_ascii_digit())
+            };
+            return self.has_only_pinned_tools("@") && self.packages.iter().all(is_exact);
         }
         !self.verb.starts_with("up")
             && (self.program != "npm" || context.files.contains_key("package-lock.json"))

@@ -1,5 +1,9 @@
 //! Splits a shell script into commands and words, without running anything.
 
+/// Words before a command.
+pub const COMMAND_PREFIX_WORDS: [&str; 12] =
+    ["if", "then", "else", "elif", "do", "!", "{", "export", "local", "readonly", "env", "sudo"];
+
 /// A word without its quotes. Variables are not expanded.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ShellWord {

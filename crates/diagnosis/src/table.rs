@@ -14,6 +14,7 @@ pub(super) type FixLine = (FixAction, &'static str);
 
 pub(super) const EPOCH_ARGUMENT: FixLine = (AddBeforeStep, "ARG SOURCE_DATE_EPOCH");
 pub(super) const COMMIT_DATE: FixLine = (ChangeCommand, "date -u -d \"@$SOURCE_DATE_EPOCH\"");
+pub(super) const NO_UV_METADATA: FixLine = (AddBeforeStep, "ENV UV_NO_INSTALLER_METADATA=1");
 const BUILDAH_TIMESTAMP: FixLine = (AddBuildahOption, "--timestamp \"$SOURCE_DATE_EPOCH\"");
 const ONE_BUILD_TOOL: FixLine = (BuildWith, "sh ./build-image");
 const RPM_FIXES: &[FixLine] = &[
@@ -169,7 +170,7 @@ causes! {
         paths: [
             "var/lib/rpm/*" => RPM_FIXES,
             "usr/lib/sysimage/rpm/*" => RPM_FIXES,
-            "**/*.dist-info/uv_cache.json" => &[(AddBeforeStep, "ENV UV_NO_INSTALLER_METADATA=1")],
+            "**/*.dist-info/uv_cache.json" => &[NO_UV_METADATA],
         ];
     LogFiles = "log-files", Path,
         meaning: "Logs contain times, and the cache of ldconfig contains inode numbers.",

@@ -423,6 +423,8 @@ fn upgrades_and_pinned_packages_drift() {
         "apt-get -y dist-upgrade",
         "apt-get install jq=1.6",
         "dnf update",
+        "npm i -g pnpm@10",
+        "if true; then curl -O https://a.example/b; fi",
         "pip install flask==3.1.0",
         "npm i -g serve@14.2.0",
         "cargo install jaq@2.0.0",
@@ -470,5 +472,30 @@ fn no_umask_explains_a_writable_system_folder() {
             summarize_groups(&diagnose_layers(&layer(0o755), &layer(0o777))),
             [format!("{cause} {folder}")]
         );
+    }
+}
+
+#[test]
+fn a_copied_jar_gets_no_other_command() {
+    for (step, has_command) in [("COPY a.jar / # buildkit", false), ("RUN jar cf a.jar . # buildkit", true)] {
+        let config = json!({ "history": [{ "created_by": step, "comment": "buildkit.dockerfile.v0" }] });
+        let [ours, theirs] = [1, 2].map(|time| [file_entry("a.jar", write_zip(time, b"a", true))]);
+
+        let groups = diagnose_with([(&config, &ours), (&config, &theirs)], 1 << 20, 512);
+        assert_eq!(groups[0].cause, DifferenceCause::JarTimes);
+        assert_eq!(groups[0].fixes.iter().any(|fix| fix.line.starts_with("jar ")), has_command, "{step}");
+    }
+}
+
+#[test]
+fn the_cache_file_of_uv_explains_its_record() {
+    let layer = |record: &str, cache: &str| {
+        let record = file_entry("lib/a-1.dist-info/RECORD", record);
+        [[record, file_entry("lib/a-1.dist-info/uv_cache.json", cache)].concat()]
+    };
+
+    for (cache, cause) in [("2", "install-records"), ("1", "unexplained")] {
+        let groups = diagnose_layers(&layer("1", "1"), &layer("2", cache));
+        assert_eq!(summarize_groups(&groups)[0], format!("{cause} lib/a-1.dist-info/RECORD"));
     }
 }
