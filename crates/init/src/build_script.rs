@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_diagnosis::dockerfile::parse_instructions;
+use quorate_diagnosis::shell::variable_name_length;
 
 use crate::existing::guess_value;
 use crate::{BuildMethod, DerivedSetting, DockerfileBuild, ForgeRepository, GitTagFormat};
@@ -44,7 +45,18 @@ impl DockerfileBuild {
         let is_placeholder = |value: &str| PLACEHOLDERS.contains(&value.trim_matches(['"', '\'']));
         let with_real_default: BTreeSet<&str> =
             declared.iter().filter(|(_, value)| !is_placeholder(value)).map(|(name, _)| *name).collect();
-        for (name, _) in declared.iter().filter(|(name, _)| !with_real_default.contains(name)) {
+
+        // In `FROM`, a version is that of the base image.
+        let base_image_variables: BTreeSet<&str> = arguments_of("FROM")
+            .flat_map(|line| line.split('$').skip(1))
+            .map(|rest| rest.trim_start_matches('{'))
+            .map(|rest| &rest[..variable_name_length(rest)])
+            .collect();
+
+        for (name, _) in &declared {
+            if with_real_default.contains(name) || base_image_variables.contains(name) {
+                continue;
+            }
             if let Some(value) = guess_value(name) {
                 self.options.entry(format!("build-arg:{name}")).or_insert_with(|| value.to_owned());
             }

@@ -19,6 +19,7 @@ mod policy;
 mod release_branch;
 mod release_tags;
 mod released;
+mod secrets;
 mod system_packages;
 mod template;
 mod workflow;
@@ -26,7 +27,7 @@ mod workflow;
 use std::str::FromStr;
 
 pub use build_script::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
-pub use derived::{BuildMethod, DerivedSetting, ExistingReleaseJobs};
+pub use derived::{BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingSource};
 pub use existing::{
     DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, PushingLineKind,
 };
@@ -39,7 +40,9 @@ use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 pub use release_branch::ReleaseBranch;
 pub use release_tags::GitTagFormat;
+pub use secrets::CiSecret;
 pub use system_packages::SystemPackage;
+pub use workflow::list_required_secrets;
 
 /// The path of the policy, from the top of the checkout.
 pub const POLICY_PATH: &str = "quorate.toml";
@@ -49,12 +52,6 @@ pub const TRUSTED_ROOT_PATH: &str = "trusted_root.json";
 
 /// The services of a private Sigstore, from the top of the checkout.
 pub const SIGNING_CONFIG_PATH: &str = "signing_config.json";
-
-/// The CI secret with the private key of the jobs.
-pub const BUILDER_KEY_SECRET: &str = "BUILDER_KEY";
-
-/// The CI secret with the token for the registry, on Forgejo and Gitea.
-pub const REGISTRY_TOKEN_SECRET: &str = "REGISTRY_TOKEN";
 
 /// The label of the runner whose jobs have the secrets, on Forgejo and Gitea.
 pub const SIGNING_RUNNER_LABEL: &str = "quorate";
@@ -524,7 +521,7 @@ impl ProjectSettings {
 
     /// The secrets that the jobs need, with descriptions.
     pub fn required_secrets(&self) -> Vec<&'static str> {
-        workflow::list_required_secrets(self)
+        list_required_secrets(self).into_iter().map(|(_, description)| description).collect()
     }
 
     /// The policy and the release workflow.

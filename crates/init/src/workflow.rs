@@ -4,7 +4,7 @@ use quorate_types::oci::NixSystem;
 use quorate_verify::policy::TransparencyLevel;
 
 use crate::template::{TemplateValues, quote_yaml};
-use crate::{Forge, ProjectSettings};
+use crate::{CiSecret, Forge, ProjectSettings};
 
 const GITHUB_TEMPLATE: &str = include_str!("templates/github.yml");
 const GITLAB_TEMPLATE: &str = include_str!("templates/gitlab.yml");
@@ -34,32 +34,37 @@ pub(super) fn generate_release_workflow(project: &ProjectSettings) -> String {
 
 /// The secrets that the jobs need, with descriptions. The registries of GitHub and GitLab accept the job's
 /// own login.
-pub(super) fn list_required_secrets(project: &ProjectSettings) -> Vec<&'static str> {
+pub fn list_required_secrets(project: &ProjectSettings) -> Vec<(CiSecret, &'static str)> {
     let key = project.extras.key.as_ref().map(|_| match project.forge {
         Forge::GitLab => "BUILDER_KEY (the private key; its environment scope must be `quorate`)",
         _ => "BUILDER_KEY (the private key)",
     });
+    let key = key.map(|description| (CiSecret::BuilderKey, description));
 
-    let login: &[&str] = match project.forge {
-        Forge::GitHub if project.image.host() != GITHUB_REGISTRY => {
-            &["REGISTRY_USERNAME", "REGISTRY_PASSWORD"]
-        }
+    let login: &[(CiSecret, &str)] = match project.forge {
+        Forge::GitHub if project.image.host() != GITHUB_REGISTRY => &[
+            (CiSecret::RegistryUsername, "REGISTRY_USERNAME"),
+            (CiSecret::RegistryPassword, "REGISTRY_PASSWORD"),
+        ],
         Forge::GitLab
             if project.repository.host() == "gitlab.com" && project.image.host() != GITLAB_REGISTRY =>
         {
-            &[
+            &[(
+                CiSecret::DockerAuthConfig,
                 "DOCKER_AUTH_CONFIG (a login that may write the image; its environment scope must be `quorate`)",
-            ]
+            )]
         }
         // The host of a self-hosted GitLab's own registry is unknown.
-        Forge::GitLab if project.repository.host() != "gitlab.com" => &[
+        Forge::GitLab if project.repository.host() != "gitlab.com" => &[(
+            CiSecret::DockerAuthConfig,
             "DOCKER_AUTH_CONFIG (only for a registry outside GitLab; its environment scope must be `quorate`)",
-        ],
+        )],
         Forge::GitHub | Forge::GitLab => &[],
-        Forge::Forgejo | Forge::Gitea if has_external_registry(project) => {
-            &["REGISTRY_USERNAME", "REGISTRY_TOKEN (a password of this user that may push the image)"]
-        }
-        Forge::Forgejo | Forge::Gitea => &["REGISTRY_TOKEN (may write packages)"],
+        Forge::Forgejo | Forge::Gitea if has_external_registry(project) => &[
+            (CiSecret::RegistryUsername, "REGISTRY_USERNAME"),
+            (CiSecret::RegistryToken, "REGISTRY_TOKEN (a password of this user that may push the image)"),
+        ],
+        Forge::Forgejo | Forge::Gitea => &[(CiSecret::RegistryToken, "REGISTRY_TOKEN (may write packages)")],
     };
 
     key.into_iter().chain(login.iter().copied()).collect()

@@ -4,7 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_init::{BUILDER_KEY_SECRET, ForgeRepository, ProjectSettings, REGISTRY_TOKEN_SECRET};
+use quorate_init::{CiSecret, ForgeRepository, ProjectSettings};
 use quorate_types::error::Error;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -79,12 +79,15 @@ impl ForgeApi {
         let mut changes = ForgeChanges::default();
         let mut results = Vec::new();
         if let Some(key) = key {
-            let stored = self.store_secret(BUILDER_KEY_SECRET, async { Ok(key.clone()) }).await;
-            results.push((BUILDER_KEY_SECRET, stored));
+            let stored = self.store_secret(CiSecret::BuilderKey.name(), async { Ok(key.clone()) }).await;
+            results.push((CiSecret::BuilderKey, stored));
         }
         if project.image().host() == project.repository().host() {
             let token = self.create_registry_token();
-            results.push((REGISTRY_TOKEN_SECRET, self.store_secret(REGISTRY_TOKEN_SECRET, token).await));
+            results.push((
+                CiSecret::RegistryToken,
+                self.store_secret(CiSecret::RegistryToken.name(), token).await,
+            ));
         }
 
         for (name, result) in results {

@@ -83,7 +83,7 @@ pub(super) fn open_dockerfile(top: &Path, path: &str) -> Option<DockerfileBuild>
         .filter(|step| matches!(&*step.keyword, "COPY" | "ADD") && !step.arguments.contains("--from"));
     let mut sources = copies
         .flat_map(|step| step.arguments.split_whitespace().rev().skip(1))
-        .map(|source| source.trim_start_matches('/').replace('*', ""));
+        .map(|source| source.trim_matches(['[', '"', ',']).trim_start_matches('/').replace('*', ""));
     let is_alone = std::fs::read_dir(top.join(folder)).is_ok_and(|entries| entries.count() == 1);
     let needs_top = is_alone
         || sources.any(|source| top.join(&source).exists() && !top.join(folder).join(&source).exists());

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_init::{
-    BUILDER_KEY_SECRET, BUILDKIT_VERSION, DerivedSetting, ExistingCiJobs, Forge, LatestTagState,
-    ProjectSettings, PushingLineKind, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles,
+    BUILDKIT_VERSION, CiSecret, DerivedSetting, ExistingCiJobs, Forge, LatestTagState, ProjectSettings,
+    PushingLineKind, SIGNING_RUNNER_LABEL, SettingSource, SubmodulesAndLfsFiles, list_required_secrets,
 };
 use quorate_types::text::to_printable_line;
 
@@ -27,7 +27,7 @@ pub(crate) struct DerivedSettingRow {
 /// The settings that `init` made on the forge.
 #[derive(Debug, Default)]
 pub(crate) struct ForgeChanges {
-    pub(crate) stored_secrets: Vec<&'static str>,
+    pub(crate) stored_secrets: Vec<CiSecret>,
     pub(crate) has_protected_tags: bool,
     /// The settings that could not be made, each with the reason.
     pub(crate) failures: Vec<String>,
@@ -79,7 +79,7 @@ impl InitAdvice<'_> {
     pub(crate) fn render(&self, is_preview: bool, columns: usize) -> String {
         let mut text = "settings (`--dry-run` also shows their options, and later steps):\n".to_owned();
         for DerivedSettingRow { name, derived, changed_by } in self.settings {
-            let shows_option = is_preview && !derived.source.contains(changed_by);
+            let shows_option = is_preview && matches!(derived.source, SettingSource::Derived(_));
             let change = if shows_option { format!("; to change: {changed_by}") } else { String::new() };
             AdviceParagraph::new(format!("{} ({}{change})", derived.value, derived.source)).write(
                 &mut text,
@@ -131,7 +131,7 @@ impl InitAdvice<'_> {
 
         for name in stored_secrets {
             let paragraph = match self.key_file {
-                Some(file) if *name == BUILDER_KEY_SECRET => {
+                Some(file) if *name == CiSecret::BuilderKey => {
                     AdviceParagraph::new(format!("stored the secret {name}. You can delete its copy:"))
                         .with_lines([file.display().to_string()])
                 }
@@ -219,10 +219,12 @@ impl InitAdvice<'_> {
     }
 
     fn describe_secrets(&self) -> Option<AdviceParagraph> {
-        let mut secrets = self.project.required_secrets();
-        secrets
-            .retain(|secret| !self.forge_changes.stored_secrets.iter().any(|name| secret.starts_with(name)));
-        let needs_key = secrets.first()?.starts_with(BUILDER_KEY_SECRET);
+        let mut secrets = list_required_secrets(self.project);
+        secrets.retain(|(secret, _)| !self.forge_changes.stored_secrets.contains(secret));
+        if secrets.is_empty() {
+            return None;
+        }
+        let needs_key = secrets.iter().any(|(secret, _)| *secret == CiSecret::BuilderKey);
 
         let page = match self.project.forge() {
             Forge::GitHub => "settings/secrets/actions",
@@ -234,7 +236,8 @@ impl InitAdvice<'_> {
             lines.push(format!("the private key: {}", file.display()));
         }
 
-        let step = AdviceParagraph::new(format!("add these secrets to the CI jobs: {}", secrets.join(", ")));
+        let descriptions: Vec<&str> = secrets.iter().map(|(_, description)| *description).collect();
+        let step = AdviceParagraph::new(format!("add these secrets: {}", descriptions.join(", ")));
         Some(step.with_lines(lines))
     }
 
@@ -302,7 +305,7 @@ impl InitAdvice<'_> {
             return Some(AdviceParagraph::new(text));
         }
 
-        let text = format!("remove the lines that push `latest` or a version ({CAN_MISS})");
+        let text = format!("remove what pushes `latest` or a version ({CAN_MISS})");
         if found.len() > MAX_OLD_JOB_LINES {
             let mut last_path = "";
             let places = found.keys().map(|line| {

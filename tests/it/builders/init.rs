@@ -148,9 +148,7 @@ fn forgejo_and_gitea_sign_with_a_key() {
             .fails_with("private key");
         assert!(checkout.files().is_empty());
         words.extend(["--public-key", "../forge.key.pub"]);
-        assert!(
-            checkout.run(&words).exits(0).stderr.contains("1. add these secrets to the CI jobs: BUILDER_KEY")
-        );
+        assert!(checkout.run(&words).exits(0).stderr.contains("1. add these secrets: BUILDER_KEY"));
         let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
         assert_eq!(policy["builders"][0]["keys"][0], public["fingerprint"]);
         let jobs = checkout.read(jobs);

@@ -273,6 +273,7 @@ fn the_build_is_the_build_of_the_old_jobs() {
     let build = "- run: docker build --push -t a/b -f ./web/Dockerfile --target run --build-arg A=1 --build-arg V=$GITHUB_SHA --build-arg N=$GITHUB_RUN_ID web/";
     let DerivedSetting { value, source, doubt } =
         Checkout::with_steps(build).derive_build("app-image = 1;").unwrap();
+    let source = source.to_string();
     let settings = [
         "dockerfile=web/Dockerfile",
         "context=web",

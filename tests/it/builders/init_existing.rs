@@ -230,3 +230,29 @@ fn latest_follows_the_branch_and_git_tags_keep_their_versions() {
     let version = release("4", "refs/tags/v1.1.0");
     assert_eq!([env.tag_digest("latest"), env.tag_digest("1.1.0")], [newest, version]);
 }
+
+#[test]
+fn the_version_of_the_base_image_is_not_replaced() {
+    let checkout = project_with(&[("Dockerfile", "ARG VERSION\nFROM alpine:${VERSION:-3.20}\n")]);
+    checkout.run(&["init"]).exits(0);
+    assert!(!checkout.read("build-image").contains("build-arg:VERSION"));
+}
+
+#[test]
+fn a_copy_in_json_form_shows_the_context() {
+    let dockerfile = "FROM scratch\nCOPY [\"src\", \"/src\"]\n";
+    let checkout = project_with(&[("docker/Dockerfile", dockerfile), ("docker/start", ""), ("src/a", "")]);
+    checkout.run(&["init"]).exits(0);
+    assert!(checkout.read("build-image").contains("\ncontext=.\n"));
+}
+
+#[test]
+fn a_local_build_of_ko_keeps_its_package_and_its_platform() {
+    let old = "on: push\njobs:\n  a:\n    steps:\n      - run: ko build --local ./cmd/app && docker push ghcr.io/acme/app\n";
+    let checkout = project_with(&[(".github/workflows/old.yml", old)]);
+    checkout
+        .run(&["init", "--platform", "armv7"])
+        .exits(0)
+        .notes("\"$RESULT\" ./cmd/app")
+        .notes("s,armv7l,arm/v7,");
+}

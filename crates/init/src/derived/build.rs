@@ -234,7 +234,7 @@ fn select_dockerfile(
 fn ko_build_command(package: &str) -> BuildMethod {
     BuildMethod::Command(format!(
         "go run github.com/google/ko@v0.18.0 build --push=false --sbom=none \
-         --platform \"linux/$(echo \"$SYSTEM\" | sed \"s/-linux//; s/x86_64/amd64/; s/aarch64/arm64/\")\" \
+         --platform \"linux/$(echo \"$SYSTEM\" | sed \"s/-linux//; s/x86_64/amd64/; s/aarch64/arm64/; s/i686/386/; s,armv6l,arm/v6,; s,armv7l,arm/v7,\")\" \
          --oci-layout-path \"$RESULT\" {package}"
     ))
 }

@@ -6,6 +6,7 @@
 mod build;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use quorate_types::oci::{NixSystem, Platform, Repository};
 
@@ -23,10 +24,27 @@ const MAX_LISTED_ITEMS: usize = 4;
 pub struct DerivedSetting<T> {
     /// The setting.
     pub value: T,
-    /// Its source, as a phrase: `from Dockerfile`, or `the default`.
-    pub source: String,
+    pub source: SettingSource,
     /// Why the user must check the setting.
     pub doubt: Option<String>,
+}
+
+/// Where a setting comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SettingSource {
+    /// The user gave this option.
+    Given(&'static str),
+    /// A phrase such as `from Dockerfile`, or `the default`.
+    Derived(String),
+}
+
+impl fmt::Display for SettingSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Given(option) => write!(f, "from `{option}`"),
+            Self::Derived(phrase) => f.write_str(phrase),
+        }
+    }
 }
 
 /// How the new jobs build the image.
@@ -66,12 +84,12 @@ pub struct ExistingReleaseJobs<'a> {
 impl<T> DerivedSetting<T> {
     /// A setting without a doubt.
     pub fn new(value: T, source: impl Into<String>) -> Self {
-        Self { value, source: source.into(), doubt: None }
+        Self { value, source: SettingSource::Derived(source.into()), doubt: None }
     }
 
     /// A setting that the user gave with this option.
-    pub fn from_option(value: T, option: &str) -> Self {
-        Self::new(value, format!("from `{option}`"))
+    pub fn from_option(value: T, option: &'static str) -> Self {
+        Self { value, source: SettingSource::Given(option), doubt: None }
     }
 
     /// Another form of the setting, with the same source and doubt.

@@ -6,11 +6,8 @@ use super::job::{CiJobReader, DockerfileOptions, is_plain_constant};
 use super::old_build::ExistingBuild;
 use super::tool_arguments::ToolArguments;
 use super::variables::UNKNOWN_TEXT;
-use quorate_diagnosis::shell::{ShellWord, split_commands, variable_name_length};
+use quorate_diagnosis::shell::{COMMAND_PREFIX_WORDS, ShellWord, split_commands, variable_name_length};
 
-/// Words before a command.
-const COMMAND_PREFIX_WORDS: [&str; 12] =
-    ["if", "then", "else", "elif", "do", "!", "{", "export", "local", "readonly", "env", "sudo"];
 /// Programs whose arguments are only text.
 const TEXT_PROGRAMS: [&str; 7] = ["echo", "printf", "grep", "sed", "cat", "[", "[["];
 /// Programs that run the project's own code.

@@ -6,7 +6,7 @@ use quorate_diagnosis::shell::ShellWord;
 const OPTIONS_WITH_VALUE: &str = "-t --tag --tags -f --file --dockerfile --context --target --platform --platforms --arch \
     --custom-platform --system -o --output --out-link -d --destination --build-arg --build-context --label --annotation \
     --cache-from --cache-to --secret --ssh --builder --progress --metadata-file --iidfile --network --format --manifest \
-    --creds --src-creds --dest-creds --authfile --digestfile --retry-times --config --opt --local --image-refs --sbom";
+    --creds --src-creds --dest-creds --authfile --digestfile --retry-times --config --opt --image-refs --sbom";
 
 /// The arguments of a program, up to the first redirection.
 #[derive(Debug, Default)]
