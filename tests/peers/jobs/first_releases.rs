@@ -192,7 +192,7 @@ impl<'a> Project<'a> {
         let issuer = Issuer::start(GITHUB_ISSUER);
         let _fulcio = self.checkout.trust_issuer(&issuer);
         let next = self.init(PROGRAM.as_ref(), options);
-        assert!(next.contains("secrets to the CI jobs: REGISTRY_USERNAME, REGISTRY_PASSWORD\n"), "{next}");
+        assert!(next.contains("add these secrets: REGISTRY_USERNAME, REGISTRY_PASSWORD\n"), "{next}");
         self.checkout.secrets =
             vec![("REGISTRY_USERNAME", self.user.into()), ("REGISTRY_PASSWORD", "secret".into())];
         // The jobs pass the program on and hash it, which is much faster with a script.
