@@ -2,10 +2,10 @@
 //!
 //! Votes are cached, not verdicts: each request is decided by the current rules and the current time.
 
+use crate::sync::lock_for_reading;
 #[cfg(feature = "anchor-evm")]
 use crate::sync::lock_for_reading;
 use crate::sync::lock_for_writing;
-use std::collections::BTreeSet;
 #[cfg(feature = "anchor-evm")]
 use std::sync::Mutex;
 use std::sync::{Arc, RwLock};

@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use quorate_bed::{Fault, FaultAction};
 use quorate_support::waiting::wait_until;
-use quorate_support::{AMD64, ProgramOutput, Release, TestEnv};
+use quorate_support::{AMD64, Release, TestEnv};
 use serde_json::Value;
 
 const PROMOTE_OPTIONS: [&str; 4] = ["--tag", "f1,f2,v2", "--journal", "journal.jsonl"];

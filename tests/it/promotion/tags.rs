@@ -4,7 +4,7 @@ use super::steps::promote;
 use std::fs;
 
 use quorate_bed::{CannedResponse, Fault, FaultAction, client, image};
-use quorate_support::{AMD64, ARM64, ProgramOutput, Release, TestEnv};
+use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::Value;
 
 /// The tag rules of a project with several release lines.

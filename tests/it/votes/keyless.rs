@@ -922,7 +922,7 @@ fn slow_an_outage_of_any_server_is_reported() {
                 with_rising_timeout(|seconds| {
                     keyless.env.bed.registry.clear_requests();
                     let before = server.request_count(&keyless, log);
-                                        let seconds = seconds.to_string();
+                    let seconds = seconds.to_string();
 
                     let run = keyless.attest_single_platform(log, &arguments, &["--timeout", &seconds]);
                     let written = keyless.env.bed.registry.writes();

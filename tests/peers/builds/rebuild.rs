@@ -113,9 +113,8 @@ fn check_isolation(account: TestAccount) {
     for command in files.iter().map(String::as_str).chain(writes).chain([&*connect, variable, "tool"]) {
         let refused = run(command, &[]).exits(3);
         assert!(first_build_detail(&refused).contains("exit status: 9"), "{command}: {}", refused.stdout);
-                assert_eq!(refused.stderr.contains("`--network`"), command == connect, "{}", refused.stderr);
+        assert_eq!(refused.stderr.contains("`--network`"), command == connect, "{}", refused.stderr);
         assert_eq!(refused.stderr.contains("`--mount "), command == "tool", "{}", refused.stderr);
-
     }
     run("true", &["--mount", "."]).exits(2).fails_with("a build could read");
     run("true", &["--pass-env", "KEY"]).exits(2).fails_with("--pass-env KEY");

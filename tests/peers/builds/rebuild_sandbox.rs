@@ -79,7 +79,7 @@ impl ImageBuildTool<'_> {
             "containers.conf",
             "[containers]\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=4096:4096\"]\n",
         );
-                project.git(&["commit", "--quiet", "--allow-empty", "--message", "first"]);
+        project.git(&["commit", "--quiet", "--allow-empty", "--message", "first"]);
         let line = "export CONTAINERS_STORAGE_CONF=~/storage.conf CONTAINERS_CONF=~/containers.conf BUILDAH_ISOLATION=chroot; \
             unset DOCKER_CONFIG; cd origin; chmod -R u=rwX,go=rX .; RESULT=~/first SOURCE_DATE_EPOCH=1763700000 sh ./build; rm -rf ~/store";
         self.run(project, TestAccount::Root, line).exits(0);

@@ -137,7 +137,7 @@ fn vote_on_github([act, _]: [&Path; 2]) {
     let issuer = Issuer::start("https://token.actions.githubusercontent.com");
     let _fulcio = checkout.trust_issuer(&issuer);
 
-        // Unlike GitHub, act passes each secret to all jobs.
+    // Unlike GitHub, act passes each secret to all jobs.
     checkout.secrets.clear();
 
     // GitHub sets these variables only in the job with the permission. act has no permissions.
@@ -196,7 +196,7 @@ fn vote_on_gitea([gitea, modules, runner, node, bwrap, buildkit, _]: [&Path; 7])
         gitea.call("PUT", &format!("repos/home/rebuild/actions/secrets/{name}"), &json!({ "data": value }));
     }
 
-        // Gitea handles a push in the background, and cannot start a workflow before that.
+    // Gitea handles a push in the background, and cannot start a workflow before that.
     poll_until("the first push", || gitea.call("GET", "repos/home/rebuild", &Value::Null)["empty"] == false);
     let run = gitea.start_workflow("home/rebuild", "rebuild.yml", &json!({}));
     for job in ["plan", "build", "sign"] {

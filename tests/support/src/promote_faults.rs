@@ -147,7 +147,7 @@ impl PromotionFixture {
         let writes = self.env.bed.registry.writes().len();
         let now = self.assert_old_or_new(&tags, &what);
         assert!((0..=3).contains(&run.code), "{what}: exit code {}\n{}", run.code, run.stderr);
-                let after_waits = run.stderr.lines().find(|line| !line.starts_with("note: ")).unwrap_or_default();
+        let after_waits = run.stderr.lines().find(|line| !line.starts_with("note: ")).unwrap_or_default();
         assert!(run.code == 0 || after_waits.starts_with("error: "), "{what}: {}", run.stderr);
 
         assert!(run.code == 0 || run.code == 3 || writes == 0, "{what}: a refusal wrote");
