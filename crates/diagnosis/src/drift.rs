@@ -303,11 +303,7 @@ impl BuildStage {
                 ["useradd" | "adduser", ..] if !edits_shadow => {
                     Some(warn_about_shadow_day("a new user gets the day of the build in /etc/shadow"))
                 }
-                [program @ ("curl" | "wget" | "git"), ..]
-                    if !verifies_downloads
-                        && !words.contains(&"config")
-                        && words.iter().any(|word| is_url(word)) =>
-                {
+                                [program, ..] if is_download(&words) && !verifies_downloads => {
                     Some(warn_about_download(program))
                 }
                 _ => None,
@@ -330,6 +326,15 @@ impl BuildStage {
 
         let fix = SuggestedFix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
         Some(DriftWarning::new("unpinned-go", "Go has no fixed version in this stage", fix))
+    }
+}
+
+fn is_download(command: &[&str]) -> bool {
+    let has_url = command.iter().any(|word| is_url(word));
+    match command {
+        ["curl" | "wget", ..] | ["git", "clone", ..] => has_url || command.iter().any(|word| word.starts_with('$')),
+        ["git", ..] => has_url && !command.contains(&"config"),
+        _ => false,
     }
 }
 

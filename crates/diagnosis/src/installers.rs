@@ -161,8 +161,14 @@ impl<'a> InstallCommand<'a> {
             };
             return self.has_only_pinned_tools("@") && self.packages.iter().all(is_exact);
         }
-        !self.verb.starts_with("up")
-            && (self.program != "npm" || context.files.contains_key("package-lock.json"))
+        
+        let lock_file = match self.program {
+            "pnpm" => "pnpm-lock.yaml",
+            "yarn" => "yarn.lock",
+            _ => "package-lock.json",
+        };
+        let is_locked = context.files.contains_key(lock_file) || self.has_option(&["--frozen-lockfile", "--immutable"]);
+        is_locked && !self.verb.starts_with("up")
     }
 
     fn use_lock_file(&self, lock_file: &str, command: &str) -> (String, SuggestedFix) {

@@ -210,7 +210,7 @@ async fn find_dockerfiles(words: &[String]) -> Result<Vec<String>, Error> {
 /// The files that fix the versions of packages, by their names. The content of a lock file is not needed.
 async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
     let name_of = |path: &str| path.rsplit('/').next().unwrap_or(path).to_owned();
-    let lock_files = list_tracked_files(&["package-lock.json"]).await?;
+    let lock_files = list_tracked_files(&["package-lock.json", "pnpm-lock.yaml", "yarn.lock"]).await?;
     let mut files: BTreeMap<_, _> = lock_files.iter().map(|path| (name_of(path), String::new())).collect();
 
     let mut requirements = list_tracked_files(&["*requirements*.txt", "requirements/*.txt"]).await?;

@@ -256,3 +256,10 @@ fn a_local_build_of_ko_keeps_its_package_and_its_platform() {
         .notes("\"$RESULT\" ./cmd/app")
         .notes("s,armv7l,arm/v7,");
 }
+
+#[test]
+fn ko_keeps_an_import_path() {
+    let old = "on: push\njobs:\n  a:\n    steps:\n      - run: ko build github.com/acme/app/cmd/app\n";
+    let checkout = project_with(&[(".github/workflows/old.yml", old)]);
+    checkout.run(&["init", "--platform", "amd64"]).exits(0).notes("\"$RESULT\" github.com/acme/app/cmd/app");
+}

@@ -260,7 +260,7 @@ impl<'a> CiJobReader<'a> {
         }
 
         let mut operands = arguments.operands.iter().map(|word| word.text.as_str());
-        let package = operands.rfind(|text| text.starts_with("./") && is_plain_constant(text)).unwrap_or(".");
+        let package = operands.rfind(|text| is_go_package(text) && is_plain_constant(text)).unwrap_or(".");
         let build = ExistingBuild::Ko(package.to_owned());
         // Without the option, `.ko.yaml` can name platforms.
         match &arguments.option_values(&["--platform"])[..] {
@@ -375,4 +375,9 @@ fn find_system_in_attribute(attribute: &str) -> Option<String> {
         None if attribute.contains(UNKNOWN_TEXT) => Some(UNKNOWN_TEXT.to_owned()),
         None => None,
     }
+}
+
+/// Whether a word is a folder such as `./cmd/app`, or an import path such as `github.com/acme/app`.
+fn is_go_package(word: &str) -> bool {
+    word.split_once('/').is_some_and(|(first, _)| first.contains('.'))
 }
