@@ -104,3 +104,27 @@ fn the_report_of_a_second_builder() {
     let run = project.rebuild(&["--quiet", "-o", "text"]);
     assert_snapshot("rebuild", &format_run(&project.env, "rebuild --quiet", &run));
 }
+
+#[test]
+fn the_reports_about_votes() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    let three_days_ago = (jiff::Timestamp::now().as_second() - 3 * 86_400).to_string();
+    let attest = |builder, system| {
+        env.attest(&release, builder, system, &["--sequence", &three_days_ago, "--ref", "refs/tags/v1.4.2"]).exits(0)
+    };
+    let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
+    let monitor = ["monitor", "--state", "state.json", "--log-url", &log];
+    env.quorate(&[&monitor[..], &["--first"]].concat()).exits(0);
+
+    let mut text = format_run(&env, "attest", &attest("github", "x86_64-linux"));
+    attest("github", "aarch64-linux");
+    attest("garnix", "x86_64-linux");
+    text += &record(&env, &["status"]);
+
+    attest("garnix", "aarch64-linux");
+    env.quorate(&["promote", &release.reference, "--tag", "1.4.2,latest"]).exits(0);
+    text += &record(&env, &["status"]);
+    text += &format_run(&env, "monitor", &env.quorate(&monitor));
+    assert_snapshot("votes", &text.replace(&three_days_ago, "TIME").replace(env.bed.log.origin(), "LOG"));
+}
