@@ -19,6 +19,8 @@ const UNRELEASED_ATTRIBUTES: [&str; 4] = ["checks", "devShells", "fromImage", "n
 const MAX_INDIRECTIONS: usize = 4;
 /// Bindings that are nested deeper are ignored.
 const MAX_DEPTH: usize = 50;
+/// Further bindings are ignored. Only generated files have so many.
+const MAX_BINDINGS: usize = 50_000;
 /// Further images are ignored.
 const MAX_IMAGES: usize = 50;
 
@@ -62,6 +64,7 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
         .iter()
         .flat_map(|(path, text)| collect_bindings(path, text).into_iter().map(move |binding| (path, binding)))
         .filter(|(_, binding)| !binding.path.iter().any(|name| UNRELEASED_ATTRIBUTES.contains(name)))
+        .take(MAX_BINDINGS)
         .collect();
 
     let mut image_names = BTreeSet::from(IMAGE_FUNCTIONS);
