@@ -172,7 +172,7 @@ fn forgejo_and_gitea_sign_with_a_key() {
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/image@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             &format!("registry: '{host}'\n"),
             "--from-tags \"$CANDIDATE$REF_SUFFIX\" --arch amd64,arm64\n",
-            "run: quorate promote \"$CANDIDATE${REF_SUFFIX-}\" --expect-commit \"$COMMIT\" --wait 2h\n",
+            "run: quorate promote \"$CANDIDATE${REF_SUFFIX-}\" --expect-commit \"$COMMIT\" --wait 5m\n",
         ] {
             assert!(jobs.contains(line), "{line}{jobs}");
         }

@@ -94,4 +94,11 @@ jobs:
         run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "git-$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --arch __suffixes__
       - if: github.event_name == 'workflow_dispatch'
         run: quorate verify "$CANDIDATE"
-      - run: quorate promote "$CANDIDATE${REF_SUFFIX-}" --expect-commit "$COMMIT" --wait 2h
+      - run: quorate promote "$CANDIDATE${REF_SUFFIX-}" --expect-commit "$COMMIT" --wait 2h --dry-run || true
+      # The release may have been withdrawn while it waited for votes.
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          ref: ${{ github.event.repository.default_branch }}
+          persist-credentials: false
+      - run: quorate promote "$CANDIDATE${REF_SUFFIX-}" --expect-commit "$COMMIT" --wait 5m
+
