@@ -263,3 +263,14 @@ fn ko_keeps_an_import_path() {
     let checkout = project_with(&[(".github/workflows/old.yml", old)]);
     checkout.run(&["init", "--platform", "amd64"]).exits(0).notes("\"$RESULT\" github.com/acme/app/cmd/app");
 }
+
+#[test]
+fn a_date_in_another_format_is_named_and_not_guessed() {
+    let old = "on: push\njobs:\n  a:\n    steps:\n      - run: docker build --push -t ghcr.io/acme/app \
+               --build-arg STAMP=b-$(date +%F) --build-arg WHEN=$(date -Iseconds) .\n";
+    let checkout = project_with(&[("Dockerfile", "FROM scratch\n"), (".github/workflows/old.yml", old)]);
+    checkout.run(&["init"]).exits(0).notes("STAMP");
+
+    let script = checkout.read("build-image");
+    assert!(script.contains("WHEN=${date}") && !script.contains("STAMP="), "{script}");
+}

@@ -72,8 +72,9 @@ fn translate_value(written: &str, variables: &JobVariables) -> Option<String> {
     if written.contains('$') && *value == ref_name {
         return Some("${ref_name}".to_owned());
     }
-    if written.contains('$') && value == "date" {
-        return Some("${date}".to_owned());
+        // The script only has the whole time, in the format of ISO 8601.
+    if written.contains('$') && value.split(|c: char| !c.is_alphabetic()).any(|word| word == "date") {
+        return (value == "date").then(|| "${date}".to_owned());
     }
 
     let mut code = String::new();

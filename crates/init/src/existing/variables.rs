@@ -154,10 +154,15 @@ impl JobVariables {
             }
             ("git", rest) if rest.starts_with("rev-parse") => vec![SAMPLE_COMMIT.to_owned()],
             ("git", rest) if rest.starts_with("describe") && filter.is_empty() => self.get("GITHUB_REF_NAME"),
-            ("date", _) => vec!["date".to_owned()],
+                        ("date", format) if is_iso_time_format(format) => vec!["date".to_owned()],
+            ("date", _) => vec!["other-date".to_owned()],
             _ => unknown_value(),
         }
     }
+}
+
+fn is_iso_time_format(format: &str) -> bool {
+    ["T%H:%M:%S", "T%T", "-Is", "--iso-8601=s"].iter().any(|part| format.contains(part))
 }
 
 fn unknown_value() -> Vec<String> {
