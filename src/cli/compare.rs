@@ -59,7 +59,7 @@ impl CliCommand for CompareArgs {
         }
 
         let error = Error::refusal("the images differ")
-            .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause");
+            .hint("remove the causes, and compare again; `quorate explain CODE` describes a cause");
         Ok(CommandOutput::new(report::CompareReport(compared), Some(error)))
     }
 }

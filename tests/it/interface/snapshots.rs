@@ -89,7 +89,7 @@ fn the_reports_of_a_release() {
     env.attest_all(&release, &["github"]);
     assert_snapshot(
         "waiting",
-        &record(&env, &["policy check quorate.toml", "verify IMAGE:git-1", promote, "explain dissent"]),
+        &record(&env, &["policy check quorate.toml", "verify IMAGE:git-1", promote, "explain split-files"]),
     );
 
     env.attest_all(&release, &["garnix"]);
