@@ -191,8 +191,8 @@ impl AdmissionGuard {
         }
 
         // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
-        let name =
-            ImageName { reference: image.clone(), pinned_tag: digest.and(requested_name.tag()).cloned() };
+        let pinned_tag = if digest.is_some() { requested_name.tag().cloned() } else { None };
+        let name = ImageName { reference: image.clone(), pinned_tag };
         let votes = match self.votes.get_or_fetch_votes(generation, &name, namespace, deadline).await {
             Ok(found) => found,
             Err(error) => return ImageDecision::from_error(&error),
@@ -277,7 +277,7 @@ impl AdmissionGuard {
         // While the registry is down, a tag keeps the digest that the logs allowed before.
         let was_tag_allowed = *uses_kept_votes
             && self.votes.find_kept_tag_digest(generation, &requested_name.reference) == Some(verdict.digest);
-        let tag = if was_tag_allowed { None } else { requested_name.resolved_tag() };
+        let tag_to_check = if was_tag_allowed { None } else { requested_name.resolved_tag() };
 
         let kept_proofs = uses_kept_votes.then_some(&image.proofs);
         let logs = ClusterLogSource {
@@ -291,7 +291,7 @@ impl AdmissionGuard {
             kept_proofs,
         };
 
-        let check = check_release_logs(&logs, policy, tag, verdict);
+        let check = check_release_logs(&logs, policy, tag_to_check, verdict);
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
         let Ok(checked) = tokio::time::timeout_at(deadline, check).await else {
             return Err(Error::undecided(too_late));

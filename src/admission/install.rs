@@ -77,7 +77,7 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         request.server_options()?,
     ];
 
-    let state = format!("{}/state.json", WebhookInstallation::MONITOR_FOLDER);
+    let state_file = format!("{}/state.json", WebhookInstallation::MONITOR_FOLDER);
     let repositories = request
         .monitored_repositories
         .iter()
@@ -85,16 +85,17 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
     let monitor = [
         to_strings(["monitor"]),
         common_options.clone(),
-        to_strings(["--state", &state]),
+        to_strings(["--state", &state_file]),
         repositories.collect(),
     ];
 
-    let unchecked = list_unchecked_namespaces(request.namespace, &request.excluded_namespaces).join(",");
+    let unchecked_namespaces =
+        list_unchecked_namespaces(request.namespace, &request.excluded_namespaces).join(",");
     let audit = [
         to_strings(["audit"]),
         common_options,
         cluster_option,
-        to_strings(["--events", "--vote-store", request.namespace, "--leave-out", &unchecked]),
+        to_strings(["--events", "--vote-store", request.namespace, "--leave-out", &unchecked_namespaces]),
     ];
 
     let installation = WebhookInstallation {

@@ -34,9 +34,9 @@ pub(super) async fn add_log_proofs(
         verify_release_proof(proof, verdict.digest, &names, anchor).is_ok()
     };
 
-    let mut anchors = policy.release_logs_for(repository);
-    anchors.retain(|anchor| !known_proofs.iter().any(|proof| proves(proof, anchor)));
-    if anchors.is_empty() {
+    let mut unproven_anchors = policy.release_logs_for(repository);
+    unproven_anchors.retain(|anchor| !known_proofs.iter().any(|proof| proves(proof, anchor)));
+    if unproven_anchors.is_empty() {
         return;
     }
 
@@ -44,19 +44,19 @@ pub(super) async fn add_log_proofs(
     let attached = registry.fetch_proofs(repository, parts.digest()).await.ok().flatten();
     let attached = attached.map(parse_log_proofs).unwrap_or_default();
 
-    for anchor in anchors {
-        let mut text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);
-        if text.is_none()
+    for anchor in unproven_anchors {
+        let mut proof_text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);
+        if proof_text.is_none()
             && verdict.approval().is_some()
             && let Ok(log) = fetch_release_log(registry, anchor).await
         {
             let proof =
                 log.find_index(verdict.digest, &names).and_then(|index| log.inclusion_proof(index as u64));
-            text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
+            proof_text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
         }
 
-        if let Some(text) = text {
-            parts.add_child(ImagePart { media_type: LOG_PROOF.to_owned(), bytes: text.into_bytes() });
+        if let Some(proof_text) = proof_text {
+            parts.add_child(ImagePart { media_type: LOG_PROOF.to_owned(), bytes: proof_text.into_bytes() });
         }
     }
 }

@@ -59,11 +59,11 @@ impl ReleaseLogCache {
         limits: LogCacheLimits,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         let cached = lock(&self.0).entry(anchor.key().to_verifier_key()).or_default().clone();
-        let (old, read) = {
+        let (old_copy, read) = {
             let mut entry = lock(&cached);
-            let old = entry.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
+            let old_copy = entry.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
             let is_down = entry.last_outage.is_some_and(|at| at.elapsed() < REGISTRY_RETRY_AFTER);
-            if let Some((log, at)) = &old
+            if let Some((log, at)) = &old_copy
                 && (is_down || at.elapsed() < limits.max_age)
             {
                 return Ok(log.clone());
@@ -72,7 +72,7 @@ impl ReleaseLogCache {
             let pending = entry.pending_read.clone().filter(SharedRead::is_pending);
             let read = pending.unwrap_or_else(|| start_log_read(registry, anchor, cached.clone()));
             entry.pending_read = Some(read.clone());
-            (old.map(|(log, _)| log), read)
+            (old_copy.map(|(log, _)| log), read)
         };
 
         let problem = match read.wait_until(tokio::time::Instant::now() + limits.timeout).await {
@@ -86,7 +86,7 @@ impl ReleaseLogCache {
             }
         };
 
-        match (&*problem, old) {
+        match (&*problem, old_copy) {
             (ReleaseLogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
             (ReleaseLogProblem::Unavailable(error), _) => {
                 Err(ReleaseLogProblem::Unavailable(error.duplicate()))

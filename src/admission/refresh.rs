@@ -157,6 +157,7 @@ impl ImageRefresher {
     }
 
     async fn refresh_in_turn(self: Arc<Self>, mut names: Vec<ImageName>) {
+        // Names with a tag to resolve come first: `false` sorts before `true`.
         names.sort_by_key(|name| name.resolved_tag().is_none());
         let count = u32::try_from(names.len()).unwrap_or(u32::MAX).max(1);
         let pause = MAX_PAUSE.min(self.period() / 20 / count);

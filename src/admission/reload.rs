@@ -89,6 +89,7 @@ impl WebhookReloader<'_> {
 
             let new_errors = [
                 rules_errors.pass_on_nth_occurrence(1, rules_error),
+                // `None` does not show that storage works again, so it must not reset the filter.
                 self.webhook
                     .guard
                     .take_storage_error()

@@ -116,6 +116,7 @@ pub(crate) async fn serve_webhook(
         never = reloader.run() => match never {},
     }
 
+    // Closing the channel tells the keeper to write its last votes.
     drop(keeper_running);
     let _ = tokio::time::timeout(LAST_WRITES_TIMEOUT, keeper_task).await;
     Ok(())

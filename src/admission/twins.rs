@@ -60,13 +60,10 @@ pub(super) fn encode_vote_changes(folder: &VoteFolder, instance_id: u64, query: 
         ChangesHeader { cursor: ChangeCursor { run: instance_id, change }, dissents: BTreeSet::new() };
 
     // The DNS name of the replicas also has the address of the reader.
-    let changes = if query_number("reader=") == Some(instance_id) {
-        Vec::new()
-    } else {
-        folder.list_changes_after(change)
-    };
+    let is_own_request = query_number("reader=") == Some(instance_id);
+    let changes = if is_own_request { Vec::new() } else { folder.list_changes_after(change) };
 
-    let mut files = Vec::new();
+    let mut page_bytes = Vec::new();
     for (image, summary) in changes {
         header.cursor.change = summary.last_change;
         let read = folder.peek_votes(&image).inspect_err(|_| folder.mark_as_changed(&image));
@@ -75,14 +72,14 @@ pub(super) fn encode_vote_changes(folder: &VoteFolder, instance_id: u64, query: 
         if summary.has_dissent {
             header.dissents.insert(kept.about.digest);
         }
-        files.extend(kept.to_bytes().unwrap_or_default());
-        if files.len() >= PAGE_BYTES {
+        page_bytes.extend(kept.to_bytes().unwrap_or_default());
+        if page_bytes.len() >= PAGE_BYTES {
             break;
         }
     }
 
     // Serializing numbers and digests cannot fail.
-    [serde_json::to_vec(&header).unwrap_or_default(), b"\n".to_vec(), files].concat()
+    [serde_json::to_vec(&header).unwrap_or_default(), b"\n".to_vec(), page_bytes].concat()
 }
 
 /// Copies the votes of the other replicas.

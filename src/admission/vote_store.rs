@@ -95,7 +95,8 @@ impl VoteFolderIndex {
         for (tag, at) in &header.tags {
             let last_seen =
                 self.tags.entry(header.repository.at_tag(tag.clone())).or_insert((header.digest, *at));
-            if last_seen.1 <= *at {
+            let (_, last_seen_at) = *last_seen;
+            if last_seen_at <= *at {
                 *last_seen = (header.digest, *at);
             }
         }
@@ -129,6 +130,7 @@ impl VoteFolderIndex {
     fn remove_oldest(&mut self) -> Option<Reference> {
         let dissents = self.images.values().filter(|entry| entry.summary.has_dissent);
         let keeps_dissents = dissents.map(|entry| entry.summary.bytes).sum::<usize>() <= self.total_bytes / 2;
+        // The lowest goes first: files without a protected dissent, and of these the least recently used.
         let priority =
             |entry: &IndexedVoteFile| (keeps_dissents && entry.summary.has_dissent, entry.last_used);
         let oldest = self.images.iter().min_by_key(|(_, entry)| priority(entry))?.0.clone();
@@ -277,9 +279,9 @@ impl VoteFolder {
         let NewVotes { kept: new, bundles_to_remove, has_dissent, origin } = new;
         let image = new.about.image();
 
-        let _adding = lock(&self.write_lock);
+        let _write_guard = lock(&self.write_lock);
         // Another process may use the same folder, if the file system supports locks.
-        let _shared = File::create(self.path.join(".lock")).and_then(|file| file.lock().map(|()| file));
+        let _folder_lock = File::create(self.path.join(".lock")).and_then(|file| file.lock().map(|()| file));
 
         let storage_error = |why: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided(format!("the votes on `{image}` cannot be stored")).caused_by(why)

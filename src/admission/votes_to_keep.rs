@@ -42,6 +42,7 @@ pub(super) fn select_votes_to_keep(
     let mut count: usize = signers.values().map(Vec::len).sum();
     while bytes > available_bytes || count > max_bundles {
         let largest = signers.values_mut().max_by_key(|bundles| stored_bundles_size(bundles));
+        // The last bundle of a signer is the least important.
         let Some(removed) = largest.and_then(Vec::pop) else { break };
         bytes -= stored_part_size(&removed.bundle_bytes);
         count -= 1;
@@ -76,16 +77,18 @@ pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[VerifiedBundl
 
 /// The first and last bundle with each statement, by signer: dissents, one vote for each result, then the others by age.
 fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&VerifiedBundle>> {
-    let seen_times = |vote: &VerifiedBundle| vote.attestation.verified_time_range().unzip();
+    let earliest_time =
+        |vote: &VerifiedBundle| vote.attestation.verified_time_range().map(|(start, _)| start);
+    let latest_time = |vote: &VerifiedBundle| vote.attestation.verified_time_range().map(|(_, end)| end);
 
     let mut first_and_last: BTreeMap<(Digest, &Signer), [&VerifiedBundle; 2]> = BTreeMap::new();
     for vote in proven {
         let [first, last] =
             first_and_last.entry(vote.attestation.statement_digest_and_signer()).or_insert([vote, vote]);
-        if seen_times(vote).0 < seen_times(first).0 {
+        if earliest_time(vote) < earliest_time(first) {
             *first = vote;
         }
-        if seen_times(vote).1 > seen_times(last).1 {
+        if latest_time(vote) > latest_time(last) {
             *last = vote;
         }
     }
@@ -100,7 +103,8 @@ fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&
     }
 
     for bundles in signers.values_mut() {
-        bundles.sort_by_key(|vote| (!is_dissent(&vote.attestation), seen_times(vote).0));
+        // Dissents come first: `false` sorts before `true`.
+        bundles.sort_by_key(|vote| (!is_dissent(&vote.attestation), earliest_time(vote)));
 
         // A vote with another result blocks the image, too.
         let mut results = BTreeSet::new();

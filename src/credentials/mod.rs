@@ -106,6 +106,7 @@ impl Credentials {
     /// other registry.
     pub(crate) async fn find_login(&self, repository: &Repository, is_only_registry: bool) -> FoundLogin {
         let host = repository.host();
+        // A source that names the host wins over one that implies it. Of equal sources, the last wins.
         let best_source = self.named_sources.iter().max_by_key(|source| source.match_host(host));
         if let Some(source) = best_source
             && source.match_host(host).is_some()

@@ -32,8 +32,9 @@ pub(super) async fn run_credential_helper(helper: &str, server: &str) -> Result<
     let output = run_login_program(&program, &["get"], server).await?;
     if !output.status.success() {
         // Helpers print this text if they have no login. Some also exit with an error then.
-        let is_other_failure = !output.stdout.windows(21).any(|words| words == b"credentials not found");
-        return Err(if is_other_failure { describe_problem("failed") } else { no_login() });
+        let not_found = b"credentials not found";
+        let has_no_login = output.stdout.windows(not_found.len()).any(|words| words == not_found);
+        return Err(if has_no_login { no_login() } else { describe_problem("failed") });
     }
 
     let stored: RawHelperLogin =

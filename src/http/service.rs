@@ -261,7 +261,7 @@ async fn send_once(
     let log_index = header("x-log-index").and_then(|index| index.parse().ok());
     // A tiled log may use gzip even if the request does not accept it (C2SP `tlog-tiles`).
     let is_gzip = header(CONTENT_ENCODING.as_str()) == Some("gzip");
-    let pause = retry::parse_retry_after(response.headers(), SystemTime::now());
+    let retry_after = retry::parse_retry_after(response.headers(), SystemTime::now());
 
     let too_large = || {
         let error = ServiceFailureKind::TooLarge
@@ -293,7 +293,11 @@ async fn send_once(
     }
 
     if matches!(ServiceFailureKind::from_status(status.as_u16()), ServiceFailureKind::Server) {
-        return Err(server_failure(status, pause, unexpected_response_error(url, status.as_u16(), &bytes)));
+        return Err(server_failure(
+            status,
+            retry_after,
+            unexpected_response_error(url, status.as_u16(), &bytes),
+        ));
     }
     Ok(ServiceResponse { status: status.as_u16(), location, log_index, bytes })
 }

@@ -72,7 +72,8 @@ impl KubernetesLogin {
             .hint("set KUBECONFIG to the path of a kubeconfig")
         })?;
 
-        let host = if host.contains(':') { format!("[{host}]") } else { host };
+        let is_ipv6 = host.contains(':');
+        let host = if is_ipv6 { format!("[{host}]") } else { host };
         let server = format!("https://{host}:{port}").parse().map_err(|error| {
             Error::invalid_request(format!("`{host}:{port}` is not the address of an API server"))
                 .caused_by(error)

@@ -74,16 +74,18 @@ impl FlakeBuild<'_> {
             return Ok(SecondBuildResult::Impossible);
         }
 
-        for last in &derivations {
-            if !has_input_addressed_outputs(last).await {
+        for final_step in &derivations {
+            if !has_input_addressed_outputs(final_step).await {
                 return Ok(SecondBuildResult::Impossible);
             }
-            for step in DerivationClosure::query(last).await?.locally_built_derivations(self.nix).await? {
-                if step != *last && !self.is_reproducible(&step).await? {
+            for step in
+                DerivationClosure::query(final_step).await?.locally_built_derivations(self.nix).await?
+            {
+                if step != *final_step && !self.is_reproducible(&step).await? {
                     return Ok(SecondBuildResult::UnstableStep(step));
                 }
             }
-            self.realise(last, &[]).await?;
+            self.realise(final_step, &[]).await?;
         }
 
         // `--rebuild` only repeats the last derivation. `--keep-failed` keeps a different output as `PATH.check`.

@@ -184,8 +184,9 @@ impl BuildMachine {
         self.remove_folder(folder.path()).await?;
         fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
 
-        let least_space = self.min_free_gb.saturating_mul(GB / 10).max(MB);
-        let disk_is_full = self.wait_for_full_disk(folder.path(), least_space);
+        // A running build is stopped when only a tenth of `min_free_gb` is left.
+        let min_free_bytes = self.min_free_gb.saturating_mul(GB / 10).max(MB);
+        let disk_is_full = self.wait_for_full_disk(folder.path(), min_free_bytes);
         let built = tokio::select! {
             built = Box::pin(self.run_recipe(order, folder, progress)) => built,
             error = disk_is_full => Err(error),
@@ -197,9 +198,19 @@ impl BuildMachine {
 
         // On a full disk, the build cannot write the cause to its log.
         let built =
-            built.or_else(|error| self.require_free_bytes(folder.path(), least_space).and(Err(error)));
+            built.map_err(|build_error| match self.require_free_bytes(folder.path(), min_free_bytes) {
+                Ok(()) => build_error,
+                Err(disk_error) => disk_error,
+            });
+
         let cleaned = self.remove_folder(&folder.scratch_folder()).await;
-        let Err(error) = built else { return cleaned.and(built) };
+        let error = match built {
+            Ok(missing_submodules) => {
+                cleaned?;
+                return Ok(missing_submodules);
+            }
+            Err(error) => error,
+        };
 
         // The next build removes what is left.
         let _ = self.remove_folder(&folder.out_folder()).await;

@@ -21,8 +21,10 @@ use super::requirements::require_program;
 /// The name and time of a ref, and the ID and time of its commit. `*` follows an annotated tag.
 const REF_FORMAT: &str = "--format=%(refname) %(creatordate:unix) \
     %(if)%(*objectname)%(then)%(*objectname) %(*committerdate:unix)%(else)%(objectname) %(committerdate:unix)%(end)";
+/// Makes `git log` print `HEAD` with the fields of `REF_FORMAT`. Both times are that of the commit.
+const HEAD_FORMAT: &str = "--format=HEAD %ct %H %ct";
 
-/// A branch or a tag.
+/// A branch or a tag. Refs sort by `created`, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct GitRef {
     /// The time of an annotated tag, or else of the commit.
@@ -108,24 +110,23 @@ impl GitMirror {
                 .hint("run the command in the project, after `git commit`")
         };
 
-        let top = read(&["rev-parse", "--show-toplevel"]).await.map_err(no_commit)?;
-        let head = read(&["log", "-1", "--no-show-signature", "--format=HEAD %ct %H %ct"])
-            .await
-            .map_err(no_commit)?;
+        let top_folder = read(&["rev-parse", "--show-toplevel"]).await.map_err(no_commit)?;
+        let head = read(&["log", "-1", "--no-show-signature", HEAD_FORMAT]).await.map_err(no_commit)?;
         let head =
             GitRef::parse(&head).ok_or_else(|| no_commit(Error::invalid_request("git names no commit")))?;
 
         let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
-        let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top.clone());
+        let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top_folder.clone());
 
         let refs = list_refs(&folder).await?;
-        let tag = refs.iter().rfind(|one| one.is_tag() && one.commit == head.commit).cloned();
+        let newest_tag =
+            refs.iter().rfind(|git_ref| git_ref.is_tag() && git_ref.commit == head.commit).cloned();
 
         let origin = parse_source(&url);
-        let own_copy = Some(top.into());
+        let own_copy = Some(top_folder.into());
         Ok((
             Self { folder, origin, named_host: None, own_copy, refs, new_tags: Vec::new() },
-            tag.unwrap_or(head),
+            newest_tag.unwrap_or(head),
         ))
     }
 

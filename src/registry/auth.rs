@@ -151,7 +151,8 @@ impl Registry {
 
         host.remember_secret(&value);
         // Renew the token a little before it expires.
-        let renew_at = now + lifetime.saturating_sub((lifetime / 10).min(Duration::from_secs(10)));
+        let margin = (lifetime / 10).min(Duration::from_secs(10));
+        let renew_at = now + lifetime.saturating_sub(margin);
         tokens.push(BearerToken { value: value.clone(), login_key: found.key.clone(), grants, renew_at });
         Ok(value)
     }
@@ -196,7 +197,7 @@ impl Registry {
         found: &FoundLogin,
         grants: &BTreeMap<String, Access>,
     ) -> Result<(Secret, Duration), RegistryError> {
-        let scopes: Vec<String> = grants.iter().map(|(p, a)| a.token_scope(p)).collect();
+        let scopes: Vec<String> = grants.iter().map(|(path, access)| access.token_scope(path)).collect();
         let mut url = realm.clone();
         url.set_fragment(None);
 

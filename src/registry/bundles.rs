@@ -267,7 +267,8 @@ impl Registry {
         let slots: BTreeSet<&Slot> = slots.iter().collect();
         let tagged = try_join_all(slots.into_iter().map(async |slot| {
             let tags = SlotTags { registry: self, repository, subject, slot };
-            match tags.fetch_manifests(1).await {
+            let first_batch_size = 1;
+            match tags.fetch_manifests(first_batch_size).await {
                 Err(RegistryError::Denied { .. }) => Ok(Vec::new()),
                 found => found,
             }

@@ -300,7 +300,7 @@ impl Registry {
 
     async fn put_tag_with_retries(
         &self,
-        before: OnceLock<Option<Digest>>,
+        first_seen_digest: OnceLock<Option<Digest>>,
         write: TagPutRequest<'_>,
         interrupt: &Interrupt,
     ) -> Result<(), RegistryError> {
@@ -338,7 +338,8 @@ impl Registry {
 
             // If the tag changed between two attempts, another client is moving it. After an interrupt, no
             // other write begins.
-            if *before.get_or_init(|| current_digest) != current_digest || interrupt.is_interrupted() {
+            let has_tag_moved = *first_seen_digest.get_or_init(|| current_digest) != current_digest;
+            if has_tag_moved || interrupt.is_interrupted() {
                 return Err(error);
             }
             last_failure = Some(error);
@@ -372,11 +373,11 @@ impl Registry {
             return Err(self.error_for_response(&host, path, request_line, &response).await);
         }
 
-        let found = Digest::of(bytes);
+        let sent_digest = Digest::of(bytes);
         match parse_digest_header(&response, &request_line)? {
-            Some(stated_digest) if stated_digest != found => Err(RegistryError::DigestMismatch {
+            Some(stated_digest) if stated_digest != sent_digest => Err(RegistryError::DigestMismatch {
                 asked: request_line,
-                expected: found,
+                expected: sent_digest,
                 found: stated_digest,
             }),
             _ => Ok(response),

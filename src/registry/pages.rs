@@ -173,11 +173,9 @@ fn find_next_page(
             next.set_query(linked.query());
         }
 
-        if next.origin() != first_url.origin()
-            || next.path() != first_url.path()
-            || !next.username().is_empty()
-            || next.password().is_some()
-        {
+        let is_other_list = next.origin() != first_url.origin() || next.path() != first_url.path();
+        let has_login = !next.username().is_empty() || next.password().is_some();
+        if is_other_list || has_login {
             return Err(RegistryError::Redirect {
                 asked: request_line.clone(),
                 to: format!("{}://{}", next.scheme(), next.host_str().unwrap_or_default()),

@@ -50,7 +50,7 @@ impl Registry {
             let response = self.send(&source, request).await?;
             match response.status {
                 StatusCode::OK => {
-                    // If sending has failed, that error is reported instead.
+                    // An empty piece ends the blob. If sending has failed, that error is reported instead.
                     let _ = pieces.send(Bytes::new()).await;
                     Ok(())
                 }

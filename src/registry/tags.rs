@@ -142,8 +142,8 @@ impl Registry {
         let reference = repository.at_tag(tag.clone());
         let manifest = match self.fetch_manifest_up_to(&reference, MAX_MANIFEST_BYTES, true).await? {
             None => return Ok(UntagResult::Absent),
-            Some(now) if now.digest != digest => return Ok(UntagResult::Elsewhere(now.digest)),
-            Some(held) => held.into_manifest()?,
+            Some(moved) if moved.digest != digest => return Ok(UntagResult::Elsewhere(moved.digest)),
+            Some(tagged) => tagged.into_manifest()?,
         };
 
         // Gitea stores a copy of the manifest for each name, and deletes it with the name. Pushing it by

@@ -254,6 +254,7 @@ impl Registry {
                 let error =
                     transient_status_error(request.request_line(host), host, &response, attempts, pause);
 
+                // A rate limit without `Retry-After` also counts as a busy server, with no minimum pause.
                 let pause = pause.or(response.is_rate_limit().then_some(Duration::ZERO));
                 if let Some(pause) = pause {
                     self.announce_busy_registry(host, &error, pause);
@@ -287,12 +288,12 @@ impl Registry {
         let mut has_renewed_token = false;
         loop {
             // The first request goes alone, so that many requests at the start cause a single 401.
-            let mut first_request = None;
+            let mut first_request_guard = None;
             if host.authentication().is_none() {
-                first_request =
+                first_request_guard =
                     tokio::time::timeout(MAX_WAIT_FOR_FIRST_REQUEST, host.first_request.lock()).await.ok();
                 if host.authentication().is_some() {
-                    first_request = None;
+                    first_request_guard = None;
                 }
             }
 
@@ -308,7 +309,7 @@ impl Registry {
 
             if response.status == StatusCode::UNAUTHORIZED && !response.is_from_other_host {
                 let has_challenge = host.remember_challenge(&response.headers);
-                drop(first_request);
+                drop(first_request_guard);
                 if has_challenge && authorization.header.is_none() && !was_challenged {
                     was_challenged = true;
                     continue;
@@ -493,7 +494,7 @@ impl Registry {
 
         // Takes the whole share at once. Otherwise two bodies could wait for each other.
         let permits = u32::try_from(limit.div_ceil(MIB).clamp(1, BODY_MEMORY_MIB as u64)).unwrap_or(1);
-        let mut memory = None;
+        let mut memory_permit = None;
         let mut body = Vec::new();
 
         let receiver = if status.is_success() { request.receiver.as_ref() } else { None };
@@ -527,8 +528,8 @@ impl Registry {
                 None => {}
             }
 
-            if memory.is_none() && length.max(content_length.min(limit)) > SMALL_BODY_BYTES {
-                memory = Some(self.shared.body_memory.acquire_many(permits).await);
+            if memory_permit.is_none() && length.max(content_length.min(limit)) > SMALL_BODY_BYTES {
+                memory_permit = Some(self.shared.body_memory.acquire_many(permits).await);
                 body.reserve(usize::try_from(content_length.min(limit)).unwrap_or(0));
             }
             body.extend_from_slice(&chunk);

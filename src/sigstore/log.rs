@@ -101,7 +101,8 @@ pub(crate) async fn fetch_entry_from_tiles(
     index: u64,
     find_log_id: impl Fn(&Checkpoint) -> Option<LogId>,
 ) -> Result<TransparencyLogEntry, Error> {
-    let reader = RekorReader::from_log_url(service, base, true)?;
+    let is_v2 = true;
+    let reader = RekorReader::from_log_url(service, base, is_v2)?;
     let malformed = |why: &str| {
         ServiceFailureKind::Malformed
             .to_error(format!("cannot read the entry {index} of the log {base}: {why}"))
@@ -217,6 +218,7 @@ async fn submit_dsse_entry(
         // Use only the entry ID from `Location`, so that the request cannot go to another host.
         let entry_id = response.location.as_deref().and_then(|location| location.rsplit('/').next());
         let entry_id = entry_id.filter(|entry_id| {
+            // A hash of 64 digits, which may follow a tree ID of 16.
             matches!(entry_id.len(), 64 | 80) && entry_id.bytes().all(|b| b.is_ascii_hexdigit())
         });
         let entry_id =

@@ -18,6 +18,10 @@ use super::trust::BuiltInInstance;
 
 /// The maximum number of services of each kind. A bundle may not have more entries.
 const MAX_SERVICES: usize = 8;
+/// The supported major API versions of each kind of service.
+const REKOR_VERSIONS: &[u32] = &[2, 1];
+const TSA_VERSIONS: &[u32] = &[1];
+const FULCIO_VERSIONS: &[u32] = &[1];
 
 /// The signing services of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +83,7 @@ impl SigningServices {
         let logs = if config.rekor_tlog_urls.is_empty() {
             Vec::new()
         } else {
-            pick("rekorTlogUrls", &config.rekor_tlog_urls, &[2, 1], &config.rekor_tlog_config)
+            pick("rekorTlogUrls", &config.rekor_tlog_urls, REKOR_VERSIONS, &config.rekor_tlog_config)
                 .map_err(unusable)?
         };
         let logs = logs
@@ -93,13 +97,13 @@ impl SigningServices {
         let tsas = if config.tsa_urls.is_empty() {
             Vec::new()
         } else {
-            pick("tsaUrls", &config.tsa_urls, &[1], &config.tsa_config).map_err(unusable)?
+            pick("tsaUrls", &config.tsa_urls, TSA_VERSIONS, &config.tsa_config).map_err(unusable)?
         };
 
         let fulcio = if config.ca_urls.is_empty() {
             None
         } else {
-            let found = select_services(&config.ca_urls, &[1], &ServiceCount::One, now);
+            let found = select_services(&config.ca_urls, FULCIO_VERSIONS, &ServiceCount::One, now);
             found.map_err(|why| unusable(format!("caUrls: {why}")))?.into_iter().next().map(|(url, _)| url)
         };
 
@@ -178,6 +182,7 @@ fn select_services(
         .iter()
         .filter(|service| service.valid_for.contains(now) && versions.contains(&service.major_api_version))
         .collect();
+    // The highest API version comes first, and within it the newest service.
     matching.sort_by_key(|service| std::cmp::Reverse((service.major_api_version, service.valid_for.start)));
 
     if matches!(wanted, ServiceCount::All)
@@ -186,6 +191,7 @@ fn select_services(
         matching.retain(|service| service.major_api_version == highest);
     }
 
+    // Only the best service of each operator counts.
     let mut operators = BTreeSet::new();
     matching.retain(|service| service.operator.is_none() || operators.insert(service.operator.as_deref()));
 

@@ -261,11 +261,12 @@ impl TrustedRootLoader {
         let cache = cache.map(|(folder, name)| TufCache::new(&folder.join(name)));
         let filled_cache = cache.as_ref().filter(|cache| cache.is_filled());
 
-        let (root, signing_config) = match (self.offline, filled_cache, source) {
-            (false, Some(cache), _) if self.cache_lifetime.is_some() => {
+        let is_online = !self.offline;
+        let (root, signing_config) = match (filled_cache, source) {
+            (Some(cache), _) if is_online && self.cache_lifetime.is_some() => {
                 self.read_cache_or_fetch(&url, &initial_root, cache).await?
             }
-            (false, ..) => {
+            _ if is_online => {
                 self.fetch_targets(
                     ServiceClient::with_client(&self.http),
                     &url,
@@ -275,18 +276,18 @@ impl TrustedRootLoader {
                 )
                 .await?
             }
-            (true, Some(cache), _) => {
+            (Some(cache), _) => {
                 read_cached_targets(cache, &initial_root, config_target.filter(|name| cache.has_target(name)))
                     .await?
             }
-            (true, None, TrustedRootLocation::Instance(instance)) => {
+            (None, TrustedRootLocation::Instance(instance)) => {
                 note(
                     "the TUF repository is not cached: the trusted root that is built in \
                      is used, and may contain keys that have been replaced",
                 );
                 (instance.embedded_trusted_root().as_bytes().to_vec(), None)
             }
-            (true, None, _) => {
+            (None, _) => {
                 return Err(Error::undecided(format!("the TUF repository {url} is not cached"))
                     .hint("run the command once without `--offline`, or give `--trusted-root`"));
             }
@@ -296,6 +297,7 @@ impl TrustedRootLoader {
     }
 
     /// Uses the cache if it is recent. Otherwise fetches the targets, and falls back to the cache.
+    /// Never returns a `SigningConfig`.
     async fn read_cache_or_fetch(
         &self,
         url: &Url,

@@ -61,6 +61,7 @@ pub async fn request_cosignature(
                 Ok(seen) => return Ok(WitnessResponse::Elsewhere(Some(seen))),
                 Err(_) => return Ok(WitnessResponse::Elsewhere(None)),
             },
+            // The witness rejects the consistency proof.
             422 => return Ok(WitnessResponse::Elsewhere(None)),
             404 => {
                 return Err(unexpected_response_error(&url, 404, &response.bytes).hint(format!(

@@ -45,6 +45,7 @@ pub(crate) async fn store_audit_dissents(
             let context = context.with_deadline(READ_TIMEOUT).with_unlisted_votes();
             match Box::pin(store_dissent(&context, client, &entries, &image)).await {
                 Ok(()) => {}
+                // A conflict: another client has written the entry since it was read.
                 Err(error) if error.status() == Some(409) && attempt < WRITE_ATTEMPTS => continue,
                 Err(error) => {
                     let error =
@@ -99,7 +100,8 @@ async fn store_dissent(
     let content = KeptVotes { about, parts }
         .to_bytes()
         .map_err(|error| Error::undecided("the votes are too large").caused_by(error))?;
-    let mut entry = VoteStoreObject::unsigned(&name, image.to_string(), &content, true)?;
+    let has_dissent = true;
+    let mut entry = VoteStoreObject::unsigned(&name, image.to_string(), &content, has_dissent)?;
 
     if let Some(current) = current {
         entry.metadata.resource_version = current.metadata.resource_version;

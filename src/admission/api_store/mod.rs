@@ -349,21 +349,28 @@ impl VoteStoreSync {
     }
 
     fn plan_tasks(&mut self) -> Vec<VoteStoreTask> {
-        let own_files: HashMap<_, _> =
-            self.folder().list_changes_after(0).into_iter().map(|file| (file.1.key, file)).collect();
+        let own_files: HashMap<_, _> = self
+            .folder()
+            .list_changes_after(0)
+            .into_iter()
+            .map(|(image, file)| (file.key, (image, file)))
+            .collect();
         self.synced_changes.retain(|key, _| own_files.contains_key(key));
 
-        let mut weights: HashMap<_, _> =
+        let mut facts_by_key: HashMap<_, _> =
             self.stored_images.iter().map(|(key, stored)| (*key, stored.retention)).collect();
         for (key, (_, file)) in &own_files {
-            let weight = RetentionFacts {
+            let own_facts = RetentionFacts {
                 has_dissent: file.has_dissent,
                 last_used: file.last_complete_read,
                 bytes: file.bytes,
             };
-            weights.entry(*key).and_modify(|stored| *stored = stored.merged_with(weight)).or_insert(weight);
+            facts_by_key
+                .entry(*key)
+                .and_modify(|stored| *stored = stored.merged_with(own_facts))
+                .or_insert(own_facts);
         }
-        let retained = select_retained_entries(&weights, self.retention_limits());
+        let retained = select_retained_entries(&facts_by_key, self.retention_limits());
 
         let is_imported = |key: &Digest| self.stored_images.get(key).is_none_or(|stored| stored.is_imported);
         let is_synced = |key: &Digest| {

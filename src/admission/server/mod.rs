@@ -36,6 +36,8 @@ use tokio_rustls::TlsAcceptor;
 const MAX_BODY_BYTES: usize = 16 << 20;
 /// The most bytes of the head of an HTTP/1.1 request.
 const MAX_HEAD_BYTES: usize = 64 << 10;
+/// The most concurrent requests on an HTTP/2 connection.
+const MAX_HTTP2_STREAMS: u32 = 250;
 /// The timeout for a TLS handshake, and for the body of a request.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection without a complete request is closed after this. API servers close theirs after 90 seconds.
@@ -297,7 +299,7 @@ impl ClientConnection {
             .http2()
             .timer(TokioTimer::new())
             .keep_alive_interval(Duration::from_secs(30))
-            .max_concurrent_streams(250);
+            .max_concurrent_streams(MAX_HTTP2_STREAMS);
 
         let served = builder.serve_connection(TokioIo::new(stream), service).into_owned();
         // An error here means that the client closed the connection.

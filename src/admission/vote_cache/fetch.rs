@@ -96,7 +96,7 @@ impl VoteCache {
 
         let mut revision = self.folder.votes_revision(&by_digest);
         let earlier = self.folder.read_votes(&by_digest)?;
-        let previous_read = earlier.as_ref().map(|earlier| earlier.about.answered);
+        let last_complete_read = earlier.as_ref().map(|earlier| earlier.about.answered);
         for proof in earlier.iter().flat_map(|earlier| kept_proofs::log_proof_parts(&earlier.parts)) {
             parts.add_child(proof.clone());
         }
@@ -104,16 +104,17 @@ impl VoteCache {
         let kept_digests: BTreeSet<Digest> = kept_bundles.keys().copied().collect();
 
         let expected = build_requirements(&rules.policy, repository, None, None, VerdictPurpose::Verify)?;
-        let for_name = expected.clone().with_tag_of(name);
-        let judged =
-            context.judge_parts(repository.into(), &mut parts, &skipped, kept_bundles, &for_name).await?;
+        let expected_for_name = expected.clone().with_tag_of(name);
+        let judged = context
+            .judge_parts(repository.into(), &mut parts, &skipped, kept_bundles, &expected_for_name)
+            .await?;
 
         let completeness = match judged.unread_origin {
             None => ReadCompleteness::Complete,
             Some(_) if judged.is_approved_without_origin() => ReadCompleteness::WithoutOrigin,
             Some(_) => ReadCompleteness::Partial,
         };
-        let answered = match previous_read {
+        let answered = match last_complete_read {
             Some(time) if completeness == ReadCompleteness::Partial || rules.is_recent(time) => time,
             _ => clock::now(),
         };

@@ -360,7 +360,11 @@ impl VoteCache {
         if !error.is_outage() {
             return Err(error);
         }
-        kept_votes().ok_or_else(|| self.explain_expired_votes(image, &error).map_or(error, Arc::new))
+        if let Some(found) = kept_votes() {
+            return Ok(found);
+        }
+
+        Err(self.explain_expired_votes(image, &error).map_or(error, Arc::new))
     }
 
     /// The error in an outage, if the kept votes of an image, or the kept digest of a tag, are too old.
@@ -487,13 +491,13 @@ impl VoteCache {
 
         let mut reading = Box::pin(self.fetch_and_keep_votes(generation, name));
         let queue = self.queue_for(repository);
-        let mut slow = None;
+        let mut slow_read_guard = None;
         let result = loop {
             if let Ok(result) = tokio::time::timeout(REGISTRY_SLOW_AFTER, &mut reading).await {
                 break result;
             }
 
-            slow.get_or_insert_with(|| queue.count_slow_read());
+            slow_read_guard.get_or_insert_with(|| queue.count_slow_read());
             // A registry that was down is down until it answers.
             if let Some(at) = lock(&self.outages).get_mut(repository) {
                 *at = Instant::now();

@@ -81,10 +81,10 @@ impl CheckoutCompletion<'_> {
         }
 
         let settings = read_committed_git_config(&tree.folder, ".lfsconfig").await?;
-        let named = SERVER_KEYS.iter().find_map(|key| find_git_setting(&settings, key));
-        let address = self.resolve_allowed(tree, named.unwrap_or("./"), description)?;
+        let configured_server = SERVER_KEYS.iter().find_map(|key| find_git_setting(&settings, key));
+        let address = self.resolve_allowed(tree, configured_server.unwrap_or("./"), description)?;
         let url = address.to_url_with_login();
-        let server = if named.is_some() { Some(url.as_str()) } else { None };
+        let server = if configured_server.is_some() { Some(url.as_str()) } else { None };
 
         let mut fetch = lfs_fetch_command(staging, &tree.commit, &url, server);
         run_fetch(&mut fetch).await.map_err(|error| {

@@ -44,6 +44,7 @@ impl CheckoutCompletion<'_> {
 
         let settings = read_committed_git_config(&tree.folder, ".gitmodules").await?;
         let mut added = Vec::new();
+        // An entry is `MODE COMMIT STAGE`, a tab, and the path.
         for (fields, path) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
             let description = format!("the submodule `{}{path}`", tree.prefix);
             let commit = fields.split(' ').nth(1).unwrap_or_default();
