@@ -159,11 +159,13 @@ impl ContainerdConfig {
         mut entries: Vec<ImageVerifierFile>,
         needed_timeout: SignedDuration,
     ) {
-        if self.folder.is_empty() {
+        let are_verifiers_disabled = self.folder.is_empty();
+        if are_verifiers_disabled {
             return;
         }
 
         let mut add_problem = |code, detail| self.problems.push(node_problem(code, detail));
+        // containerd calls the first `max_verifiers` files, in the order of their names.
         entries.sort_by(|one, other| one.name.cmp(&other.name));
         let folder = &self.folder;
 
@@ -175,6 +177,7 @@ impl ContainerdConfig {
             );
         }
 
+        let per_verifier_timeout = self.patience;
         let max_verifiers = self.max_verifiers.unwrap_or(entries.len());
         match entries.iter().position(|entry| entry.is_ours) {
             None => add_problem(NodeCode::NoVerifier, format!("`{folder}` has no link to quorate")),
@@ -184,13 +187,12 @@ impl ContainerdConfig {
                     format!("`max_verifiers` is {max_verifiers}, and {position} other verifiers come first"),
                 );
             }
-            Some(_) if self.patience <= needed_timeout => {
+            Some(_) if per_verifier_timeout <= needed_timeout => {
                 let needed = needed_timeout.as_secs();
-                let patience = self.patience;
                 add_problem(
                     NodeCode::Impatient,
                     format!(
-                        "`per_verifier_timeout` is {patience:#}, and an answer may take {needed} s: \
+                        "`per_verifier_timeout` is {per_verifier_timeout:#}, and an answer may take {needed} s: \
                          lower QUORATE_TIMEOUT, or raise `per_verifier_timeout`"
                     ),
                 );

@@ -18,6 +18,8 @@ use toml::Spanned;
 pub const DEFAULT_STALE_PERIOD: SignedDuration = SignedDuration::from_hours(24);
 /// The maximum length of the `reason` of an exemption.
 const MAX_REASON_LENGTH: usize = 300;
+/// The name of a namespace is a DNS label.
+const MAX_NAMESPACE_BYTES: usize = 63;
 
 /// A parsed `cluster.toml`, validated against the policy.
 #[derive(Debug, Clone)]
@@ -136,7 +138,7 @@ fn parse_namespace_modes(
         let location = format!("[[namespace]] {name:?}");
 
         let is_plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-        if name.is_empty() || name.len() > 63 || !name.bytes().all(is_plain) {
+        if name.is_empty() || name.len() > MAX_NAMESPACE_BYTES || !name.bytes().all(is_plain) {
             let why = "`name` must be one namespace: lower-case letters, digits and `-`";
             return Err(table_error(&location, why).with_line(line));
         }

@@ -12,6 +12,8 @@ use crate::{AdmissionDecision, ImageUse, Workload};
 
 /// The maximum length of the message of an Event, in bytes.
 const MAX_MESSAGE_BYTES: usize = 1_024;
+/// How much of a digest the name of an Event has.
+const EVENT_NAME_DIGEST_BYTES: usize = 16;
 
 /// An item of a `PodList`.
 #[derive(Debug)]
@@ -61,7 +63,10 @@ impl ListedPod {
 
         let namespace = self.workload.namespace.clone()?;
         let identity = Digest::of(format!("{} {reason} {}", self.uid, image.written).as_bytes());
-        let name = format!("quorate.{}", data_encoding::HEXLOWER.encode(identity.as_bytes().get(..16)?));
+        let name = format!(
+            "quorate.{}",
+            data_encoding::HEXLOWER.encode(identity.as_bytes().get(..EVENT_NAME_DIGEST_BYTES)?)
+        );
 
         let mut message = to_printable_line(&format!("{}: {explanation}", image.written));
         while message.len() > MAX_MESSAGE_BYTES {

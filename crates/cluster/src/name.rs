@@ -3,6 +3,10 @@
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 
+const MAX_SCHEME_BYTES: usize = 32;
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 200;
+
 /// Why an image name in a manifest is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ImageNameError {
@@ -30,7 +34,7 @@ pub fn expand_image_name(image: &str) -> Result<Reference, ImageNameError> {
         return Err(ImageNameError::Missing);
     }
     if ["{{", "${", "$("].iter().any(|sign| image.contains(sign)) {
-        return Err(ImageNameError::Template(image.chars().take(200).collect()));
+        return Err(ImageNameError::Template(image.chars().take(MAX_QUOTED_CHARS).collect()));
     }
     if let Some((scheme, _)) = image.split_once("://").filter(|(scheme, _)| is_url_scheme(scheme)) {
         return Err(ImageNameError::Address(scheme.to_owned()));
@@ -49,7 +53,7 @@ pub fn expand_image_name(image: &str) -> Result<Reference, ImageNameError> {
 /// Whether `text` is a URL scheme, such as `https` or `docker-pullable`.
 fn is_url_scheme(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic())
-        && text.len() <= 32
+        && text.len() <= MAX_SCHEME_BYTES
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'))
 }
 

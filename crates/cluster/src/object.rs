@@ -43,6 +43,8 @@ const POD_SPEC_PATHS: [&[&str]; 4] = [
     &["template", "spec"],
     &["spec"],
 ];
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// The Kubernetes objects in a text.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -470,7 +472,7 @@ fn parse_image_id(id: &str) -> RunningImageId {
         None if id.contains(':') => id.parse().map(RunningImageId::Config),
         None => format!("sha256:{id}").parse().map(RunningImageId::Config),
     };
-    parsed.unwrap_or_else(|_| RunningImageId::Other(id.chars().take(200).collect()))
+    parsed.unwrap_or_else(|_| RunningImageId::Other(id.chars().take(MAX_QUOTED_CHARS).collect()))
 }
 
 impl ImageUse {

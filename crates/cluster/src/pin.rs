@@ -8,6 +8,9 @@ use quorate_types::oci::Digest;
 
 use crate::object::ImageUse;
 
+/// Enough room for `@` and a digest.
+const PIN_CAPACITY_BYTES: usize = 80;
+
 /// The digests to be written into one text.
 #[derive(Debug, Default)]
 pub struct ImagePins {
@@ -55,7 +58,7 @@ impl ImagePins {
             return Err(PinError(image.clone()));
         }
 
-        let mut pinned = String::with_capacity(text.len() + self.by_offset.len() * 80);
+        let mut pinned = String::with_capacity(text.len() + self.by_offset.len() * PIN_CAPACITY_BYTES);
         let mut copied_until = 0;
         for (span, image, digest) in self.by_offset.values() {
             let written = text.get(span.clone()).unwrap_or_default();

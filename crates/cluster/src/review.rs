@@ -230,7 +230,7 @@ fn select_images_to_check(
     }
 
     let old_workload = old.and_then(workload_from_object);
-    let old_uses = old_workload.iter().flat_map(|old_uses| &old_uses.uses);
+    let old_uses = old_workload.iter().flat_map(|old_workload| &old_workload.uses);
     let old_uses: HashSet<_> = old_uses
         .map(|image_use| (image_use.role, image_use.name.as_str(), image_use.written.as_str()))
         .collect();

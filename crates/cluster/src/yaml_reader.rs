@@ -17,6 +17,8 @@ const MAX_DEPTH: usize = 100;
 
 /// Characters that end a line in YAML 1.1 only.
 const YAML_1_1_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
+/// The parser's anchor ID for a node without an anchor.
+const NO_ANCHOR: usize = 0;
 
 /// The documents in a text, with the place of each scalar.
 ///
@@ -36,9 +38,9 @@ fn parse_yaml_with_keys(
     keeps_key: fn(&str) -> bool,
     max_nodes: usize,
 ) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
-    let start = text.trim_start_matches('\u{feff}');
-    let object = start.trim_start();
-    if object.starts_with('{') && !start.trim_end_matches(object).is_ascii() {
+    let without_bom = text.trim_start_matches('\u{feff}');
+    let content = without_bom.trim_start();
+    if content.starts_with('{') && !without_bom.trim_end_matches(content).is_ascii() {
         let why = "line 1: `kubectl` skips the invisible characters before `{`, but other tools do not: delete them";
         return Err(DocumentError(why.to_owned()));
     }
@@ -60,8 +62,9 @@ fn parse_yaml_with_keys(
     for event in Parser::new_from_str_with_options(text, options) {
         let (event, span) = event.map_err(|error| {
             // An old line break explains the error better than what the parser found behind it.
-            let before = reader.check_line_breaks(error.marker().byte_offset().map_or(0, |at| at + 1));
-            before.err().unwrap_or_else(|| DocumentError(error.to_string()))
+            let line_break_check =
+                reader.check_line_breaks(error.marker().byte_offset().map_or(0, |at| at + 1));
+            line_break_check.err().unwrap_or_else(|| DocumentError(error.to_string()))
         })?;
         reader.handle_event(event, &span)?;
         reader.check_size()?;
@@ -137,8 +140,8 @@ impl YamlDocumentReader<'_> {
                 let node = if is_null || !is_needed {
                     DocumentNode::Null
                 } else {
-                    let at = if anchor_id == 0 { span.byte_range() } else { None };
-                    DocumentNode::Scalar(ScalarNode { text: value.into_owned(), span: at })
+                    let byte_range = if anchor_id == NO_ANCHOR { span.byte_range() } else { None };
+                    DocumentNode::Scalar(ScalarNode { text: value.into_owned(), span: byte_range })
                 };
                 self.add_node(Rc::new(node), anchor_id)?;
             }
@@ -148,7 +151,7 @@ impl YamlDocumentReader<'_> {
                 let Some(node) = self.anchors.get(&anchor_id).cloned() else {
                     return Err(self.error_at_line("an alias names an object that it is a part of"));
                 };
-                self.add_node(node, 0)?;
+                self.add_node(node, NO_ANCHOR)?;
             }
             Event::SequenceStart { anchor_id, style, .. } => {
                 self.begin_collection(anchor_id, style, CollectionContent::List(Vec::new()))?;
@@ -272,7 +275,7 @@ impl YamlDocumentReader<'_> {
 
     /// Whether the next node is read. An alias can put one with an anchor anywhere.
     fn is_next_node_needed(&self, anchor: usize) -> bool {
-        anchor != 0
+        anchor != NO_ANCHOR
             || self.open_collections.last().is_none_or(|open| {
                 open.is_needed
                     && !matches!(
@@ -331,7 +334,7 @@ impl YamlDocumentReader<'_> {
     /// Puts a complete node where it belongs.
     fn add_node(&mut self, node: Rc<DocumentNode>, anchor: usize) -> Result<(), DocumentError> {
         self.nodes += 1;
-        if anchor != 0 {
+        if anchor != NO_ANCHOR {
             self.anchors.insert(anchor, node.clone());
         }
 
@@ -364,8 +367,8 @@ impl YamlDocumentReader<'_> {
                         None
                     }
                     ExpectedMapItem::MergeValue => {
-                        self.nodes =
-                            self.nodes.saturating_add(node.as_list().map_or(1, <[_]>::len) * MAX_YAML_KEYS);
+                        let merged_maps = node.as_list().map_or(1, <[_]>::len);
+                        self.nodes = self.nodes.saturating_add(merged_maps * MAX_YAML_KEYS);
                         if self.nodes > self.max_nodes {
                             return self.check_size();
                         }
@@ -374,7 +377,7 @@ impl YamlDocumentReader<'_> {
                         let replaced = inherited
                             .iter()
                             .find(|(key, _)| contains_key(entries, key) || contains_key(merged, key));
-                        let doubt = replaced.map(|(key, _)| {
+                        let ambiguity = replaced.map(|(key, _)| {
                         format!(
                             "for `kubectl`, but not for other tools, `<<` replaces the `{key}` above it: write `<<` \
                              first in its object"
@@ -382,7 +385,7 @@ impl YamlDocumentReader<'_> {
                     });
 
                         merged.extend(inherited);
-                        doubt
+                        ambiguity
                     }
                     ExpectedMapItem::SkippedValue => None,
                 }

@@ -112,7 +112,7 @@ impl WebhookInstallation {
         })
     }
 
-    /// The spec of an unprivileged Pod with settings, logins and a cache. Without a service `service_account`, the Pod
+    /// The spec of an unprivileged Pod with settings, logins and a cache. Without a `service_account`, the Pod
     /// gets no token. `extra_volumes` has additional volumes and their mount paths.
     fn pod_spec(
         &self,
