@@ -295,7 +295,7 @@ impl BuildStage {
                 .map(String::as_str)
                 .skip_while(|word| word.contains('=') || COMMAND_PREFIX_WORDS.contains(word))
                 .collect();
-            let of_program = match words[..] {
+            let program_warning = match words[..] {
                 ["echo" | "printf", ..] => continue,
                 ["go", "build" | "install", ..] => self.warn_once_about_go(),
                 // `useradd` reads `SOURCE_DATE_EPOCH`. The `adduser` of Alpine does not.
@@ -303,13 +303,13 @@ impl BuildStage {
                 ["useradd" | "adduser", ..] if !edits_shadow => {
                     Some(warn_about_shadow_day("a new user gets the day of the build in /etc/shadow"))
                 }
-                                [program, ..] if is_download(&words) && !verifies_downloads => {
+                [program, ..] if is_download(&words) && !verifies_downloads => {
                     Some(warn_about_download(program))
                 }
                 _ => None,
             };
 
-            for warning in check_installer(&words, self, context).into_iter().chain(of_program) {
+            for warning in check_installer(&words, self, context).into_iter().chain(program_warning) {
                 if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
                     warnings.push(warning);
                 }
@@ -332,7 +332,9 @@ impl BuildStage {
 fn is_download(command: &[&str]) -> bool {
     let has_url = command.iter().any(|word| is_url(word));
     match command {
-        ["curl" | "wget", ..] | ["git", "clone", ..] => has_url || command.iter().any(|word| word.starts_with('$')),
+        ["curl" | "wget", ..] | ["git", "clone", ..] => {
+            has_url || command.iter().any(|word| word.starts_with('$'))
+        }
         ["git", ..] => has_url && !command.contains(&"config"),
         _ => false,
     }

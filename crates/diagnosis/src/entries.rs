@@ -195,23 +195,27 @@ impl<'a> EntryRules<'a> {
     fn find_header_causes(&self, pair: EntryPair<'_>) -> Option<Vec<EntryCause>> {
         let Some((ours, theirs)) = pair.both() else { return Some(Vec::new()) };
 
-        let follows_owner = |mode: u64| (mode >> 3 | mode) & 0o7 & !(mode >> 6) == 0;
-        let opens_system_path =
-            (ours.mode ^ theirs.mode) & WRITE_BIT_OF_OTHERS != 0 && is_system_path(pair.path);
+        let grants_no_more_than_owner = |mode: u64| {
+            let owner_rights = mode >> 6;
+            let group_and_other_rights = (mode >> 3 | mode) & 0o7;
+            group_and_other_rights & !owner_rights == 0
+        };
+        let changed_bits = ours.mode ^ theirs.mode;
+        let opens_system_path = changed_bits & WRITE_BIT_OF_OTHERS != 0 && is_system_path(pair.path);
         let is_umask = !opens_system_path
-            && (ours.mode ^ theirs.mode) & !GROUP_AND_OTHER_BITS == 0
+            && changed_bits & !GROUP_AND_OTHER_BITS == 0
             && (ours.mode | theirs.mode) & SET_ID_BITS == 0
-            && follows_owner(ours.mode)
-            && follows_owner(theirs.mode)
+            && grants_no_more_than_owner(ours.mode)
+            && grants_no_more_than_owner(theirs.mode)
             && !ACCOUNT_FILES.contains(&pair.path);
 
-        let is_builder = self.has_builder_owners && ours.mode & SET_ID_BITS == 0;
+        let is_owned_by_builder = self.has_builder_owners && ours.mode & SET_ID_BITS == 0;
         let has_other_mode = ours.mode != theirs.mode;
         let has_other_owner = ours.owner != theirs.owner;
 
         if ours.attributes != theirs.attributes
             || has_other_mode && !is_umask
-            || has_other_owner && !is_builder
+            || has_other_owner && !is_owned_by_builder
         {
             return None;
         }

@@ -13,7 +13,7 @@ use crate::table::{COMMIT_DATE, DifferenceCause};
 
 const LABELS: &str = "config/config/Labels/";
 /// Words in the names of labels that describe the checkout.
-const STAMP_WORDS: [&str; 9] =
+const CHECKOUT_WORDS: [&str; 9] =
     ["version", "revision", "commit", "describe", "ref", "sha", "build", "release", "tag"];
 /// Fields that only some tools write. No runtime on Linux reads them.
 const TOOL_FIELDS: [&str; 8] = [
@@ -27,10 +27,10 @@ const TOOL_FIELDS: [&str; 8] = [
     "config/moby.buildkit.buildinfo.v1",
 ];
 /// The most labels whose values are also looked for in variables and steps.
-const MAX_STAMPS: usize = 16;
+const MAX_EXPLAINED_LABELS: usize = 16;
 
-/// A label that differs.
-struct BuildStamp {
+/// A label that differs for a known cause.
+struct ExplainedLabel {
     finding: CauseFinding,
     values: [String; 2],
 }
@@ -55,7 +55,7 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
     }
 
     let [ours, theirs] = [0, 1].map(|side| select_compared_fields(pair, side, has_other_tools));
-    let stamps = collect_stamps(&ours, &theirs);
+    let explained_labels = collect_explained_labels(&ours, &theirs);
 
     let has_other_layers = pair.images[0].diff_ids != pair.images[1].diff_ids;
     visit_differing_fields("config", &ours, &theirs, &mut |field_path, ours, theirs| {
@@ -73,7 +73,8 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
         } else {
             let finding = classify_label(field_path, ours, theirs)
                 .or_else(|| classify_field(field_path, ours, theirs, pair));
-            let finding = finding.or_else(|| find_repeated_stamp(field_path, ours, theirs, &stamps));
+            let finding =
+                finding.or_else(|| find_repeated_label(field_path, ours, theirs, &explained_labels));
             finding.unwrap_or_else(|| CauseFinding::from_cause(DifferenceCause::Unexplained))
         };
         add(finding, DifferingEntry::of_field(field_path, &ours.to_string(), &theirs.to_string()));
@@ -95,19 +96,19 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
 }
 
 /// Collects the differing labels that have a known cause. Other fields may repeat their values.
-fn collect_stamps(ours: &Value, theirs: &Value) -> Vec<BuildStamp> {
-    let mut stamps = Vec::new();
+fn collect_explained_labels(ours: &Value, theirs: &Value) -> Vec<ExplainedLabel> {
+    let mut labels = Vec::new();
     visit_differing_fields("config", ours, theirs, &mut |field_path, ours, theirs| {
         if let Some(finding) = classify_label(field_path, ours, theirs)
             && let Some((one, other)) = ours.as_str().zip(theirs.as_str())
             && !one.is_empty()
             && !other.is_empty()
-            && stamps.len() < MAX_STAMPS
+            && labels.len() < MAX_EXPLAINED_LABELS
         {
-            stamps.push(BuildStamp { finding, values: [one.to_owned(), other.to_owned()] });
+            labels.push(ExplainedLabel { finding, values: [one.to_owned(), other.to_owned()] });
         }
     });
-    stamps
+    labels
 }
 
 /// The configuration without its layers, and without the steps that another base image or tool explains.
@@ -176,7 +177,7 @@ fn classify_label(field_path: &str, ours: &Value, theirs: &Value) -> Option<Caus
         Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]))
     } else if is_timestamp(ours) && is_timestamp(theirs) {
         Some(CauseFinding::with_lines(DifferenceCause::ImageTimes, &[COMMIT_DATE]))
-    } else if words.any(|word| STAMP_WORDS.contains(&word)) {
+    } else if words.any(|word| CHECKOUT_WORDS.contains(&word)) {
         Some(CauseFinding::from_cause(DifferenceCause::VersionStamp))
     } else {
         None
@@ -207,7 +208,9 @@ fn classify_field(
         field_path.strip_prefix(*field).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
     let folder = |value: &'_ Value| value.as_str().unwrap_or_default().trim_end_matches('/').to_owned();
-    let is_other_spelling = is_empty(ours) && is_empty(theirs) && field_path.matches('/').count() <= 2
+    // Such as `config/config/Labels`, but not one label in it.
+    let is_whole_setting = field_path.matches('/').count() <= 2;
+    let is_other_spelling = is_empty(ours) && is_empty(theirs) && is_whole_setting
         || field_path == "config/config/WorkingDir" && folder(ours) == folder(theirs);
     if is_other_spelling || pair.has_other_tools() && TOOL_FIELDS.iter().any(is_within) {
         return Some(CauseFinding::from_cause(DifferenceCause::BuildTool));
@@ -217,28 +220,30 @@ fn classify_field(
 }
 
 /// The cause of a step, or of a variable, that only differs in the values of labels.
-fn find_repeated_stamp(
+fn find_repeated_label(
     field_path: &str,
     ours: &Value,
     theirs: &Value,
-    stamps: &[BuildStamp],
+    labels: &[ExplainedLabel],
 ) -> Option<CauseFinding> {
     let (ours, theirs) = ours.as_str().zip(theirs.as_str())?;
 
     if field_path.starts_with("config/config/Env/") {
         let (name, one) = ours.split_once('=')?;
         let (other_name, other) = theirs.split_once('=')?;
-        let is_stamp_name = name.to_ascii_lowercase().split('_').any(|word| STAMP_WORDS.contains(&word));
-        let stamp = stamps.iter().find(|stamp| stamp.values == [one, other])?;
-        return (name == other_name && is_stamp_name).then(|| stamp.finding.clone());
+        let describes_checkout =
+            name.to_ascii_lowercase().split('_').any(|word| CHECKOUT_WORDS.contains(&word));
+        let label = labels.iter().find(|label| label.values == [one, other])?;
+        return (name == other_name && describes_checkout).then(|| label.finding.clone());
     }
 
-    let stamp = stamps.iter().find(|stamp| ours.contains(&stamp.values[0]))?;
-    let remove_stamps = |text: &str, side: usize| {
-        stamps.iter().fold(text.to_owned(), |text, stamp| text.replace(&stamp.values[side], "\0"))
+    let label = labels.iter().find(|label| ours.contains(&label.values[0]))?;
+    let remove_label_values = |text: &str, side: usize| {
+        labels.iter().fold(text.to_owned(), |text, label| text.replace(&label.values[side], "\0"))
     };
-    (field_path.starts_with("config/history/") && remove_stamps(ours, 0) == remove_stamps(theirs, 1))
-        .then(|| stamp.finding.clone())
+    (field_path.starts_with("config/history/")
+        && remove_label_values(ours, 0) == remove_label_values(theirs, 1))
+    .then(|| label.finding.clone())
 }
 
 fn is_timestamp(value: &Value) -> bool {

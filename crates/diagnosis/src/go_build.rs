@@ -16,6 +16,7 @@ const MAX_INFORMATION_BYTES: usize = 256 << 10;
 const MAX_VERSION_BYTES: usize = 100;
 const MAX_SETTINGS: usize = 40;
 const MAX_SETTING_BYTES: usize = 500;
+const MAX_VARINT_BYTES: usize = 4;
 
 /// How a program was compiled.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -87,7 +88,8 @@ fn has_other_time_flag(ours: &[String], theirs: &[String]) -> bool {
 
 /// Splits off a string that begins with its length as a varint.
 fn split_string(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let last = bytes.iter().take(4).position(|byte| *byte < 0x80)?;
+    // Each byte has seven bits of the length, the lowest first. Only the last byte lacks the high bit.
+    let last = bytes.iter().take(MAX_VARINT_BYTES).position(|byte| *byte < 0x80)?;
     let (digits, rest) = bytes.split_at(last + 1);
     rest.split_at_checked(digits.iter().rev().fold(0, |length, byte| length << 7 | usize::from(byte & 0x7f)))
 }

@@ -163,6 +163,7 @@ impl GroupCollector {
     pub(super) fn finish(self) -> Vec<CauseGroup> {
         let mut groups = Vec::new();
         for (mut group, removals) in self.groups.into_values() {
+            // Programs come first.
             group.entries.sort_by_key(|entry| !entry.is_program);
 
             group.fixes.extend(join_removals(&removals));
@@ -171,6 +172,7 @@ impl GroupCollector {
             groups.push(group);
         }
 
+        // Causes are in the order of their table. Within a cause, groups with programs come first.
         groups.sort_by_key(|group| (group.cause, group.programs == 0, group.layer));
         groups
     }

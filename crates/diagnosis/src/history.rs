@@ -235,10 +235,11 @@ impl<'a> ImagePair<'a> {
             self.images[0].diff_ids.get(one) == self.images[1].diff_ids.get(other)
         };
         let blob = |side: usize, at: usize| Some(self.images[side].manifest?.layers.get(at)?.digest);
-        let by_position = |at: (usize, usize)| {
-            let has_other_blobs = blob(0, at.0).zip(blob(1, at.1)).is_some_and(|(one, other)| one != other);
-            let layers = [at.0..at.0 + 1, at.1..at.1 + 1];
-            let has_other_diff_ids = !has_same_diff_id(&at);
+        let by_position = |(our_layer, their_layer): (usize, usize)| {
+            let has_other_blobs =
+                blob(0, our_layer).zip(blob(1, their_layer)).is_some_and(|(one, other)| one != other);
+            let layers = [our_layer..our_layer + 1, their_layer..their_layer + 1];
+            let has_other_diff_ids = !has_same_diff_id(&(our_layer, their_layer));
             (has_other_diff_ids || has_other_blobs).then_some(LayerPair {
                 layers,
                 has_other_diff_ids,

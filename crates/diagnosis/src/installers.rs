@@ -36,6 +36,7 @@ const OPTIONS_WITH_VALUE: [&str; 22] = [
     "--features",
     "--only-binary",
 ];
+const MAX_NAMED_PACKAGES: usize = 20;
 
 /// A call of a package manager.
 struct InstallCommand<'a> {
@@ -161,13 +162,14 @@ impl<'a> InstallCommand<'a> {
             };
             return self.has_only_pinned_tools("@") && self.packages.iter().all(is_exact);
         }
-        
+
         let lock_file = match self.program {
             "pnpm" => "pnpm-lock.yaml",
             "yarn" => "yarn.lock",
             _ => "package-lock.json",
         };
-        let is_locked = context.files.contains_key(lock_file) || self.has_option(&["--frozen-lockfile", "--immutable"]);
+        let is_locked =
+            context.files.contains_key(lock_file) || self.has_option(&["--frozen-lockfile", "--immutable"]);
         is_locked && !self.verb.starts_with("up")
     }
 
@@ -195,7 +197,7 @@ impl<'a> InstallCommand<'a> {
             .packages
             .iter()
             .filter(|package| package.starts_with(char::is_alphabetic) && !is_pinned(package, "@"));
-        let names: Vec<&str> = unpinned.copied().filter_map(strip_version).take(20).collect();
+        let names: Vec<&str> = unpinned.copied().filter_map(strip_version).take(MAX_NAMED_PACKAGES).collect();
         if names.is_empty() {
             return None;
         }

@@ -127,6 +127,7 @@ impl<'a> LayerComparison<'a> {
 
     /// The most severe difference, at the entry that needs attention first. `None` if only the compression differs.
     pub fn finish(mut self) -> Option<BuildDifference> {
+        // Entries that still wait for a lookup count as unexplained.
         for side in [0, 1] {
             self.add_lookup(side, &LayerListing::default());
         }
@@ -203,7 +204,7 @@ impl<'a> LayerComparison<'a> {
         });
 
         if let Some(((_, ours), (_, theirs))) =
-            ours.into_iter().zip(theirs).find(|(ours, theirs)| ours.1 != theirs.1)
+            ours.into_iter().zip(theirs).find(|((_, our_path), (_, their_path))| our_path != their_path)
         {
             let origin = self.find_origin(EntryPair { path: ours, sides: [None, None] });
             let entry = DifferingEntry::of_field("the order", ours, theirs);

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 
 use quorate_types::oci::Digest;
@@ -25,6 +25,17 @@ const PERMISSION_BITS: u64 = 0o7777;
 /// The pax records that the fields of an entry already have, or that only hold times.
 const KNOWN_PAX_KEYS: [&[u8]; 8] =
     [b"path", b"linkpath", b"size", b"uid", b"gid", b"mtime", b"atime", b"ctime"];
+const EXECUTE_BITS: u64 = 0o111;
+
+// The fields of a ustar header.
+const NAME: Range<usize> = 0..100;
+const TYPE_FLAG: Range<usize> = 156..157;
+const LINK_NAME: Range<usize> = 157..257;
+const MAGIC_AND_OWNER_NAMES: Range<usize> = 257..329;
+const DEVICE_NUMBERS: Range<usize> = 329..345;
+const NAME_PREFIX: Range<usize> = 345..500;
+
+const FOLDER_TYPE_FLAG: &[u8] = b"5";
 
 /// The paths that a listing keeps.
 #[derive(Debug, Clone)]
@@ -245,18 +256,18 @@ impl LayerListing {
 
     fn describe_entry(&self, path: &str, entry: &TarEntry, headers: PendingHeaders) -> ListedEntry {
         let PendingHeaders { block, mut attributes, mut format } = headers;
-        let field = |from: usize, to: usize| block.get(from..to).unwrap_or_default();
+        let field = |range: Range<usize>| block.get(range).unwrap_or_default();
 
         let (kind, target) = match &entry.kind {
             TarEntryKind::File { .. } => (EntryType::File, None),
             TarEntryKind::Symlink(target) => (EntryType::Symlink, Some(target.clone())),
             TarEntryKind::Link(target) => (EntryType::HardLink, Some(normalize_path(target))),
-            TarEntryKind::Other if field(156, 157) == b"5" => (EntryType::Folder, None),
+            TarEntryKind::Other if field(TYPE_FLAG) == FOLDER_TYPE_FLAG => (EntryType::Folder, None),
             TarEntryKind::Other => (EntryType::Special, None),
         };
 
         if kind == EntryType::Special {
-            add_to_hash(&mut attributes, &[field(156, 157), field(329, 345)].concat());
+            add_to_hash(&mut attributes, &[field(TYPE_FLAG), field(DEVICE_NUMBERS)].concat());
         }
 
         // Names that are not UTF-8 may look equal.
@@ -265,12 +276,14 @@ impl LayerListing {
             .flatten()
             .any(|name| name.contains(char::REPLACEMENT_CHARACTER))
         {
-            add_to_hash(&mut attributes, &[field(0, 100), field(157, 257), field(345, 500)].concat());
+            add_to_hash(&mut attributes, &[field(NAME), field(LINK_NAME), field(NAME_PREFIX)].concat());
         }
 
-        // A link may point to an earlier entry with the same path.
+        // A link may point to an earlier entry with the same path. A folder that is only listed again hides no content.
+        let is_repeated_folder =
+            |earlier_content: Digest| kind == EntryType::Folder && earlier_content == Digest::of(b"");
         if let Some(ListedEntry { content, mode, owner, attributes: earlier, .. }) = self.get(path)
-            && (kind != EntryType::Folder || *content != Digest::of(b""))
+            && !is_repeated_folder(*content)
         {
             add_to_hash(&mut attributes, format!("{content} {mode} {owner:?} {earlier:?}").as_bytes());
         }
@@ -280,10 +293,12 @@ impl LayerListing {
             (0, 0)
         });
 
-        // The type, the magic and the names of the owners.
         let type_bits = (entry.attributes.mode & !PERMISSION_BITS).to_le_bytes();
         let spelling = [entry.path.starts_with(['.', '/']), entry.path.ends_with('/')].map(u8::from);
-        add_to_hash(&mut format, &[field(156, 157), field(257, 329), &type_bits, &spelling].concat());
+        add_to_hash(
+            &mut format,
+            &[field(TYPE_FLAG), field(MAGIC_AND_OWNER_NAMES), &type_bits, &spelling].concat(),
+        );
 
         ListedEntry {
             kind,
@@ -307,7 +322,7 @@ impl LayerListing {
         if link.kind != EntryType::HardLink {
             return;
         }
-        link.is_program |= link.mode & 0o111 != 0;
+        link.is_program |= link.mode & EXECUTE_BITS != 0;
 
         let target = link.link_target().and_then(|path| self.get(path));
         if let Some(target) = target
