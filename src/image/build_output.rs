@@ -26,6 +26,7 @@ const READ_SIZE: usize = 1 << 18;
 const FORMAT_PROBE_BYTES: u64 = 512;
 pub(super) const SUPPORTED_FORMATS: &str = "the image JSON of nix2container, an OCI layout, or an archive of docker or of a layout \
                                 (plain, gzip or zstd)";
+const TAR_MAGIC_FIELD: std::ops::Range<usize> = 257..262;
 
 /// The location of a build result.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -205,10 +206,10 @@ fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
     Ok(match (CompressionFormat::detect(&head), head.as_slice()) {
         (CompressionFormat::Uncompressed, [b'#', b'!', ..]) => BuildOutputFormat::Script,
         (CompressionFormat::Uncompressed, [b'{', ..]) => BuildOutputFormat::ImageJson,
-        (CompressionFormat::Uncompressed, head) if head.get(257..262) != Some(b"ustar") => {
+        (CompressionFormat::Uncompressed, head) if head.get(TAR_MAGIC_FIELD) != Some(b"ustar") => {
             BuildOutputFormat::Other
         }
-        (packing, _) => BuildOutputFormat::Archive(packing),
+        (compression, _) => BuildOutputFormat::Archive(compression),
     })
 }
 

@@ -31,22 +31,25 @@ pub(crate) async fn list_stored_layer(
     // bytes.
     let _permit = layers::acquire_zstd_permit().await?;
     let descriptor = Descriptor { digest: layer, size: MAX_LAYER_BYTES, ..Descriptor::from_content("", b"") };
-    let start = move || Ok(LayerFileLister::new(LayerListing::new(at, selection.clone())));
+    let new_lister = move || Ok(LayerFileLister::new(LayerListing::new(at, selection.clone())));
 
     // In tasks of their own, the two layers of a comparison are decompressed on two cores.
     let registry = registry.clone();
     let store = store.clone();
     let task =
-        tokio::spawn(async move { images::stream_blob_into(&registry, &store, &descriptor, start).await });
-    let Some(read) = task.await.map_err(|_| Error::undecided("interrupted"))?? else {
+        tokio::spawn(
+            async move { images::stream_blob_into(&registry, &store, &descriptor, new_lister).await },
+        );
+    let Some(streamed) = task.await.map_err(|_| Error::undecided("interrupted"))?? else {
         return Ok(None);
     };
 
-    if read.hash.digest() != layer {
+    if streamed.hash.digest() != layer {
         return Err(Error::undecided(format!("the registry returned other content for the layer {layer}")));
     }
 
-    read.writer
+    streamed
+        .writer
         .and_then(LayerFileLister::finish)
         .map(Some)
         .map_err(|error| incomparable_layer_error(layer, error))

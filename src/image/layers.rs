@@ -156,20 +156,21 @@ pub(crate) async fn check_layers_with_cache(
     }
 
     let mut checked = BTreeMap::new();
-    while let Some(layer) = tasks.join_next().await {
-        let (layer_index, found) = layer.map_err(|_| Error::undecided("interrupted"))?;
+    while let Some(joined) = tasks.join_next().await {
+        let (layer_index, found) = joined.map_err(|_| Error::undecided("interrupted"))?;
         checked.insert(layer_index, found?);
     }
 
     let mut machines = ProgramsByMachine::new();
-    for layer in checked.into_values() {
-        match layer {
+    // In the order of the layers, so the result does not depend on which task ends first.
+    for check in checked.into_values() {
+        match check {
             LayerCheck::Matches(found) => {
                 for (machine, program) in found {
                     machines.entry(machine).or_insert(program);
                 }
             }
-            LayerCheck::Differs(_) => return Ok(layer),
+            LayerCheck::Differs(_) => return Ok(check),
         }
     }
 
@@ -212,7 +213,7 @@ pub(super) fn check_layer_descriptor(
             BuildMismatchCode::LayerDiffers,
             "is not compressed, and has another digest",
         )),
-        Some(packing) => Ok(packing),
+        Some(compression) => Ok(compression),
         None if layer.media_type == DOCKER_ZSTD_MEDIA_TYPE => {
             let why =
                 format!("is of type `{DOCKER_ZSTD_MEDIA_TYPE}`, and Docker's images have no layers of zstd");
@@ -245,26 +246,27 @@ async fn check_layer(
 ) -> Result<LayerCheck, Error> {
     let differs = |kind, why: String| Ok(LayerCheck::Differs(layer_mismatch(layer, diff_id, kind, why)));
 
-    let packing = match check_layer_descriptor(layer, diff_id) {
+    let compression = match check_layer_descriptor(layer, diff_id) {
         Ok(CompressionFormat::Uncompressed) if depth == LayerCheckDepth::Bind => {
             return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
         }
-        Ok(packing) => packing,
+        Ok(compression) => compression,
         Err(mismatch) => return Ok(LayerCheck::Differs(mismatch)),
     };
 
     if let ImageStore::Repository(repository) = store
         && depth == LayerCheckDepth::Bind
-        && cache.is_checked(layer, packing, diff_id)
+        && cache.is_checked(layer, compression, diff_id)
         && registry.has_blob_with_access(repository, layer.digest, Access::Pull).await?
     {
         return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
     }
 
-    let _permit = if packing == CompressionFormat::Zstd { Some(acquire_zstd_permit().await?) } else { None };
+    let _permit =
+        if compression == CompressionFormat::Zstd { Some(acquire_zstd_permit().await?) } else { None };
     let new_writer = move || {
         let programs = ProgramScanner(Ok((depth == LayerCheckDepth::Read).then(ElfMachineScanner::default)));
-        Ok(Decompressor::new(packing, HashingWriter::new(programs)))
+        Ok(Decompressor::new(compression, HashingWriter::new(programs)))
     };
     let Some(streamed) = images::stream_blob_into(registry, store, layer, new_writer).await? else {
         return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
@@ -287,14 +289,15 @@ async fn check_layer(
     }
 
     match streamed.writer.and_then(Decompressor::finish) {
-        Err(error) => {
-            differs(BuildMismatchCode::LayerMalformed, format!("is not valid {}: {error}", packing.name()))
-        }
+        Err(error) => differs(
+            BuildMismatchCode::LayerMalformed,
+            format!("is not valid {}: {error}", compression.name()),
+        ),
         Ok(content) if content.digest() != diff_id => {
             differs(BuildMismatchCode::LayerDiffers, format!("contains {}", content.digest()))
         }
         Ok(content) => {
-            cache.record_checked(layer, packing, diff_id, content.length());
+            cache.record_checked(layer, compression, diff_id, content.length());
             match content.into_inner().finish() {
                 Err(error) => differs(BuildMismatchCode::LayerMalformed, format!("is {error}")),
                 Ok(machines) => Ok(LayerCheck::Matches(machines)),

@@ -96,7 +96,7 @@ impl OutgoingImage {
 
         let settings = options.clone();
         let from = source.clone();
-        let read = tokio::task::spawn_blocking(move || {
+        let read_task = tokio::task::spawn_blocking(move || {
             let outgoing = match program_output {
                 Some(printed) => from_unpacked_archive(printed, CompressionFormat::Uncompressed, &selector),
                 None => from_file(&path, &output_format, &selector, &settings.store_root),
@@ -104,7 +104,7 @@ impl OutgoingImage {
             let outgoing = outgoing.map_err(|error| unusable_image_error(&from, error))?;
             if settings.gzip && !outgoing.made { Err(not_compressible_error(&from)) } else { Ok(outgoing) }
         });
-        let outgoing = read.await.map_err(|_| Error::undecided("interrupted"))??;
+        let outgoing = read_task.await.map_err(|_| Error::undecided("interrupted"))??;
 
         if let Some(program) = &mut program {
             let status = program.wait().await.map_err(|error| unusable_image_error(source, error.into()))?;

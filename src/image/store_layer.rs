@@ -77,15 +77,15 @@ fn collect_tar_entries(
     }
 
     let metadata = fs::symlink_metadata(&on_disk).map_err(with_path)?;
-    let kind = metadata.file_type();
-    let is_dir = kind.is_dir();
-    let kind = if kind.is_symlink() {
+    let file_type = metadata.file_type();
+    let is_dir = file_type.is_dir();
+    let kind = if file_type.is_symlink() {
         LayerEntryKind::Symlink(
             os_str_bytes(fs::read_link(&on_disk).map_err(with_path)?.as_os_str()).to_vec(),
         )
     } else if is_dir {
         LayerEntryKind::Directory
-    } else if kind.is_file() {
+    } else if file_type.is_file() {
         LayerEntryKind::File(metadata.len())
     } else {
         return Err(with_path(io::Error::other("is neither a file, a directory nor a symbolic link")));

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
 
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 100;
+
 /// The annotations of a new index.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Annotations {
@@ -63,7 +66,7 @@ impl Annotations {
                 ("manifest" | "index-descriptor", _) => {
                     return Err(AnnotationError::OutOfReach(level.to_owned()));
                 }
-                _ => return Err(AnnotationError::Level(level.chars().take(100).collect())),
+                _ => return Err(AnnotationError::Level(level.chars().take(MAX_QUOTED_CHARS).collect())),
             };
             if previous.is_some() {
                 return Err(AnnotationError::Twice(key.to_owned()));

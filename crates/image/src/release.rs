@@ -18,6 +18,8 @@ use crate::{Annotations, ImageLocation};
 const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";
 /// The most indexes around an index inside a source.
 const MAX_INDEX_NESTING: usize = 4;
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 100;
 
 /// Why the images cannot form a release. The detail names the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -461,7 +463,7 @@ fn check_platform_set(
 
 /// Checks that the images name the same commit. An image may omit its commit, unless `commit` is given.
 fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(), AssemblyRefusal> {
-    let truncate = |revision: &str| revision.chars().take(100).collect::<String>();
+    let truncate = |revision: &str| revision.chars().take(MAX_QUOTED_CHARS).collect::<String>();
     if let Some(commit) = commit {
         for image in images {
             if image.revisions.is_empty() {
@@ -475,7 +477,8 @@ fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(),
         }
     }
 
-    let mut revisions = images.iter().flat_map(|image| image.revisions.iter().map(move |r| (image, r)));
+    let mut revisions =
+        images.iter().flat_map(|image| image.revisions.iter().map(move |revision| (image, revision)));
     let Some((first, revision)) = revisions.next() else { return Ok(()) };
     match revisions.find(|(_, other)| *other != revision) {
         Some((image, other)) => refuse_source(

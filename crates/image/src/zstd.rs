@@ -20,6 +20,8 @@ const CHECKSUM_BYTES: usize = 4;
 const FRAME_START_BYTES: usize = FRAME_MAGIC.len() + 1;
 /// The magic number of a skippable frame, and its size.
 const SKIPPABLE_START_BYTES: usize = 8;
+/// The type of a block that repeats a single byte.
+const RLE_BLOCK: usize = 1;
 
 /// Whether the bytes begin a skippable frame (RFC 8878, section 3.1.2). `pzstd` writes one before each frame.
 pub(super) fn is_skippable_frame(head: &[u8]) -> bool {
@@ -163,8 +165,7 @@ impl<W: Write> ZstdDecoder<W> {
             return Err(invalid_data_error("a block of the zstd frame is too large"));
         }
 
-        // A block of type 1 repeats a single byte.
-        self.needed_bytes += if kind == 1 { 1 } else { size };
+        self.needed_bytes += if kind == RLE_BLOCK { 1 } else { size };
         self.needed_bytes += if is_last && self.has_checksum { CHECKSUM_BYTES } else { 0 };
         self.next_part = ZstdFramePart::Block;
         Ok(())
@@ -177,9 +178,9 @@ impl<W: Write> ZstdDecoder<W> {
         self.output_bytes += self.frame_decoder.collect_to_writer(&mut self.output)? as u64;
         self.begin_part(ZstdFramePart::BlockHeader, BLOCK_HEADER_BYTES);
 
-        if self.output_bytes
-            > self.input_bytes.saturating_mul(MAX_ZSTD_RATIO).saturating_add(OUTPUT_ALWAYS_ALLOWED)
-        {
+        let max_output_bytes =
+            self.input_bytes.saturating_mul(MAX_ZSTD_RATIO).saturating_add(OUTPUT_ALWAYS_ALLOWED);
+        if self.output_bytes > max_output_bytes {
             return Err(invalid_data_error(&format!(
                 "{} bytes became {}, more than 1 GiB and {MAX_ZSTD_RATIO} times as many",
                 self.input_bytes, self.output_bytes

@@ -13,6 +13,8 @@ const BUILDX_METADATA_SHAPE: JsonShape = JsonShape::Open(&[
     ("containerimage.digest", JsonShape::Any),
     ("containerimage.descriptor", DESCRIPTOR_SHAPE),
 ]);
+/// How many targets a message names.
+const MAX_LISTED_TARGETS: usize = 10;
 
 #[derive(Deserialize)]
 #[serde(expecting = "a metadata file of buildx")]
@@ -86,7 +88,7 @@ pub fn parse_image_sources(
         let listed = targets.iter().map(|(name, target)| {
             format!("`{name}` is `{}`", image_names(target).unwrap_or_else(|| "without a name".to_owned()))
         });
-        let listed = listed.take(10).collect::<Vec<_>>().join(", ");
+        let listed = listed.take(MAX_LISTED_TARGETS).collect::<Vec<_>>().join(", ");
         return Err(HandoverFileError::new(format!(
             "none of its targets is an image of `{repository}`: {listed}"
         )));

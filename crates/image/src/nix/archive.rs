@@ -35,6 +35,8 @@ const DOCKER_MANIFEST_SHAPE: JsonShape = JsonShape::List(&JsonShape::Open(&[
     ("RepoTags", JsonShape::Any),
     ("Layers", JsonShape::Any),
 ]));
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// Why the image of an archive cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -247,6 +249,7 @@ struct ArchivedFile {
     offset: u64,
     size: u64,
     compression: CompressionFormat,
+    /// `None` if bytes of the file were skipped.
     hashes: Option<ArchivedFileHashes>,
 }
 
@@ -320,6 +323,7 @@ impl ArchiveContent {
 
         let mut listed = index.manifests;
         listed.retain(|listed| selection.entry.selects(listed));
+        // A digest can also select a document that `index.json` does not list.
         if let (place::ImageSelector::Digest(digest), []) = (&selection.entry, listed.as_slice())
             && let Ok(bytes) = self.require_document(&blob_path(*digest))
             && let Ok(kind) = media_type::detect_media_type(bytes)
@@ -571,7 +575,7 @@ fn normalize_path(path: &str) -> String {
 }
 
 fn truncate_path(path: &str) -> String {
-    path.chars().take(200).collect()
+    path.chars().take(MAX_QUOTED_CHARS).collect()
 }
 
 #[cfg(test)]

@@ -10,6 +10,29 @@ const MAX_PREFIX_BYTES: usize = 155;
 /// The maximum file size in a ustar header: 11 octal digits.
 const MAX_USTAR_SIZE: u64 = 0o777_7777_7777;
 
+/// The place of a field in a ustar header.
+#[derive(Clone, Copy)]
+struct HeaderField {
+    offset: usize,
+    length: usize,
+}
+
+const NAME: HeaderField = HeaderField { offset: 0, length: MAX_NAME_BYTES };
+const MODE: HeaderField = HeaderField { offset: 100, length: 8 };
+const UID: HeaderField = HeaderField { offset: 108, length: 8 };
+const GID: HeaderField = HeaderField { offset: 116, length: 8 };
+const SIZE: HeaderField = HeaderField { offset: 124, length: 12 };
+const MTIME: HeaderField = HeaderField { offset: 136, length: 12 };
+const CHECKSUM: HeaderField = HeaderField { offset: 148, length: 8 };
+const TYPE_FLAG: HeaderField = HeaderField { offset: 156, length: 1 };
+const LINK_NAME: HeaderField = HeaderField { offset: 157, length: MAX_NAME_BYTES };
+const MAGIC_AND_VERSION: HeaderField = HeaderField { offset: 257, length: 8 };
+const USER_NAME: HeaderField = HeaderField { offset: 265, length: 32 };
+const GROUP_NAME: HeaderField = HeaderField { offset: 297, length: 32 };
+const DEVICE_MAJOR: HeaderField = HeaderField { offset: 329, length: 8 };
+const DEVICE_MINOR: HeaderField = HeaderField { offset: 337, length: 8 };
+const NAME_PREFIX: HeaderField = HeaderField { offset: 345, length: MAX_PREFIX_BYTES };
+
 /// The type of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LayerEntryKind {
@@ -54,9 +77,9 @@ pub fn encode_tar_header(path: &[u8], kind: &LayerEntryKind, permissions: &FileP
     let mut bytes = Vec::new();
     if path_fits_ustar && link_fits_ustar && size <= MAX_USTAR_SIZE {
         let (prefix, name) = split_path.unwrap_or((&[], path));
-        block.write_text(0, MAX_NAME_BYTES, name);
-        block.write_text(345, MAX_PREFIX_BYTES, prefix);
-        block.write_text(157, MAX_NAME_BYTES, link);
+        block.write_text(NAME, name);
+        block.write_text(NAME_PREFIX, prefix);
+        block.write_text(LINK_NAME, link);
     } else {
         let mut records = Vec::new();
         if !is_ascii_without_nul(link) || link.len() > MAX_NAME_BYTES {
@@ -70,20 +93,20 @@ pub fn encode_tar_header(path: &[u8], kind: &LayerEntryKind, permissions: &FileP
         }
         bytes = encode_pax_header(path, &records);
 
-        block.write_text(0, MAX_NAME_BYTES, &strip_non_ascii(path));
-        block.write_text(157, MAX_NAME_BYTES, &strip_non_ascii(link));
+        block.write_text(NAME, &strip_non_ascii(path));
+        block.write_text(LINK_NAME, &strip_non_ascii(link));
     }
 
-    block.write_octal(100, 8, u64::from(permissions.mode));
-    block.write_octal(108, 8, u64::from(permissions.uid));
-    block.write_octal(116, 8, u64::from(permissions.gid));
-    block.write_octal(124, 12, if size > MAX_USTAR_SIZE { 0 } else { size });
-    block.write_octal(136, 12, 1);
-    block.write_text(156, 1, &[type_flag]);
-    block.write_text(265, 32, permissions.uname.as_bytes());
-    block.write_text(297, 32, permissions.gname.as_bytes());
-    block.write_octal(329, 8, 0);
-    block.write_octal(337, 8, 0);
+    block.write_octal(MODE, u64::from(permissions.mode));
+    block.write_octal(UID, u64::from(permissions.uid));
+    block.write_octal(GID, u64::from(permissions.gid));
+    block.write_octal(SIZE, if size > MAX_USTAR_SIZE { 0 } else { size });
+    block.write_octal(MTIME, 1);
+    block.write_text(TYPE_FLAG, &[type_flag]);
+    block.write_text(USER_NAME, permissions.uname.as_bytes());
+    block.write_text(GROUP_NAME, permissions.gname.as_bytes());
+    block.write_octal(DEVICE_MAJOR, 0);
+    block.write_octal(DEVICE_MINOR, 0);
 
     bytes.extend(block.finish());
     bytes
@@ -100,13 +123,13 @@ fn encode_pax_header(path: &[u8], records: &[u8]) -> Vec<u8> {
     let end = name.iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
 
     let mut block = UstarHeader::default();
-    block.write_text(0, MAX_NAME_BYTES, name.get(..end).unwrap_or_default());
-    for field in [100, 108, 116] {
-        block.write_octal(field, 8, 0);
+    block.write_text(NAME, name.get(..end).unwrap_or_default());
+    for field in [MODE, UID, GID] {
+        block.write_octal(field, 0);
     }
-    block.write_octal(124, 12, records.len() as u64);
-    block.write_octal(136, 12, 0);
-    block.write_text(156, 1, b"x");
+    block.write_octal(SIZE, records.len() as u64);
+    block.write_octal(MTIME, 0);
+    block.write_text(TYPE_FLAG, b"x");
 
     let mut bytes = block.finish().to_vec();
     bytes.extend_from_slice(records);
@@ -116,7 +139,7 @@ fn encode_pax_header(path: &[u8], records: &[u8]) -> Vec<u8> {
 
 /// Adds a pax record: its own length in decimal, a space, `key=value` and a line end.
 fn add_pax_record(records: &mut Vec<u8>, key: &str, value: &[u8]) {
-    let rest = key.len() + value.len() + 3;
+    let rest = key.len() + value.len() + " =\n".len();
     let mut length = rest + rest.to_string().len();
     if length.to_string().len() > rest.to_string().len() {
         length = rest + length.to_string().len();
@@ -141,11 +164,11 @@ fn split_ustar_path(path: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 fn is_ascii_without_nul(text: &[u8]) -> bool {
-    text.iter().all(|byte| *byte < 0x80 && *byte != 0)
+    text.iter().all(|byte| byte.is_ascii() && *byte != 0)
 }
 
 fn strip_non_ascii(text: &[u8]) -> Vec<u8> {
-    text.iter().copied().filter(|byte| *byte < 0x80 && *byte != 0).collect()
+    text.iter().copied().filter(|byte| byte.is_ascii() && *byte != 0).collect()
 }
 
 struct UstarHeader([u8; TAR_BLOCK_BYTES]);
@@ -163,7 +186,8 @@ impl UstarHeader {
 
     /// Writes as much of the text as fits. If the cut text ends in a slash, the slash is removed, because it
     /// would turn a file into a directory.
-    fn write_text(&mut self, offset: usize, length: usize, text: &[u8]) {
+    fn write_text(&mut self, field: HeaderField, text: &[u8]) {
+        let HeaderField { offset, length } = field;
         let cut = text.get(..length).unwrap_or(text);
         let kept = if text.len() > length && cut.ends_with(b"/") {
             let end = cut.iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
@@ -178,17 +202,18 @@ impl UstarHeader {
     }
 
     /// Writes octal digits that fill the field except for a final zero byte.
-    fn write_octal(&mut self, offset: usize, length: usize, number: u64) {
-        let digits = format!("{number:0width$o}", width = length - 1);
-        self.write_text(offset, length - 1, digits.as_bytes());
+    fn write_octal(&mut self, field: HeaderField, number: u64) {
+        let width = field.length - 1;
+        let digits = format!("{number:0width$o}");
+        self.write_text(HeaderField { length: width, ..field }, digits.as_bytes());
     }
 
     /// Adds the ustar magic and the checksum.
     fn finish(mut self) -> [u8; TAR_BLOCK_BYTES] {
-        self.write_text(257, 8, b"ustar\x0000");
-        self.write_text(148, 8, b"        ");
+        self.write_text(MAGIC_AND_VERSION, b"ustar\x0000");
+        self.write_text(CHECKSUM, b"        ");
         let sum: u64 = self.0.iter().map(|byte| u64::from(*byte)).sum();
-        self.write_text(148, 8, format!("{sum:06o}\0 ").as_bytes());
+        self.write_text(CHECKSUM, format!("{sum:06o}\0 ").as_bytes());
         self.0
     }
 }

@@ -17,6 +17,8 @@ const MAX_REGEX_BYTES: usize = 1 << 20;
 const MAX_PATH_BYTES: usize = 4096;
 /// The suffix that Nix adds to names that only differ in case, on file systems that ignore case.
 const CASE_HACK_SUFFIX: &[u8] = b"~nix~case~hack~";
+/// The room for the name of a user or group in a ustar header.
+const MAX_OWNER_NAME_BYTES: usize = 32;
 
 /// Why store paths cannot become a layer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -131,7 +133,7 @@ fn parse_permission_rule(raw: RawPermissionRule) -> Result<PermissionRule, Strin
         return Err("a mode, user or group is too large".to_owned());
     }
 
-    let is_valid_name = |name: &str| name.is_ascii() && name.len() <= 32;
+    let is_valid_name = |name: &str| name.is_ascii() && name.len() <= MAX_OWNER_NAME_BYTES;
     if !is_valid_name(&raw.uname) || !is_valid_name(&raw.gname) {
         return Err("the name of a user or group is too long, or not ASCII".to_owned());
     }
@@ -251,7 +253,7 @@ impl LayerEntries {
             return Err(NixLayerError::TooMany);
         }
 
-        let permission_rules: Vec<_> = store_path.permissions.iter().map(|right| right.raw.clone()).collect();
+        let permission_rules: Vec<_> = store_path.permissions.iter().map(|rule| rule.raw.clone()).collect();
         if node.file.as_ref().is_some_and(|other| other.conflicts_with(&kind, mode, &permission_rules)) {
             return Err(NixLayerError::Twice(target_text()));
         }
