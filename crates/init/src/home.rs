@@ -6,6 +6,10 @@ use quorate_types::text::is_hidden_char;
 use quorate_verify::attestation::to_source_uri;
 use url::Url;
 
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 200;
+const DEFAULT_SSH_PORT: u16 = 22;
+
 /// A repository on a forge, such as `https://github.com/Acme/app`. It has no characters that need escaping in
 /// TOML, YAML or a shell.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,7 +60,7 @@ impl FromStr for ForgeRepository {
 
     fn from_str(given: &str) -> Result<Self, ForgeRepositoryError> {
         let given = given.trim();
-        let truncated = || given.chars().take(200).collect();
+        let truncated = || given.chars().take(MAX_QUOTED_CHARS).collect();
 
         // A URL parser silently drops line breaks, so refuse hidden characters.
         let source = if given.contains(is_hidden_char) { None } else { to_source_uri(given) };
@@ -89,7 +93,7 @@ fn guess_from_ssh_url(given: &str) -> Option<ForgeRepository> {
     }
 
     let url = Url::parse(given).ok()?;
-    if url.scheme() != "ssh" || url.port()? == 22 {
+    if url.scheme() != "ssh" || url.port()? == DEFAULT_SSH_PORT {
         return None;
     }
 

@@ -8,6 +8,12 @@ use quorate_verify::attestation::predicate::CommitHashError;
 
 use crate::{ForgeRepository, ForgeRepositoryError};
 
+const MAX_PACKAGE_CHARS: usize = 100;
+/// Leaves room for the prefix `image-`.
+const MAX_DERIVED_PACKAGE_CHARS: usize = 90;
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 200;
+
 /// A package of a flake, `packages.<system>.<package>`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FlakePackage(String);
@@ -48,7 +54,7 @@ impl FlakePackage {
     #[doc(hidden)]
     pub fn from_image_name(image: &Repository) -> Self {
         let name = image.path().rsplit('/').next().unwrap_or_default();
-        let name: String = name.replace('.', "-").chars().take(90).collect();
+        let name: String = name.replace('.', "-").chars().take(MAX_DERIVED_PACKAGE_CHARS).collect();
         name.parse().unwrap_or_else(|_| Self(format!("image-{name}")))
     }
 }
@@ -61,11 +67,11 @@ impl FromStr for FlakePackage {
         let is_valid_rest = |b: u8| is_valid_first(b) || b.is_ascii_digit() || b == b'-';
         if text.bytes().next().is_some_and(is_valid_first)
             && text.bytes().all(is_valid_rest)
-            && text.len() <= 100
+            && text.len() <= MAX_PACKAGE_CHARS
         {
             Ok(Self(text.to_owned()))
         } else {
-            Err(FlakePackageError(text.chars().take(100).collect()))
+            Err(FlakePackageError(text.chars().take(MAX_PACKAGE_CHARS).collect()))
         }
     }
 }
@@ -89,7 +95,7 @@ impl FromStr for WorkflowSource {
         let (location, commit) = text
             .trim()
             .rsplit_once('@')
-            .ok_or_else(|| WorkflowSourceError::NoCommit(text.chars().take(200).collect()))?;
+            .ok_or_else(|| WorkflowSourceError::NoCommit(text.chars().take(MAX_QUOTED_CHARS).collect()))?;
         let url = if location.contains("://") { location.to_owned() } else { format!("https://{location}") };
         Ok(Self { commit: commit.parse()?, repository: url.parse()? })
     }

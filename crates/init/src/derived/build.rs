@@ -33,7 +33,7 @@ impl ExistingReleaseJobs<'_> {
         }
     }
 
-    /// The build of a project that has no script for `quorate`.
+    /// The build of a project that has no script for `quorate`. The error says why none was chosen, if that is known.
     fn derive_new_build(
         &self,
         flake_images: &[FlakeImage],
@@ -46,10 +46,10 @@ impl ExistingReleaseJobs<'_> {
         });
         let dockerfiles: Vec<(&FileLine, &DockerfileBuild)> = dockerfiles.collect();
 
-        let mut of_image = dockerfiles.clone();
-        of_image.retain(|(line, _)| self.is_build_of_image(line));
-        if !of_image.is_empty() {
-            return select_dockerfile(&of_image);
+        let mut builds_of_image = dockerfiles.clone();
+        builds_of_image.retain(|(line, _)| self.is_build_of_image(line));
+        if !builds_of_image.is_empty() {
+            return select_dockerfile(&builds_of_image);
         }
 
         if !dockerfiles.is_empty() {
@@ -65,7 +65,7 @@ impl ExistingReleaseJobs<'_> {
             return select_flake_image(&built_images);
         }
 
-        let mut unread = self
+        let mut unrepeatable = self
             .describing_jobs
             .iter()
             .find_map(|job| job.probable_push.as_ref())
@@ -79,21 +79,21 @@ impl ExistingReleaseJobs<'_> {
                     let example = "mvn package jib:buildTar && cp target/jib-image.tar \"$RESULT\"";
                     return Err(Some(format!("{line} builds with jib; for Maven, use `{example}`")));
                 }
-                ExistingBuild::Other(tool) => unread = Some((line, tool)),
+                ExistingBuild::Other(tool) => unrepeatable = Some((line, tool)),
                 ExistingBuild::Dockerfile(_) => {
-                    unread = Some((line, "a Dockerfile that the checkout does not have"));
+                    unrepeatable = Some((line, "a Dockerfile that the checkout does not have"));
                 }
                 ExistingBuild::Flake(_) => {}
             }
         }
-        let unread =
-            unread.map(|(line, tool)| format!("{line} builds with {tool}, which `init` cannot repeat"));
+        let unrepeatable =
+            unrepeatable.map(|(line, tool)| format!("{line} builds with {tool}, which `init` cannot repeat"));
 
         let dockerfile = ["Dockerfile", "Containerfile"].into_iter().find(|file| has_file(file));
         match dockerfile {
             _ if !flake_images.is_empty() => {
                 let unused = dockerfile.map(|file| format!("the project also has a {file}"));
-                Ok(select_flake_image(flake_images)?.with_doubts([unread, unused]))
+                Ok(select_flake_image(flake_images)?.with_doubts([unrepeatable, unused]))
             }
             Some(file) => {
                 let build = DockerfileBuild {
@@ -102,11 +102,11 @@ impl ExistingReleaseJobs<'_> {
                     ..DockerfileBuild::default()
                 };
                 Ok(DerivedSetting::new(BuildMethod::Dockerfile(build), format!("from {file}"))
-                    .with_doubts([unread]))
+                    .with_doubts([unrepeatable]))
             }
             None => match found_dockerfiles {
-                [] => Err(unread),
-                [only] => Ok(self.use_dockerfile(only).with_doubts([unread])),
+                [] => Err(unrepeatable),
+                [only] => Ok(self.use_dockerfile(only).with_doubts([unrepeatable])),
                 several => Err(join_first_distinct(several.iter().map(DockerfileBuild::file))
                     .map(|files| format!("the project has {files}"))),
             },

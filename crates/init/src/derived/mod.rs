@@ -135,9 +135,9 @@ impl ExistingCiJobs {
         let doubt = others.map(|others| format!("the old jobs also push {others}, and the new jobs do not"));
         let has_other_name =
             Some(repository) != default.as_ref() && last_path_component(repository) != project_name;
-        let other_name = has_other_name.then(|| "its name is not the name of the project".to_owned());
+        let name_doubt = has_other_name.then(|| "its name is not the name of the project".to_owned());
 
-        Some(DerivedSetting::new(repository.clone(), format!("from {line}")).with_doubts([other_name, doubt]))
+        Some(DerivedSetting::new(repository.clone(), format!("from {line}")).with_doubts([name_doubt, doubt]))
     }
 
     /// The jobs that release an image. If no job names this image, each job may be its job.
@@ -181,30 +181,34 @@ impl ExistingReleaseJobs<'_> {
         let current = (!published.is_empty()).then(|| "the current `latest`".to_owned());
         let sources = join_first_distinct(named_platforms().map(|(line, _)| line.to_string()).chain(current));
 
-        let hint = if platforms.len() < 2 {
+        let multi_platform_line = if platforms.len() < 2 {
             self.describing_jobs.iter().find_map(|job| job.multi_platform_hint.as_ref())
         } else {
             None
         };
-        let script = self
+        let script_line = self
             .describing_jobs
             .iter()
             .filter(|job| job.pushes.is_empty())
             .find_map(|job| job.probable_push.as_ref());
-        let unread = mentions().find(|(_, platform)| platform.is_none()).map(|(line, _)| line);
-        let push = if platforms.is_empty() {
+        let unread_platform_line = mentions().find(|(_, platform)| platform.is_none()).map(|(line, _)| line);
+        let push_line = if platforms.is_empty() {
             self.describing_jobs.iter().flat_map(|job| &job.pushes).map(|push| &push.line).next()
         } else {
             None
         };
-        let unclear = if published.is_empty() { unread.or(hint).or(script).or(push) } else { None };
+        let unclear_line = if published.is_empty() {
+            unread_platform_line.or(multi_platform_line).or(script_line).or(push_line)
+        } else {
+            None
+        };
 
         let unsupported = join_first_distinct(
             platforms.iter().filter(|platform| NixSystem::for_platform(platform).is_none()),
         );
         platforms.retain(|platform| NixSystem::for_platform(platform).is_some());
         let found_count = platforms.len();
-        if unclear.is_some() || platforms.is_empty() {
+        if unclear_line.is_some() || platforms.is_empty() {
             platforms
                 .extend(DEFAULT_SYSTEMS.iter().filter_map(|system| Platform::from_any_name(system).ok()));
         }
@@ -216,7 +220,8 @@ impl ExistingReleaseJobs<'_> {
         };
         DerivedSetting::new(platforms.iter().filter_map(NixSystem::for_platform).collect(), source)
             .with_doubts([
-                unclear.map(|line| format!("`init` cannot read all platforms of the old release at {line}")),
+                unclear_line
+                    .map(|line| format!("`init` cannot read all platforms of the old release at {line}")),
                 unsupported.map(|platforms| {
                     format!("quorate does not support {platforms}, so the next release lacks it")
                 }),

@@ -8,6 +8,9 @@ use quorate_diagnosis::shell::ShellWord;
 
 /// The tag in the outputs of docker/metadata-action. The lines of its rules are listed instead of the lines that use them.
 pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";
+/// Further images and tag rules of docker/metadata-action are not read.
+const MAX_METADATA_IMAGES: usize = 10;
+const MAX_TAG_RULES: usize = 50;
 
 impl CiJobReader<'_> {
     /// Reads a step with `uses`, or a job that calls a workflow of another repository.
@@ -106,7 +109,8 @@ impl CiJobReader<'_> {
         let line = step.get("uses").line;
         let images = collect_input_lines(&inputs, &["images"]).into_iter();
         let images = images.flat_map(|list| self.variables.expand_list(&list.text));
-        let mut images: Vec<String> = images.map(|name| name.replace("name=", "")).take(10).collect();
+        let mut images: Vec<String> =
+            images.map(|name| name.replace("name=", "")).take(MAX_METADATA_IMAGES).collect();
         images.retain(|name| !name.contains('='));
         if images.is_empty() {
             images.push(UNKNOWN_TEXT.to_owned());
@@ -127,7 +131,7 @@ impl CiJobReader<'_> {
         }
 
         let mut tags = Vec::new();
-        for rule in rules.iter().take(50) {
+        for rule in rules.iter().take(MAX_TAG_RULES) {
             let values = self.evaluate_tag_rule(&rule.text, &flavor);
             tags.extend(values.iter().map(|tag| (rule.line, PushedTagKind::classify(tag))));
         }

@@ -2,7 +2,7 @@
 
 use super::job::MAX_FINDINGS;
 use super::old_build::DockerfileBuild;
-use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_VERSION, UNKNOWN_TEXT};
+use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
 
 /// Words of a name that do not tell what its value is.
 const NEUTRAL_WORDS: [&str; 10] =
@@ -63,8 +63,8 @@ fn translate_value(written: &str, variables: &JobVariables) -> Option<String> {
     let mentions =
         |parts: &[&str]| written.contains('$') && parts.iter().any(|part| lower_case.contains(part));
     let [value] = &variables.expand(written)[..] else { return None };
-    if value.contains(UNKNOWN_TEXT) || value.contains(char::is_control) || mentions(&["run_", "pipeline_id"])
-    {
+    let depends_on_run = mentions(&["run_", "pipeline_id"]);
+    if value.contains(UNKNOWN_TEXT) || value.contains(char::is_control) || depends_on_run {
         return None;
     }
 
@@ -72,9 +72,9 @@ fn translate_value(written: &str, variables: &JobVariables) -> Option<String> {
     if written.contains('$') && *value == ref_name {
         return Some("${ref_name}".to_owned());
     }
-        // The script only has the whole time, in the format of ISO 8601.
-    if written.contains('$') && value.split(|c: char| !c.is_alphabetic()).any(|word| word == "date") {
-        return (value == "date").then(|| "${date}".to_owned());
+    // The script only has the whole time, in the format of ISO 8601.
+    if written.contains('$') && value.split(|c: char| !c.is_alphabetic()).any(|word| word == SAMPLE_DATE) {
+        return (value == SAMPLE_DATE).then(|| "${date}".to_owned());
     }
 
     let mut code = String::new();
@@ -85,7 +85,9 @@ fn translate_value(written: &str, variables: &JobVariables) -> Option<String> {
         code.push(character);
     }
 
-    let commit = if mentions(&["short", "::", ":0:"]) { "$(printf %.8s \"$commit\")" } else { "${commit}" };
+    // As in `$CI_COMMIT_SHORT_SHA`, `${GITHUB_SHA::8}` and `${GITHUB_SHA:0:8}`.
+    let is_shortened = mentions(&["short", "::", ":0:"]);
+    let commit = if is_shortened { "$(printf %.8s \"$commit\")" } else { "${commit}" };
     let code = code.replace(SAMPLE_VERSION, "${release}").replace(SAMPLE_COMMIT, commit);
 
     // The script has no variable for a part of the version.

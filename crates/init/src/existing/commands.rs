@@ -18,6 +18,8 @@ const TASK_RUNNERS: [&str; 14] = [
 /// The places of skopeo, podman and buildah that are not a registry.
 const LOCAL_TRANSPORTS: [&str; 7] =
     ["docker-daemon:", "docker-archive:", "oci:", "oci-archive:", "ocidir:", "dir:", "containers-storage:"];
+/// Stands for the text after `.copyTo` in a flake output that has no `.copyTo`.
+const NO_COPY: &str = "-";
 
 /// Reads the arguments of a tool.
 type ToolCommandReader<'a> = fn(&mut CiJobReader<'a>, usize, ToolArguments);
@@ -280,11 +282,11 @@ impl<'a> CiJobReader<'a> {
         }
 
         let repository = if arguments.has_switch(&["--bare"]) { "${KO_DOCKER_REPO}" } else { UNKNOWN_TEXT };
-        let mut lists = arguments.option_values(&["-t", "--tags"]);
-        if lists.is_empty() {
-            lists.push(ShellWord { line, text: "latest".to_owned() });
+        let mut tag_lists = arguments.option_values(&["-t", "--tags"]);
+        if tag_lists.is_empty() {
+            tag_lists.push(ShellWord { line, text: "latest".to_owned() });
         }
-        for list in lists {
+        for list in tag_lists {
             for tag in self.variables.expand_list(&list.text) {
                 self.add_pushes(list.line, &format!("{repository}:{tag}"));
             }
@@ -329,8 +331,8 @@ impl<'a> CiJobReader<'a> {
         }
 
         for output in outputs {
-            let (package, action) = output.split_once(".copyTo").unwrap_or((&output, "-"));
-            if !is_build && action == "-" {
+            let (package, copy_target) = output.split_once(".copyTo").unwrap_or((&output, NO_COPY));
+            if !is_build && copy_target == NO_COPY {
                 self.add_opaque_step(line, &output);
                 continue;
             }
@@ -346,7 +348,7 @@ impl<'a> CiJobReader<'a> {
                 &platforms,
             );
 
-            match action {
+            match copy_target {
                 "Registry" => self.add_named_pushes(line, &[]),
                 "" => self.add_push_of_last_operand(&arguments, ""),
                 _ => {}

@@ -5,7 +5,7 @@ use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 use super::actions::METADATA_ACTION_TAG;
 use super::file_line::FileLine;
 use super::old_build::{DockerfileBuild, ExistingBuild};
-use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_VERSION, UNKNOWN_TEXT};
+use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::contains_any_ignoring_case;
 use crate::ReleaseBranch;
 use quorate_diagnosis::shell::ShellWord;
@@ -79,7 +79,7 @@ impl PushedTagKind {
 fn is_followed_tag(tag: &str) -> bool {
     let is_generated = tag == METADATA_ACTION_TAG
         || tag.contains(SAMPLE_COMMIT)
-        || tag.split('-').any(|part| part == "date" || NixSystem::from_any_name(part).is_ok());
+        || tag.split('-').any(|part| part == SAMPLE_DATE || NixSystem::from_any_name(part).is_ok());
     !is_generated && tag.parse::<Tag>().is_ok()
 }
 
@@ -205,6 +205,7 @@ impl<'a> CiJobReader<'a> {
             [value] if is_plain_constant(value) => Some(value.clone()),
             _ => None,
         };
+        // `None` if the option is not constant, and `Some(None)` if it is not given.
         let read_path = |text: &Option<String>| match text {
             Some(text) => read_constant(text).map(|path| Some(normalize_relative_path(&path))),
             None => Some(None),

@@ -27,6 +27,9 @@ use self::workflows::WorkflowReader;
 use self::yaml::YamlNode;
 use crate::{ForgeRepository, GitTagFormat};
 
+/// How much of an input a message repeats.
+const MAX_QUOTED_CHARS: usize = 200;
+
 /// The image that `latest` names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LatestTagState {
@@ -86,7 +89,7 @@ impl ExistingCiJobs {
 
         let git_tag = tags.format_tag(SAMPLE_VERSION);
         let reader =
-            WorkflowReader { documents: &documents, home, git_tag, empty_variables: JobVariables::default() };
+            WorkflowReader { documents: &documents, home, git_tag, root_variables: JobVariables::default() };
         let mut jobs = Vec::new();
         for (path, document) in &documents {
             let found = reader.find_pushing_jobs(path, document).into_iter();
@@ -125,6 +128,6 @@ impl ExistingCiJobs {
     /// The text of a line, without its indentation.
     pub fn line_text(&self, line: &FileLine) -> String {
         let text = self.texts.get(&line.path).and_then(|text| text.lines().nth(line.number.checked_sub(1)?));
-        text.unwrap_or_default().trim().chars().take(200).collect()
+        text.unwrap_or_default().trim().chars().take(MAX_QUOTED_CHARS).collect()
     }
 }

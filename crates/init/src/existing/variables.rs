@@ -14,6 +14,8 @@ use quorate_types::glob::Glob;
 pub(super) const UNKNOWN_TEXT: &str = "\u{fffd}";
 /// The version in values. No real project has it.
 pub(super) const SAMPLE_VERSION: &str = "9797.9898.9999";
+/// A time in the format of ISO 8601 in values.
+pub(super) const SAMPLE_DATE: &str = "date";
 /// The commit in values.
 pub(super) const SAMPLE_COMMIT: &str = "c0ffee0c0ffee0c0ffee0c0ffee0c0ffee0c0ffe";
 
@@ -154,7 +156,7 @@ impl JobVariables {
             }
             ("git", rest) if rest.starts_with("rev-parse") => vec![SAMPLE_COMMIT.to_owned()],
             ("git", rest) if rest.starts_with("describe") && filter.is_empty() => self.get("GITHUB_REF_NAME"),
-                        ("date", format) if is_iso_time_format(format) => vec!["date".to_owned()],
+            ("date", format) if is_iso_time_format(format) => vec![SAMPLE_DATE.to_owned()],
             ("date", _) => vec!["other-date".to_owned()],
             _ => unknown_value(),
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
-use super::variables::{JobVariables, SAMPLE_COMMIT};
+use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, UNKNOWN_TEXT};
 use super::yaml::YamlNode;
 use crate::{Forge, ForgeRepository};
 use quorate_diagnosis::shell::ShellWord;
@@ -13,6 +13,16 @@ const MAX_JOBS: usize = 100;
 const MAX_CALL_DEPTH: usize = 3;
 /// Words that suggest a build for ARM in addition to the platforms that were found.
 const ARM_WORDS: [&str; 4] = ["arm64", "aarch64", "/arm", "qemu"];
+/// The least that a job of a workflow takes from the search budget.
+const MIN_JOB_COST_BYTES: usize = 10_000;
+/// Longer titles of steps and keys of a matrix are cut.
+const MAX_NAME_CHARS: usize = 100;
+const MAX_RUNNER_LABELS: usize = 10;
+const MAX_EXTENDED_JOBS: usize = 4;
+/// Environment variables have no prefix such as `matrix.`.
+const NO_PREFIX: &str = "";
+/// The scripts of GitLab are not steps with an `id`.
+const NO_STEP_ID: &str = "";
 
 /// The CI files of a project.
 pub(super) struct WorkflowReader<'a> {
@@ -20,8 +30,8 @@ pub(super) struct WorkflowReader<'a> {
     pub(super) home: &'a ForgeRepository,
     /// A git tag of a release.
     pub(super) git_tag: String,
-    /// No variables, and the limit of the search.
-    pub(super) empty_variables: JobVariables,
+    /// Has no values. The variables of each job are cloned from it, so all jobs share its search budget.
+    pub(super) root_variables: JobVariables,
 }
 
 /// A job of a workflow, before it is known whether it belongs to a release.
@@ -35,7 +45,8 @@ struct WorkflowJob {
 impl WorkflowReader<'_> {
     /// The jobs that push images when the events of a file start it.
     pub(super) fn find_pushing_jobs(&self, path: &str, document: &YamlNode) -> Vec<CiImageJob> {
-        if !path.contains("/workflows/") {
+        let is_gitlab_pipeline = !path.contains("/workflows/");
+        if is_gitlab_pipeline {
             return select_pushing_jobs(self.read_gitlab_pipeline(path, document));
         }
 
@@ -76,10 +87,11 @@ impl WorkflowReader<'_> {
         let (owner, name) = path.rsplit_once('/').unwrap_or(("", path));
         let (kind, ref_name) = if is_git_tag { ("tags", self.git_tag.as_str()) } else { ("heads", "main") };
         let git_ref = format!("refs/{kind}/{ref_name}");
-        let gitlab_image =
-            Forge::GitLab.default_image_repository(self.home).unwrap_or_else(|| "\u{fffd}/app".to_owned());
+        let gitlab_image = Forge::GitLab
+            .default_image_repository(self.home)
+            .unwrap_or_else(|| format!("{UNKNOWN_TEXT}/app"));
 
-        let mut variables = self.empty_variables.clone();
+        let mut variables = self.root_variables.clone();
         for (names, value) in [
             ("github.repository gitea.repository forge.repository GITHUB_REPOSITORY CI_PROJECT_PATH", path),
             (
@@ -96,7 +108,7 @@ impl WorkflowReader<'_> {
             ("github.workspace GITHUB_WORKSPACE CI_PROJECT_DIR PWD", "."),
             ("CI_REGISTRY_IMAGE", &gitlab_image),
             ("github.event.repository.html_url CI_PROJECT_URL", self.home.url()),
-            ("github.event.head_commit.timestamp CI_COMMIT_TIMESTAMP CI_JOB_STARTED_AT", "date"),
+            ("github.event.head_commit.timestamp CI_COMMIT_TIMESTAMP CI_JOB_STARTED_AT", SAMPLE_DATE),
         ] {
             for name in names.split(' ') {
                 variables.set(name, vec![value.to_owned()]);
@@ -115,23 +127,26 @@ impl WorkflowReader<'_> {
         runs_for_git_tags: bool,
         depth: usize,
     ) -> Vec<WorkflowJob> {
-        set_variables(&mut variables, "", &document.get("env"));
+        set_variables(&mut variables, NO_PREFIX, &document.get("env"));
 
         let mut found = Vec::new();
         for (name, job) in document.get("jobs").entries().into_iter().take(MAX_JOBS) {
-            if is_only_for_pull_requests(job)
-                || !variables.spend_search_budget(job.expanded_bytes().max(10_000))
-            {
+            if is_only_for_pull_requests(job) {
+                continue;
+            }
+
+            let is_within_budget =
+                variables.spend_search_budget(job.expanded_bytes().max(MIN_JOB_COST_BYTES));
+            if !is_within_budget {
                 continue;
             }
 
             let mut reader = CiJobReader::new(path, variables.clone(), runs_for_git_tags);
             set_matrix_variables(&mut reader.variables, "matrix.", &job.get("strategy").get("matrix"));
-            set_variables(&mut reader.variables, "", &job.get("env"));
+            set_variables(&mut reader.variables, NO_PREFIX, &job.get("env"));
 
-            let called = job.get("uses");
-            if let Some((path, called)) = self.documents.get_key_value(called.text().trim_start_matches("./"))
-            {
+            let uses = job.get("uses");
+            if let Some((path, called)) = self.documents.get_key_value(uses.text().trim_start_matches("./")) {
                 set_input_defaults(&mut reader.variables, &called.get("on").get("workflow_call"));
                 set_variables(&mut reader.variables, "inputs.", &job.get("with"));
                 if depth < MAX_CALL_DEPTH {
@@ -161,20 +176,27 @@ impl WorkflowReader<'_> {
         let mut found = Vec::new();
         let jobs = document.entries().into_iter().filter(|(name, _)| !name.text().starts_with('.'));
         for (name, job) in jobs.take(MAX_JOBS) {
-            let layers = collect_extended_jobs(document, job, 0);
+            let definitions = collect_extended_jobs(document, job, 0);
+            // The last definition wins: a job overrides those that it extends.
             let get = |key: &str| {
-                layers.iter().map(|layer| layer.get(key)).rfind(YamlNode::exists).unwrap_or_default()
+                definitions
+                    .iter()
+                    .map(|definition| definition.get(key))
+                    .rfind(YamlNode::exists)
+                    .unwrap_or_default()
             };
 
             let only = get("only");
             let rules = get("rules");
             let is_for_merge_requests =
                 only.exists() && only.items().iter().all(|item| item.text() == "merge_requests");
-            if is_for_merge_requests
-                || !self
-                    .empty_variables
-                    .spend_search_budget(layers.iter().map(YamlNode::expanded_bytes).sum())
-            {
+            if is_for_merge_requests {
+                continue;
+            }
+
+            let job_bytes: usize = definitions.iter().map(YamlNode::expanded_bytes).sum();
+            let is_within_budget = self.root_variables.spend_search_budget(job_bytes);
+            if !is_within_budget {
                 continue;
             }
 
@@ -183,11 +205,11 @@ impl WorkflowReader<'_> {
                 || !only.exists() && !rules.exists();
             let mut reader =
                 CiJobReader::new(path, self.predefined_variables(runs_for_git_tags), runs_for_git_tags);
-            for layer in std::iter::once(document).chain(&layers) {
-                set_variables(&mut reader.variables, "", &layer.get("variables"));
+            for definition in std::iter::once(document).chain(&definitions) {
+                set_variables(&mut reader.variables, NO_PREFIX, &definition.get("variables"));
             }
             for combination in get("parallel").get("matrix").items() {
-                set_matrix_variables(&mut reader.variables, "", combination);
+                set_matrix_variables(&mut reader.variables, NO_PREFIX, combination);
             }
 
             reader.runner_labels = collect_runner_labels(&get("tags"));
@@ -199,7 +221,7 @@ impl WorkflowReader<'_> {
 
             for scripts in ["before_script", "script", "after_script"].map(get) {
                 for script in scripts.scalars() {
-                    reader.read_script(script.text(), script.line, "", name.text());
+                    reader.read_script(script.text(), script.line, NO_STEP_ID, name.text());
                 }
             }
             found.push(finish_job(reader, name, job));
@@ -217,12 +239,12 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
     }
 
     for step in job.get("steps").items().iter().filter(|step| !is_only_for_pull_requests(step)) {
-        set_variables(&mut reader.variables, "", &step.get("env"));
+        set_variables(&mut reader.variables, NO_PREFIX, &step.get("env"));
         let script = step.get("run");
         let title = step.get("name");
         if script.exists() {
             let title = if title.exists() { title.text() } else { name };
-            let title: String = title.chars().take(100).collect();
+            let title: String = title.chars().take(MAX_NAME_CHARS).collect();
             reader.read_script(script.text(), script.line, step.get("id").text(), &title);
         } else {
             reader.read_action(step);
@@ -277,14 +299,14 @@ fn is_only_for_pull_requests(node: &YamlNode) -> bool {
 }
 
 fn collect_runner_labels(labels: &YamlNode) -> Vec<ShellWord> {
-    let labels = labels.scalars().into_iter().take(10);
+    let labels = labels.scalars().into_iter().take(MAX_RUNNER_LABELS);
     labels.map(|label| ShellWord { line: label.line, text: label.text().to_owned() }).collect()
 }
 
 /// A job of GitLab, after the jobs that it extends.
 fn collect_extended_jobs(document: &YamlNode, job: &YamlNode, depth: usize) -> Vec<YamlNode> {
     let extends = job.get("extends");
-    let parents = extends.items().iter().take(if depth < MAX_CALL_DEPTH { 4 } else { 0 });
+    let parents = extends.items().iter().take(if depth < MAX_CALL_DEPTH { MAX_EXTENDED_JOBS } else { 0 });
     let parents =
         parents.flat_map(|parent| collect_extended_jobs(document, &document.get(parent.text()), depth + 1));
     parents.chain([job.clone()]).collect()
@@ -310,7 +332,7 @@ fn set_input_defaults(variables: &mut JobVariables, event: &YamlNode) {
 /// Gives each variable of a matrix all its values.
 fn set_matrix_variables(variables: &mut JobVariables, prefix: &str, matrix: &YamlNode) {
     for (key, values) in matrix.entries().into_iter().filter(|(key, _)| key.text() != "exclude") {
-        let name = format!("{prefix}{}", key.text().chars().take(100).collect::<String>());
+        let name = format!("{prefix}{}", key.text().chars().take(MAX_NAME_CHARS).collect::<String>());
         for value in values.items() {
             if key.text() == "include" {
                 set_matrix_variables(variables, prefix, value);

@@ -9,6 +9,8 @@ use granit_parser::{Event, Parser, ScalarStyle};
 const MAX_DEPTH: usize = 50;
 /// The largest document that is read, with aliases replaced.
 const MAX_EXPANDED_BYTES: usize = 2 << 20;
+/// The parser's anchor ID for a node without an anchor.
+const NO_ANCHOR: usize = 0;
 
 /// A YAML node. A missing node is an empty text, so a path of keys needs no checks.
 #[derive(Debug, Clone, Default)]
@@ -49,7 +51,9 @@ impl YamlNode {
                     let content = YamlContent::Text(value.into());
                     (anchor_id, Self { line, content, depth: 0, expanded_bytes: value.len() + 1 })
                 }
-                Event::Alias { anchor_id, .. } => (0, anchors.get(&anchor_id).cloned().unwrap_or_default()),
+                Event::Alias { anchor_id, .. } => {
+                    (NO_ANCHOR, anchors.get(&anchor_id).cloned().unwrap_or_default())
+                }
                 Event::SequenceStart { anchor_id, .. } | Event::MappingStart { anchor_id, .. } => {
                     open.push((anchor_id, line, Vec::new()));
                     continue;
@@ -66,7 +70,7 @@ impl YamlNode {
                 _ => continue,
             };
 
-            if anchor != 0 {
+            if anchor != NO_ANCHOR {
                 anchors.insert(anchor, node.clone());
             }
             match open.last_mut() {
@@ -127,7 +131,7 @@ impl YamlNode {
         merged.chain(own).collect()
     }
 
-    /// The value of a key in a map.
+    /// The value of a key in a map. Of several entries with the key, the last one wins.
     pub(super) fn get(&self, key: &str) -> Self {
         let found = self.entries().into_iter().rfind(|(name, _)| name.text() == key);
         found.map(|(_, value)| value.clone()).unwrap_or_default()
