@@ -60,17 +60,17 @@ impl Glob {
         for i in (0..=own_chars.len()).rev() {
             let mut row = vec![false; other_chars.len() + 1];
             for j in (0..=other_chars.len()).rev() {
-                let down = next_row.get(j).copied().unwrap_or(false);
-                let right = row.get(j + 1).copied().unwrap_or(false);
-                let both = next_row.get(j + 1).copied().unwrap_or(false);
+                let without_own_char = next_row.get(j).copied().unwrap_or(false);
+                let without_other_char = row.get(j + 1).copied().unwrap_or(false);
+                let without_both = next_row.get(j + 1).copied().unwrap_or(false);
 
                 let has_common_match = match (own_chars.get(i), other_chars.get(j)) {
                     (None, None) => true,
                     // The star ends here, or matches one more character of the other pattern.
-                    (Some('*'), None) => down,
-                    (None, Some('*')) => right,
-                    (Some('*'), Some(_)) | (Some(_), Some('*')) => down || right,
-                    (Some(a), Some(b)) => a == b && both,
+                    (Some('*'), None) => without_own_char,
+                    (None, Some('*')) => without_other_char,
+                    (Some('*'), Some(_)) | (Some(_), Some('*')) => without_own_char || without_other_char,
+                    (Some(a), Some(b)) => a == b && without_both,
                     (None, Some(_)) | (Some(_), None) => false,
                 };
                 if let Some(cell) = row.get_mut(j) {

@@ -15,3 +15,6 @@ pub mod oci;
 pub mod reason;
 mod released;
 pub mod text;
+
+/// How much of an invalid text an error message repeats.
+const MAX_QUOTED_CHARS: usize = 100;

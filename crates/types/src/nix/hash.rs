@@ -10,6 +10,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::base32;
 
+// The length of a SHA-256 hash in each encoding.
+const HEX_LENGTH: usize = 64;
+const BASE32_LENGTH: usize = 52;
+
 /// The SHA-256 of a store path in the NAR format. It is written as SRI, `sha256-<base64>`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NarHash([u8; 32]);
@@ -48,8 +52,8 @@ impl FromStr for NarHash {
         } else {
             let hash = text.strip_prefix("sha256:").unwrap_or(text);
             match hash.len() {
-                64 => HEXLOWER_PERMISSIVE.decode(hash.as_bytes()).ok(),
-                52 => base32::decode_nix_base32(hash),
+                HEX_LENGTH => HEXLOWER_PERMISSIVE.decode(hash.as_bytes()).ok(),
+                BASE32_LENGTH => base32::decode_nix_base32(hash),
                 _ => None,
             }
         };
@@ -57,7 +61,7 @@ impl FromStr for NarHash {
         bytes
             .and_then(|bytes| bytes.try_into().ok())
             .map(Self)
-            .ok_or_else(|| NarHashError(text.chars().take(100).collect()))
+            .ok_or_else(|| NarHashError(text.chars().take(crate::MAX_QUOTED_CHARS).collect()))
     }
 }
 

@@ -67,7 +67,7 @@ impl FromStr for Digest {
     fn from_str(text: &str) -> Result<Self, DigestError> {
         text.strip_prefix("sha256:")
             .and_then(|hex| Self::from_hex(hex).ok())
-            .ok_or_else(|| DigestError(text.chars().take(100).collect()))
+            .ok_or_else(|| DigestError(text.chars().take(crate::MAX_QUOTED_CHARS).collect()))
     }
 }
 

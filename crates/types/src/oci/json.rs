@@ -138,7 +138,7 @@ fn fold_case(key: &str) -> String {
 
 /// A key with escaped control characters, at most 100 characters long.
 fn escape_key_for_message(key: &str) -> String {
-    key.chars().take(100).flat_map(char::escape_debug).collect()
+    key.chars().take(crate::MAX_QUOTED_CHARS).flat_map(char::escape_debug).collect()
 }
 
 /// Deserializes a `Value`, but refuses duplicate keys.

@@ -7,6 +7,10 @@ use super::tar::{TarEntry, TarEntryKind, TarError, TarReader, Visit};
 
 /// The length of the ELF header up to the machine.
 const ELF_HEADER_BYTES: usize = 20;
+const ELF_MACHINE_OFFSET: usize = 18;
+const ELF_CLASS_64_BITS: u8 = 2;
+const ELF_LITTLE_ENDIAN: u8 = 1;
+const ELF_BIG_ENDIAN: u8 = 2;
 
 /// The machine in the header of an ELF file (System V ABI, "ELF Header").
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,16 +44,16 @@ impl fmt::Display for ElfMachine {
 impl ElfMachine {
     /// Reads the machine from the first bytes of an ELF file.
     fn from_elf_header(head: &[u8]) -> Option<Self> {
-        let [0x7f, b'E', b'L', b'F', class, data, ..] = *head else { return None };
-        let number: [u8; 2] = head.get(18..20)?.try_into().ok()?;
+        let [0x7f, b'E', b'L', b'F', class, byte_order, ..] = *head else { return None };
+        let number: [u8; 2] = head.get(ELF_MACHINE_OFFSET..ELF_HEADER_BYTES)?.try_into().ok()?;
 
-        let little = match data {
-            1 => true,
-            2 => false,
+        let little = match byte_order {
+            ELF_LITTLE_ENDIAN => true,
+            ELF_BIG_ENDIAN => false,
             _ => return None,
         };
         let number = if little { u16::from_le_bytes(number) } else { u16::from_be_bytes(number) };
-        Some(Self { number, wide: class == 2, little })
+        Some(Self { number, wide: class == ELF_CLASS_64_BITS, little })
     }
 }
 

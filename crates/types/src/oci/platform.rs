@@ -129,7 +129,9 @@ impl NixSystem {
     /// When the suffix belongs to no supported system.
     pub fn from_suffix(suffix: &str) -> Result<Self, PlatformError> {
         let named = SYSTEMS.iter().find(|row| row.suffix == suffix || row.system == suffix);
-        named.map(Self).ok_or_else(|| PlatformError::Suffix(suffix.chars().take(100).collect()))
+        named
+            .map(Self)
+            .ok_or_else(|| PlatformError::Suffix(suffix.chars().take(crate::MAX_QUOTED_CHARS).collect()))
     }
 
     /// The system that the end of a tag names, as `-amd64` or as `-x86_64-linux`.
@@ -157,7 +159,7 @@ impl Platform {
             if let Some(variant) = variant {
                 written = format!("{written}/{variant}");
             }
-            return Err(PlatformError::Platform(written.chars().take(100).collect()));
+            return Err(PlatformError::Platform(written.chars().take(crate::MAX_QUOTED_CHARS).collect()));
         }
 
         let variant = match (architecture, variant) {
@@ -229,7 +231,7 @@ impl FromStr for NixSystem {
             .iter()
             .find(|row| row.system == text)
             .map(Self)
-            .ok_or_else(|| PlatformError::System(text.chars().take(100).collect()))
+            .ok_or_else(|| PlatformError::System(text.chars().take(crate::MAX_QUOTED_CHARS).collect()))
     }
 }
 
@@ -243,7 +245,7 @@ impl FromStr for Platform {
             (Some(os), Some(architecture), Some(variant)) if !variant.is_empty() => {
                 Self::new(os, architecture, Some(variant))
             }
-            _ => Err(PlatformError::Platform(text.chars().take(100).collect())),
+            _ => Err(PlatformError::Platform(text.chars().take(crate::MAX_QUOTED_CHARS).collect())),
         }
     }
 }

@@ -9,6 +9,11 @@ use std::str::FromStr;
 
 use super::Digest;
 
+const MAX_PATH_BYTES: usize = 255;
+const MAX_DNS_NAME_BYTES: usize = 253;
+const MAX_DNS_LABEL_BYTES: usize = 63;
+const MAX_TAG_BYTES: usize = 128;
+
 /// A repository on a registry, such as `ghcr.io/acme/app`.
 ///
 /// The host is normalised to lower case, without the default port. All names of Docker Hub become
@@ -112,7 +117,7 @@ impl FromStr for Repository {
         } else {
             path.to_owned()
         };
-        if path.len() > 255 || !path.split('/').all(is_path_component) {
+        if path.len() > MAX_PATH_BYTES || !path.split('/').all(is_path_component) {
             return Err(ReferenceError::Path(truncate_input(&path)));
         }
 
@@ -171,7 +176,7 @@ fn is_valid_port(port: &str) -> bool {
 }
 
 fn is_dns_name_or_ipv4(name: &str) -> bool {
-    if !name.split('.').all(is_dns_label) || name.len() > 253 {
+    if !name.split('.').all(is_dns_label) || name.len() > MAX_DNS_NAME_BYTES {
         return false;
     }
 
@@ -187,7 +192,7 @@ fn is_dns_name_or_ipv4(name: &str) -> bool {
 
 fn is_dns_label(label: &str) -> bool {
     !label.is_empty()
-        && label.len() <= 63
+        && label.len() <= MAX_DNS_LABEL_BYTES
         && !label.starts_with('-')
         && !label.ends_with('-')
         && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-')
@@ -237,7 +242,7 @@ impl FromStr for Tag {
         let is_valid_rest = |b: u8| is_valid_first(b) || b == b'.' || b == b'-';
 
         let bytes = text.as_bytes();
-        if bytes.len() <= 128
+        if bytes.len() <= MAX_TAG_BYTES
             && bytes.first().copied().is_some_and(is_valid_first)
             && bytes.iter().copied().all(is_valid_rest)
         {

@@ -34,7 +34,7 @@ impl FromStr for Slot {
         if (1..=32).contains(&text.len()) && text.bytes().all(is_allowed) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(SlotError(text.chars().take(100).collect()))
+            Err(SlotError(text.chars().take(crate::MAX_QUOTED_CHARS).collect()))
         }
     }
 }

@@ -1,9 +1,37 @@
 //! Reads tar archives (POSIX ustar and pax, GNU) in pieces.
 
+use std::ops::Range;
+
 /// The size of a block in bytes.
 pub const TAR_BLOCK_BYTES: usize = 512;
 /// The maximum size of an extended header (pax, GNU).
 const MAX_EXTENDED_HEADER_BYTES: u64 = 1 << 20;
+
+// The positions of the fields in a header block.
+const NAME_FIELD: Range<usize> = 0..100;
+const MODE_FIELD: Range<usize> = 100..108;
+const USER_FIELD: Range<usize> = 108..116;
+const GROUP_FIELD: Range<usize> = 116..124;
+const SIZE_FIELD: Range<usize> = 124..136;
+const MTIME_FIELD: Range<usize> = 136..148;
+const CHECKSUM_FIELD: Range<usize> = 148..156;
+const TYPE_FLAG_OFFSET: usize = 156;
+const LINK_FIELD: Range<usize> = 157..257;
+const MAGIC_FIELD: Range<usize> = 257..263;
+const PREFIX_FIELD: Range<usize> = 345..500;
+const GNU_ATIME_FIELD: Range<usize> = 345..357;
+const GNU_CTIME_FIELD: Range<usize> = 357..369;
+
+// The type flags of entries.
+const REGULAR_FILE: u8 = b'0';
+const OLD_REGULAR_FILE: u8 = 0;
+const HARD_LINK: u8 = b'1';
+const SYMLINK: u8 = b'2';
+const FIFO: u8 = b'6';
+const CONTIGUOUS_FILE: u8 = b'7';
+
+/// The bit in the first byte of a number that marks GNU's base 256.
+const BASE_256_FLAG: u8 = 0x80;
 
 /// The error for a file that is not a valid tar archive.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -87,7 +115,8 @@ pub struct TarReader<V> {
     next_path: Option<String>,
     next_link: Option<String>,
     next_size: Option<u64>,
-    next_owner: (Option<u64>, Option<u64>),
+    next_user: Option<u64>,
+    next_group: Option<u64>,
     next_mtime: Option<String>,
     /// The number of bytes that were read.
     position: u64,
@@ -126,7 +155,8 @@ impl<V: Visit> TarReader<V> {
             next_path: None,
             next_link: None,
             next_size: None,
-            next_owner: (None, None),
+            next_user: None,
+            next_group: None,
             next_mtime: None,
             position: 0,
         }
@@ -224,22 +254,24 @@ impl<V: Visit> TarReader<V> {
             return Ok(TarReaderState::End);
         }
 
-        let field = |from: usize, to: usize| header.get(from..to).unwrap_or_default();
+        let field = |range: Range<usize>| header.get(range).unwrap_or_default();
+        // The checksum counts its own field as spaces.
         let checksum: u64 = header
             .iter()
             .enumerate()
-            .map(|(at, byte)| if (148..156).contains(&at) { 32 } else { u64::from(*byte) })
+            .map(|(at, byte)| if CHECKSUM_FIELD.contains(&at) { u64::from(b' ') } else { u64::from(*byte) })
             .sum();
-        if parse_octal_field(field(148, 156)) != Some(checksum) {
+        if parse_octal_field(field(CHECKSUM_FIELD)) != Some(checksum) {
             return Err(TarError("a header has a wrong checksum"));
         }
 
-        let stated_size = parse_numeric_field(field(124, 136)).ok_or(TarError("a header has no size"))?;
-        let type_flag = header.get(156).copied().unwrap_or_default();
+        let stated_size = parse_numeric_field(field(SIZE_FIELD)).ok_or(TarError("a header has no size"))?;
+        let type_flag = header.get(TYPE_FLAG_OFFSET).copied().unwrap_or_default();
         let extended = match type_flag {
             b'x' => Some(TarBodyKind::Pax),
             b'L' => Some(TarBodyKind::GnuPath),
             b'K' => Some(TarBodyKind::GnuLink),
+            // A global pax header.
             b'g' => Some(TarBodyKind::Ignored),
             _ => None,
         };
@@ -265,36 +297,37 @@ impl<V: Visit> TarReader<V> {
 
     /// Passes an entry to the visitor, with the fields of its extended headers. Returns the size of its content.
     fn begin_entry(&mut self, header: &[u8], type_flag: u8, stated_size: u64) -> u64 {
-        let field = |from: usize, to: usize| header.get(from..to).unwrap_or_default();
+        let field = |range: Range<usize>| header.get(range).unwrap_or_default();
         let path = self.next_path.take();
         let link = self.next_link.take();
         let size = self.next_size.take();
 
         let size = match type_flag {
             // Links, devices and directories have no content, even if their headers state a size.
-            b'1'..=b'6' => 0,
+            HARD_LINK..=FIFO => 0,
             _ => size.unwrap_or(stated_size),
         };
         let path = path.unwrap_or_else(|| parse_header_path(header));
-        let link = link.unwrap_or_else(|| parse_text_field(field(157, 257)));
+        let link = link.unwrap_or_else(|| parse_text_field(field(LINK_FIELD)));
         let kind = match type_flag {
-            b'0' | 0 | b'7' => TarEntryKind::File {
-                executable: parse_octal_field(field(100, 108)).is_some_and(|mode| mode & 0o111 != 0),
+            REGULAR_FILE | OLD_REGULAR_FILE | CONTIGUOUS_FILE => TarEntryKind::File {
+                executable: parse_octal_field(field(MODE_FIELD)).is_some_and(|mode| mode & 0o111 != 0),
             },
-            b'1' => TarEntryKind::Link(link),
-            b'2' => TarEntryKind::Symlink(link),
+            HARD_LINK => TarEntryKind::Link(link),
+            SYMLINK => TarEntryKind::Symlink(link),
             _ => TarEntryKind::Other,
         };
 
-        let (user, group) = std::mem::take(&mut self.next_owner);
-        let number_field = |from, to| parse_numeric_field(field(from, to)).unwrap_or_default();
+        let user = self.next_user.take();
+        let group = self.next_group.take();
+        let number_field = |range: Range<usize>| parse_numeric_field(field(range)).unwrap_or_default();
         let attributes = TarAttributes {
-            mode: number_field(100, 108),
+            mode: number_field(MODE_FIELD),
             owner: (
-                user.unwrap_or_else(|| number_field(108, 116)),
-                group.unwrap_or_else(|| number_field(116, 124)),
+                user.unwrap_or_else(|| number_field(USER_FIELD)),
+                group.unwrap_or_else(|| number_field(GROUP_FIELD)),
             ),
-            mtime: self.next_mtime.take().unwrap_or_else(|| number_field(136, 148).to_string()),
+            mtime: self.next_mtime.take().unwrap_or_else(|| number_field(MTIME_FIELD).to_string()),
         };
 
         self.visitor.header(HeaderPart::Block(header));
@@ -340,9 +373,9 @@ impl<V: Visit> TarReader<V> {
             } else if let Some(mtime) = record.strip_prefix(b"mtime=") {
                 self.next_mtime = Some(parse_text_field(mtime));
             } else if let Some(user) = record.strip_prefix(b"uid=") {
-                self.next_owner.0 = parse_text_field(user).parse().ok();
+                self.next_user = parse_text_field(user).parse().ok();
             } else if let Some(group) = record.strip_prefix(b"gid=") {
-                self.next_owner.1 = parse_text_field(group).parse().ok();
+                self.next_group = parse_text_field(group).parse().ok();
             }
 
             bytes = bytes.get(length..).unwrap_or_default();
@@ -354,27 +387,27 @@ impl<V: Visit> TarReader<V> {
 
 /// Returns the path in a header block: the prefix, if the format has one, and the name.
 fn parse_header_path(header: &[u8]) -> String {
-    let field = |from: usize, to: usize| header.get(from..to).unwrap_or_default();
-    let name = parse_text_field(field(0, 100));
+    let field = |range: Range<usize>| header.get(range).unwrap_or_default();
+    let name = parse_text_field(field(NAME_FIELD));
 
     // A GNU header has two times at the place of the prefix. Go before 1.8 wrote a prefix there too, and
     // Go still reads it if the fields are not times.
-    let is_time = |time: &[u8]| time.first() >= Some(&0x80) || parse_octal_field(time).is_some();
-    let has_path_prefix = match field(257, 263) {
+    let is_time = |time: &[u8]| time.first() >= Some(&BASE_256_FLAG) || parse_octal_field(time).is_some();
+    let has_path_prefix = match field(MAGIC_FIELD) {
         b"ustar\0" => true,
-        b"ustar " => !is_time(field(345, 357)) || !is_time(field(357, 369)),
+        b"ustar " => !is_time(field(GNU_ATIME_FIELD)) || !is_time(field(GNU_CTIME_FIELD)),
         _ => false,
     };
 
-    let prefix = if has_path_prefix { parse_text_field(field(345, 500)) } else { String::new() };
+    let prefix = if has_path_prefix { parse_text_field(field(PREFIX_FIELD)) } else { String::new() };
     if prefix.is_empty() { name } else { format!("{prefix}/{name}") }
 }
 
 /// Reads a number in a header: octal digits, or GNU's base 256.
 fn parse_numeric_field(field: &[u8]) -> Option<u64> {
     match field {
-        [first, rest @ ..] if first & 0x80 != 0 => {
-            rest.iter().try_fold(u64::from(first & 0x7f), |sum, byte| {
+        [first, rest @ ..] if first & BASE_256_FLAG != 0 => {
+            rest.iter().try_fold(u64::from(first & !BASE_256_FLAG), |sum, byte| {
                 sum.checked_mul(256)?.checked_add(u64::from(*byte))
             })
         }
