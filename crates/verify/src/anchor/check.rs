@@ -191,6 +191,7 @@ impl<'a> ReleaseLogQuery<'a> {
         now: Timestamp,
     ) -> Vec<NewerLogEntry<'l>> {
         let rules = self.image_rules_for_tag(tag);
+        // A newer release has a greater order, and `None` is less than any order.
         let current_order = [self.verdict, verdict]
             .map(|verdict| verdict.approval()?.release_order_for(tag))
             .into_iter()
@@ -214,12 +215,12 @@ impl<'a> ReleaseLogQuery<'a> {
             let quorum = release.quorum().into();
             let order =
                 rules.iter().find_map(|rule| rule.release_order_for(tag, build, release.sequence(), quorum));
-            let best_so_far = by_image
+            let order_to_beat = by_image
                 .get(&release.index_digest())
                 .map(|entry| &entry.release_order)
                 .or(current_order.as_ref());
-            if let Some(newness) = order.filter(|newness| Some(newness) > best_so_far) {
-                by_image.insert(release.index_digest(), NewerLogEntry { release, release_order: newness });
+            if let Some(order) = order.filter(|order| Some(order) > order_to_beat) {
+                by_image.insert(release.index_digest(), NewerLogEntry { release, release_order: order });
             }
         }
 
@@ -330,17 +331,15 @@ fn would_tag_move(
         // If the current release may not have the tag at all, any release that may have it replaces it.
         let current_approval =
             current.approval().filter(|current_approval| current_approval.permitted_tag_kind(tag).is_some());
-        if current_approval.is_none_or(|own| can_replace(newer, current) && !can_replace(own, newer_verdict))
-        {
+        let is_replaced = current_approval
+            .is_none_or(|approval| can_replace(newer, current) && !can_replace(approval, newer_verdict));
+        if is_replaced {
             return TagWouldMove::Yes;
         }
     }
 
-    if newer.release_order_for(tag).as_ref() < Some(&entry.release_order) {
-        TagWouldMove::Unknown
-    } else {
-        TagWouldMove::No
-    }
+    let votes_show_less_than_log = newer.release_order_for(tag).as_ref() < Some(&entry.release_order);
+    if votes_show_less_than_log { TagWouldMove::Unknown } else { TagWouldMove::No }
 }
 
 /// Decides whether a newer release without approval is really refused, or may only lack withheld votes.

@@ -128,15 +128,15 @@ pub fn verify_state_proof(
         code_hash: parse_hash(&raw.code_hash).ok_or_else(malformed_proof)?,
     };
 
-    let key = keccak256(contract.address);
+    let account_key = keccak256(contract.address);
     // Some endpoints return a hash of zeros for an absent account.
-    let is_empty = account.code_hash.is_zero() || account.code_hash == KECCAK_EMPTY;
-    if is_empty && verify_trie_proof(block.state, key, None, &raw.account_proof).is_ok() {
+    let has_no_code = account.code_hash.is_zero() || account.code_hash == KECCAK_EMPTY;
+    if has_no_code && verify_trie_proof(block.state, account_key, None, &raw.account_proof).is_ok() {
         return Ok(ProvenContractState::Absent);
     }
-    verify_trie_proof(block.state, key, Some(alloy_rlp::encode(account)), &raw.account_proof)?;
+    verify_trie_proof(block.state, account_key, Some(alloy_rlp::encode(account)), &raw.account_proof)?;
 
-    if is_empty {
+    if has_no_code {
         return Ok(ProvenContractState::Absent);
     }
     if Some(account.code_hash) != runtime_code_hash(contract.quorum) {
@@ -148,15 +148,16 @@ pub fn verify_state_proof(
     }
     let mut result = ProvenContractState::Nothing;
     for (root, storage) in release_roots.iter().zip(&raw.storage_proof) {
-        let time = parse_rpc_quantity(&storage.value).ok_or_else(malformed_proof)?;
-        let value = (!time.is_zero()).then(|| alloy_rlp::encode(time));
+        let stored_at = parse_rpc_quantity(&storage.value).ok_or_else(malformed_proof)?;
+        // The trie has no entry for a slot that is zero, so the proof must show its absence.
+        let value = (!stored_at.is_zero()).then(|| alloy_rlp::encode(stored_at));
         verify_trie_proof(
             account.storage_root,
             keccak256(release_storage_slot(root)),
             value,
             &storage.proof,
         )?;
-        if !time.is_zero() {
+        if !stored_at.is_zero() {
             result = ProvenContractState::Stored;
         }
     }

@@ -100,6 +100,7 @@ impl ReleaseLog {
         blobs: &BTreeMap<Digest, Vec<u8>>,
         policy: &LogPolicy,
     ) -> Result<Self, ReleaseLogError> {
+        // Only its checks of the manifest are needed here.
         Self::layers_to_fetch(manifest)?;
 
         let mut log = Self::default();

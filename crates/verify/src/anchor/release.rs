@@ -310,12 +310,12 @@ impl<'a> ReleaseRecordReader<'a> {
         };
         let index = first_leaf.read_digest()?;
         let repository_hash = first_leaf.read_digest()?;
-        let count = u16::from_be_bytes(first_leaf.read_array()?);
+        let image_count = u16::from_be_bytes(first_leaf.read_array()?);
         let quorum = u16::from_be_bytes(first_leaf.read_array()?);
         let git_ref = first_leaf.read_string()?;
 
         let mut images = BTreeMap::new();
-        for _ in 0..count {
+        for _ in 0..image_count {
             let mut leaf = ReleaseRecordReader(self.read_length_prefixed()?);
             leaf.expect_type(IMAGE_LEAF)?;
             // `ReleaseRecord::parse` checks the hash of the build when it compares the encodings.

@@ -85,48 +85,51 @@ pub fn plan_rebuild_actions(
     now: Timestamp,
 ) -> Vec<RebuildAction> {
     let rules = policy.rules_for_repository(candidate.repository());
-    let image = rules
-        .iter()
-        .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
+    let image = rules.iter().find_map(|rule| {
+        let (mut images, _refusals) = candidate.check_platform_images(Some(rule));
+        images.remove(&checkout.system.platform())
+    });
     let Some(image) = image else { return Vec::new() };
 
-    let search = RebuildPlanner { policy, rules: &rules, candidate, image, checkout, now };
-    let (votes, mut actions) = search.collect_votes(evidence);
+    let planner = RebuildPlanner { policy, rules: &rules, candidate, image, checkout, now };
+    let (votes, mut actions) = planner.collect_votes(evidence);
     let (own, others): (Vec<_>, Vec<_>) =
         votes.iter().partition(|(vote, _)| vote.builder.name == checkout.builder);
     let others: Vec<_> =
         others.into_iter().filter(|(vote, _)| vote.statement.claim == StatementClaim::Build).collect();
 
-    let mut results: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
+    let mut results_by_target: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
     for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejection.is_none()) {
         let build = &vote.statement.build;
         if build.git_ref.as_deref() == Some(checkout.git_ref) {
-            match search.check_vote_against_git(vote, rule) {
+            match planner.check_vote_against_git(vote, rule) {
                 Ok(()) => {
-                    results.entry(build.target.as_deref()).or_default().insert(build.content);
+                    results_by_target.entry(build.target.as_deref()).or_default().insert(build.content);
                 }
                 Err(problem) => actions.extend(problem),
             }
         }
     }
 
-    let mut is_of_ref = true;
-    if results.is_empty() {
-        let refs = search.provenance_refs(evidence);
-        is_of_ref = refs.contains(&Some(checkout.git_ref)) || checkout.refs_of_commit.len() == 1;
-        if refs.contains(&Some(checkout.git_ref)) || refs.contains(&None) {
-            results.insert(checkout.target, BTreeSet::new());
+    let mut is_build_of_ref = true;
+    if results_by_target.is_empty() {
+        let refs = planner.provenance_refs(evidence);
+        let has_provenance_for_ref = refs.contains(&Some(checkout.git_ref));
+        let has_provenance_without_ref = refs.contains(&None);
+        is_build_of_ref = has_provenance_for_ref || checkout.refs_of_commit.len() == 1;
+        if has_provenance_for_ref || has_provenance_without_ref {
+            results_by_target.insert(checkout.target, BTreeSet::new());
         }
     }
 
     let own: Vec<&Vote<'_>> = own.into_iter().map(|(vote, _)| vote).collect();
-    for (target, results) in results {
-        actions.push(search.action_for_target(&own, target, results, is_of_ref));
+    for (target, results) in results_by_target {
+        actions.push(planner.action_for_target(&own, target, results, is_build_of_ref));
     }
 
     if actions.is_empty() {
         let others: Vec<&Vote<'_>> = others.into_iter().map(|(vote, _)| vote).collect();
-        actions.push(search.find_vote_for_unknown_tag(&others).unwrap_or(RebuildAction::Wait));
+        actions.push(planner.find_vote_for_unknown_tag(&others).unwrap_or(RebuildAction::Wait));
     }
     actions.dedup();
     actions
@@ -168,7 +171,8 @@ impl<'a> RebuildPlanner<'a> {
             }
 
             let is_waived = self.policy.find_waiver(attestation.payload_digest(), self.now).is_some();
-            if votes.len() == earlier_count
+            let is_refused_by_all_rules = votes.len() == earlier_count;
+            if is_refused_by_all_rules
                 && !is_waived
                 && let Some(refusal) = refusal
                 && let Some(builder) = refusal.builder
@@ -252,7 +256,7 @@ impl<'a> RebuildPlanner<'a> {
         own_votes: &[&Vote<'_>],
         target: Option<&str>,
         results: BTreeSet<BuildContent>,
-        is_of_ref: bool,
+        is_build_of_ref: bool,
     ) -> RebuildAction {
         let agree = self.policy.agreement(self.candidate.repository());
 
@@ -282,7 +286,7 @@ impl<'a> RebuildPlanner<'a> {
             manifest,
             config_digest,
             other_results: results,
-            is_build_of_ref: is_of_ref,
+            is_build_of_ref,
         }))
     }
 

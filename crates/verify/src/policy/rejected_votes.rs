@@ -38,9 +38,10 @@ pub fn find_rejected_votes(
     now: Timestamp,
 ) -> Vec<RejectedVote> {
     let rules = policy.rules_for_repository(candidate.repository());
-    let image = rules
-        .iter()
-        .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
+    let image = rules.iter().find_map(|rule| {
+        let (mut images, _refusals) = candidate.check_platform_images(Some(rule));
+        images.remove(&checkout.system.platform())
+    });
     let Some(image) = image else { return Vec::new() };
 
     let is_vote_on_image = |rejection: &&BundleRejection| {
@@ -75,6 +76,7 @@ pub fn find_rejected_votes(
         .chain(uncounted)
         .filter(|vote| vote.builder.as_deref() != Some(checkout.builder))
         .collect();
+    // `false` sorts first: votes that need a fix, and within each part those of known builders.
     votes.sort_by_key(|vote| (!vote.needs_fix(), vote.builder.is_none()));
     votes
 }

@@ -34,8 +34,8 @@ impl RequestedQuorum<'_> {
         };
 
         // The rule of the release is not known yet, so the strictest rule counts.
-        let strictest = rules.iter().filter_map(|rule| Some((rule.environments.get(name)?, rule)));
-        let Some((quorum, rule)) = strictest.max_by_key(|(quorum, _)| **quorum) else {
+        let environment_quorums = rules.iter().filter_map(|rule| Some((rule.environments.get(name)?, rule)));
+        let Some((quorum, rule)) = environment_quorums.max_by_key(|(quorum, _)| **quorum) else {
             let known = rules.iter().flat_map(|rule| rule.environments.keys().map(String::as_str));
             let known: Vec<&str> = known.collect();
             let hint = if known.is_empty() {

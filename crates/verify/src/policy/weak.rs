@@ -112,12 +112,16 @@ fn report_dependent_builders(
         domains.push(IndependenceDomain::Issuer);
     }
     for domain in domains {
-        let named: Option<BTreeSet<&str>> =
+        // `None` if some builder has no value for the domain.
+        let values: Option<BTreeSet<&str>> =
             builders.iter().map(|builder| builder.domain_value(domain)).collect();
-        if let Some(one) = named.filter(|named| named.len() == 1).and_then(|named| named.first().copied()) {
+        if let Some(values) = values
+            && values.len() == 1
+            && let Some(shared) = values.first()
+        {
             report(
                 WeakSpotCode::OneDomain,
-                format!("all builders have the same {}, {one:?}", domain.as_str()),
+                format!("all builders have the same {}, {shared:?}", domain.as_str()),
             );
         }
     }

@@ -139,6 +139,7 @@ impl Approval {
 
     /// The release that gets `tag`. If a promotion names several, it is the best one that the tag accepts.
     pub(crate) fn release_for_tag(&self, tag: &Tag) -> &Release {
+        // The main release comes last, so it wins a tie.
         let releases = self.also_named.iter().chain([&self.release]);
         let best = releases.max_by_key(|release| {
             release.confirmed.position_for_tag(tag).ok().map(|position| position.sort_key())

@@ -13,6 +13,9 @@ use quorate_types::text::truncate_explanation;
 
 use crate::policy::model::ImageRule;
 
+/// How much of an unknown media type a refusal repeats.
+const MAX_QUOTED_TYPE_CHARS: usize = 100;
+
 /// A problem of the image itself, which further votes cannot fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
@@ -104,7 +107,8 @@ impl Candidate {
         } else if media_type::is_manifest(stated_type) {
             Ok(CandidateRoot::Single(Descriptor::from_content(stated_type, &bytes)))
         } else {
-            let printable_type: String = stated_type.chars().filter(|c| !c.is_control()).take(100).collect();
+            let printable_type: String =
+                stated_type.chars().filter(|c| !c.is_control()).take(MAX_QUOTED_TYPE_CHARS).collect();
             refuse_with(Reason::NotAnIndex, format!("the image is of type `{printable_type}`"))
         };
 
@@ -303,14 +307,15 @@ impl Candidate {
             manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type)
         };
         let parsed_manifest = child.and_then(|child| child.manifest.as_ref()?.as_ref().ok());
-        if descriptor.platform.is_none() && single_rule.is_none() && !parsed_manifest.is_some_and(is_artifact)
-        {
+        let lacks_platform = descriptor.platform.is_none() && single_rule.is_none();
+        // An artifact is refused below, with its own reason.
+        if lacks_platform && !parsed_manifest.is_some_and(is_artifact) {
             return refuse_with(Reason::ChildPlatform, format!("{digest} has no platform in the index"));
         }
 
         let absent = || Refusal { reason: Reason::ChildAbsent, detail: format!("{digest} was not found") };
-        let manifest =
-            child.and_then(|c| c.manifest.as_ref()).ok_or_else(absent)?.as_ref().map_err(Clone::clone)?;
+        let fetched_manifest = child.and_then(|child| child.manifest.as_ref()).ok_or_else(absent)?;
+        let manifest = fetched_manifest.as_ref().map_err(Clone::clone)?;
         if manifest.media_type != descriptor.media_type {
             let stated = &manifest.media_type;
             return refuse_with(
@@ -333,8 +338,8 @@ impl Candidate {
             );
         }
 
-        let config =
-            child.and_then(|c| c.config.as_ref()).ok_or_else(absent)?.as_ref().map_err(Clone::clone)?;
+        let fetched_config = child.and_then(|child| child.config.as_ref()).ok_or_else(absent)?;
+        let config = fetched_config.as_ref().map_err(Clone::clone)?;
         let platform = match (&descriptor.platform, single_rule) {
             (Some(stated), _) => stated.clone(),
             (None, Some(rule)) => rule.platform_for_config(config).or_else(|[one, other]| {

@@ -108,7 +108,7 @@ impl<'a> CollectedVotes<'a> {
         let vote = Vote::new(attestation, self.policy, self.rule, repository, now, Some(purpose));
         match vote {
             Ok(mut vote) => {
-                // It does not count, but it can still be a dissent.
+                // A vote with the wrong system does not count, but it can still be a dissent.
                 let manifest = vote.statement.manifest_digest();
                 if let Some(detail) =
                     self.describe_system_mismatch(manifest, Some(vote.statement.build.system))
@@ -429,7 +429,7 @@ impl<'a> CollectedVotes<'a> {
             } else {
                 ""
             };
-            let other = match reported_group {
+            let differences = match reported_group {
                 Some(reported) if reason == Reason::OtherGroup => group.describe_differences(reported),
                 _ => String::new(),
             };
@@ -437,7 +437,7 @@ impl<'a> CollectedVotes<'a> {
             return new_cell(
                 VoteStatus::Rejected,
                 Some(reason),
-                Some(format!("{other}{claim}{group}{must_vote}")),
+                Some(format!("{differences}{claim}{group}{must_vote}")),
             );
         }
 
@@ -447,6 +447,7 @@ impl<'a> CollectedVotes<'a> {
                 && provenance.statement.manifest == image.digest
                 && provenance.statement.system.is_none_or(|own| Some(own) == system)
         });
+        // `max` only makes the choice independent of the order of the statements.
         if let Some((description, commit)) =
             uncounted_provenances.map(|one| (one.to_string(), &one.statement.commit)).max()
         {

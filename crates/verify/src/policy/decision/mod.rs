@@ -296,18 +296,18 @@ fn judge_commits<'a>(
             provenances.filter(|provenance| provenance.statement.matches_group(&group)).collect();
 
         let is_requested = |platform: &Platform| expected.includes_platform(platform);
-        let mut votes =
+        let mut judged =
             judge_group(&votes, &provenances, images, required_operators, collected.rule, &is_requested);
 
-        let has_all_builders = collected.have_all_builders_voted(&group, &votes, expected);
+        let has_all_builders = collected.have_all_builders_voted(&group, &judged, expected);
         let has_all_platforms = platforms.missing_for_sequence(group.sequence).next().is_none();
-        votes.outcome = match votes.outcome {
+        judged.outcome = match judged.outcome {
             GroupOutcome::Met if !has_all_builders => GroupOutcome::Short,
             // Only a quorum proves the sequence. A single builder could state any.
             GroupOutcome::Met if !has_all_platforms => GroupOutcome::PlatformMissing,
-            rank => rank,
+            outcome => outcome,
         };
-        commits.insert(group, votes);
+        commits.insert(group, judged);
     }
     commits
 }
@@ -345,6 +345,7 @@ fn list_other_dissents(
     reported: Option<&VoteGroup>,
 ) -> Vec<OtherDissent> {
     let mut dissents = Vec::new();
+    // `releases` has one release for each commit, in the same order.
     for (release, votes) in releases.iter().zip(commits.values()) {
         if Some(&release.group) == reported {
             continue;

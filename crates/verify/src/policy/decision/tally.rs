@@ -189,7 +189,7 @@ pub(super) fn judge_group<'a>(
             GroupOutcome::Met
         };
 
-        // Any other rank takes precedence over `Met`, and the most severe one over the rest.
+        // Any other outcome takes precedence over `Met`, and the most severe one over the rest.
         outcome = match (outcome, platform_outcome) {
             (GroupOutcome::Met, other) | (other, GroupOutcome::Met) => other,
             (one, other) => one.max(other),
@@ -241,8 +241,9 @@ fn tally_platform<'a>(
     };
 
     let agreed = find_agreed_content(&system_votes, image, &has_conflict, &compared_content);
-    let consistent = system_votes.iter().filter(|vote| !has_conflict(vote.builder));
-    let consistent: BTreeSet<ComparedContent> = consistent.map(|vote| compared_content(vote)).collect();
+    let votes_without_conflict = system_votes.iter().filter(|vote| !has_conflict(vote.builder));
+    let consistent_contents: BTreeSet<ComparedContent> =
+        votes_without_conflict.map(|vote| compared_content(vote)).collect();
 
     let approves_other_content = system_votes.iter().any(|vote| {
         approves_image(vote, image)
@@ -258,7 +259,7 @@ fn tally_platform<'a>(
             // Without an agreed content, different contents are a dissent. So is a content that the manifest
             // does not have, if some builder approves the manifest with such a content.
             None => {
-                consistent.len() > 1
+                consistent_contents.len() > 1
                     || (approves_other_content && !has_config_digest(image, compared_content(vote)))
             }
         };
@@ -268,7 +269,8 @@ fn tally_platform<'a>(
         } else if is_disputing(vote) {
             (VoteStatus::Dissent, Some(Reason::SignedDissent), None)
         } else if is_different {
-            let has_equal_images = consistent.iter().all(|content| has_config_digest(image, *content));
+            let has_equal_images =
+                consistent_contents.iter().all(|content| has_config_digest(image, *content));
             let detail = has_equal_images.then(|| "the image is equal, but the narHash differs".to_owned());
             (VoteStatus::Dissent, Some(Reason::ContentDiffers), detail)
         } else if let Some((reason, detail)) = &vote.rejection {
@@ -290,7 +292,7 @@ fn tally_platform<'a>(
             let detail = nar_hash_conflict(provenance.builder);
             BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
         } else {
-            judge_provenance(provenance, system, manifest, agreed, &consistent)
+            judge_provenance(provenance, system, manifest, agreed, &consistent_contents)
         };
         tally.add_result(provenance.builder, provenance.payload_digest, result);
     }
@@ -307,7 +309,7 @@ fn tally_platform<'a>(
 
     tally.counted_votes = full_votes
         .map(|vote| CountedVote::from_vote(vote))
-        .chain(supporting_provenances.map(|one| CountedVote::from_provenance(one)))
+        .chain(supporting_provenances.map(|provenance| CountedVote::from_provenance(provenance)))
         .collect();
     tally.agreeing_operators =
         count_distinct_builders(tally.counted_votes.iter().map(|vote| vote.builder), &rule.distinct_by);
@@ -355,11 +357,11 @@ fn collect_builder_contents<'a>(
     let mut by_builder: BTreeMap<&str, BuilderContents> = BTreeMap::new();
 
     for vote in votes {
-        let part = agree.compared_part(vote.statement.build.content);
+        let (config_digest, nar_hash) = agree.compared_part(vote.statement.build.content);
         let contents = by_builder.entry(&vote.builder.name).or_default();
-        contents.contents.insert(part);
+        contents.contents.insert((config_digest, nar_hash));
         let about = manifest.unwrap_or_else(|| vote.statement.manifest_digest());
-        contents.nar_hashes.entry(about).or_default().extend(part.1);
+        contents.nar_hashes.entry(about).or_default().extend(nar_hash);
     }
 
     for provenance in provenances {
@@ -377,18 +379,22 @@ fn judge_provenance(
     system: NixSystem,
     manifest: Option<Digest>,
     agreed: Option<ComparedContent>,
-    consistent: &BTreeSet<ComparedContent>,
+    consistent_contents: &BTreeSet<ComparedContent>,
 ) -> BuilderVoteResult {
     // A provenance for another manifest may be about another image of the commit, with another content.
     let is_same_manifest = manifest == Some(provenance.statement.manifest);
     let nar_hash = if is_same_manifest { provenance.statement.nar_hash } else { None };
-    let differing_nar_hash = nar_hash.filter(|own| {
-        let differs = |part: &ComparedContent| part.1.is_some_and(|nar_hash| nar_hash != *own);
-        agreed.as_ref().map_or_else(|| consistent.iter().any(differs), differs)
+    let differing_nar_hash = nar_hash.filter(|signed_hash| {
+        let differs = |(_, voted_hash): &ComparedContent| voted_hash.is_some_and(|hash| hash != *signed_hash);
+        agreed.as_ref().map_or_else(|| consistent_contents.iter().any(differs), differs)
     });
 
-    let (status, reason, detail) = if let Some(own) = differing_nar_hash {
-        (VoteStatus::Dissent, Some(Reason::ContentDiffers), Some(format!("it signed the narHash {own}")))
+    let (status, reason, detail) = if let Some(signed_hash) = differing_nar_hash {
+        (
+            VoteStatus::Dissent,
+            Some(Reason::ContentDiffers),
+            Some(format!("it signed the narHash {signed_hash}")),
+        )
     } else if let Some((reason, detail)) = provenance.rejection_for_system(system) {
         (VoteStatus::Rejected, Some(reason), Some(detail))
     } else if !provenance.approves_manifest(system, manifest) {
@@ -396,8 +402,8 @@ fn judge_provenance(
     } else if agreed.is_none() {
         (VoteStatus::Rejected, Some(Reason::UnboundAlone), None)
     } else {
-        let also = provenance.note.map(|note| format!("{PROVENANCE_NOTE}; {note}"));
-        (VoteStatus::Counted, None, Some(also.unwrap_or_else(|| PROVENANCE_NOTE.to_owned())))
+        let both_notes = provenance.note.map(|note| format!("{PROVENANCE_NOTE}; {note}"));
+        (VoteStatus::Counted, None, Some(both_notes.unwrap_or_else(|| PROVENANCE_NOTE.to_owned())))
     };
 
     BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }

@@ -339,14 +339,14 @@ pub fn predict_vote_rejection(
 
     let named_builder = policy.builders().iter().find(|builder| builder.has_name_or_id(&build.builder));
     let signer = key.map(|key| Signer::from(key.clone()));
-    let builder = match signer.as_ref().map(|signer| policy.find_builder(signer)) {
-        Some(None) => {
-            let detail = "the policy has no builder with this key".to_owned();
-            return Some((Reason::SignerUnknown, detail));
-        }
-        Some(Some(builder)) => Some(builder),
+    let builder = match &signer {
+        Some(signer) => policy.find_builder(signer),
         None => named_builder,
     };
+    if signer.is_some() && builder.is_none() {
+        let detail = "the policy has no builder with this key".to_owned();
+        return Some((Reason::SignerUnknown, detail));
+    }
 
     let Some(builder) = builder.filter(|builder| builder.has_name_or_id(&build.builder)) else {
         let detail = match builder {
@@ -416,7 +416,7 @@ fn check_revocation(earliest: Option<Timestamp>, credential: &BuilderCredential)
 
 /// Checks whether the builder may make this statement, and whether it was signed at a valid time.
 fn check_builder_and_time(
-    times: Option<(Timestamp, Timestamp)>,
+    verified_time_range: Option<(Timestamp, Timestamp)>,
     fields: &StatedFields<'_>,
     builder: &Builder,
     credential: &BuilderCredential,
@@ -432,7 +432,7 @@ fn check_builder_and_time(
         return Err((Reason::SystemNotAllowed, format!("the statement is for {system}")));
     }
 
-    if let Some((earliest, latest)) = times {
+    if let Some((earliest, latest)) = verified_time_range {
         // Either this clock or the verified time is wrong, and there is no way to tell which.
         if latest.duration_since(now) > MAX_CLOCK_SKEW {
             return Err((
@@ -453,9 +453,9 @@ fn check_builder_and_time(
 
     // A sequence can also be a plain counter, which is far below any Unix time. Without a verified time, the
     // clock is the limit.
-    let time = times.map_or(now, |(earliest, _)| earliest).as_second();
-    let bound = time.saturating_add(MAX_SEQUENCE_AHEAD.as_secs());
-    let is_ahead = |sequence: &u64| i64::try_from(*sequence).map_or(true, |sequence| sequence > bound);
+    let time = verified_time_range.map_or(now, |(earliest, _)| earliest).as_second();
+    let max_sequence = time.saturating_add(MAX_SEQUENCE_AHEAD.as_secs());
+    let is_ahead = |sequence: &u64| i64::try_from(*sequence).map_or(true, |sequence| sequence > max_sequence);
     if let Some(sequence) = fields.sequence.filter(is_ahead) {
         return Err((
             Reason::SequenceAhead,
@@ -477,7 +477,7 @@ fn check_certificate(
 ) -> VoteCheckResult {
     let (Signer::Certificate(identity), CommitClaimSource::Source) = (signer, claims) else { return Ok(()) };
 
-    for (what, stated, claim) in [
+    for (field_name, stated, claim) in [
         ("sourceUri", fields.source, CertificateClaim::SourceRepositoryUri),
         ("commit", Some(fields.commit.as_str()), CertificateClaim::SourceRepositoryDigest),
         ("ref", fields.git_ref, CertificateClaim::SourceRepositoryRef),
@@ -496,7 +496,7 @@ fn check_certificate(
                 Some(text) => format!("the {document}'s `{name}` is {text:?}"),
                 None => format!("the {document} has no `{name}`"),
             };
-            let stated = describe("statement", what, stated);
+            let stated = describe("statement", field_name, stated);
             let claimed = describe("certificate", claim.as_str(), claimed);
             return Err((Reason::CertificateSource, format!("{stated}, {claimed}")));
         }

@@ -223,6 +223,11 @@ impl ValidityPeriod {
 }
 
 impl Revocation {
+    /// The revocation that lets fewer statements count.
+    pub(crate) fn stricter(self, other: Self) -> Self {
+        self.min(other)
+    }
+
     /// Whether a statement with this verified time comes too late to count.
     pub fn is_revoked_at(self, time: Timestamp) -> bool {
         match self {

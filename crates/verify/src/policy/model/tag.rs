@@ -11,6 +11,11 @@ use semver::VersionReq;
 use super::git_refs::matches_ref;
 use super::version::{GitTagTemplate, ReleaseVersion, TagTemplate};
 
+/// The length of a short commit hash, as git prints it by default.
+const MIN_COMMIT_DIGITS: usize = 7;
+/// The length of a full SHA-256 commit hash.
+const MAX_COMMIT_DIGITS: usize = 64;
+
 /// Sorts the releases that a tag may name: by version, then by sequence.
 pub type ReleaseOrder = (Option<ReleaseVersion>, u64);
 
@@ -328,7 +333,7 @@ pub fn is_version_tag(tag: &Tag) -> bool {
 /// Whether a word is a commit hash, or as many of its first digits as git prints. Decimal digits without a letter may be
 /// a date or a build number.
 pub(crate) fn is_commit_hash(word: &str) -> bool {
-    (7..=64).contains(&word.len())
+    (MIN_COMMIT_DIGITS..=MAX_COMMIT_DIGITS).contains(&word.len())
         && word.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
         && word.bytes().any(|b| b.is_ascii_alphabetic())
 }

@@ -7,6 +7,10 @@ use quorate_types::glob::Glob;
 use quorate_types::oci::Tag;
 use semver::Prerelease;
 
+// The positions of the numbers in a version.
+const MAJOR: usize = 0;
+const MINOR: usize = 1;
+
 /// A version: one to four numbers, and an optional pre-release. Build metadata is ignored, because it has no
 /// precedence.
 #[derive(Debug, Clone)]
@@ -163,8 +167,10 @@ const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
 pub(crate) fn fits_version_tag(tag: &Tag, versions: &[ReleaseVersion]) -> bool {
     let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
     let (numbers, rest) = name.split_at(find_end_of_numbers(name));
-    if !numbers.contains('.') && name.len() == tag.as_str().len() {
-        let major_digits = versions.iter().filter_map(|version| version.number_text(0)).map(str::len);
+    let has_v_prefix = tag.as_str().starts_with('v');
+    if !numbers.contains('.') && !has_v_prefix {
+        let major_digits = versions.iter().filter_map(|version| version.number_text(MAJOR)).map(str::len);
+        // Two digits can always be a major version.
         let is_longer_than_a_major = numbers.len() > major_digits.max().unwrap_or(0).max(2);
         if is_longer_than_a_major || rest.starts_with(|c: char| c.is_ascii_alphabetic()) {
             return true;
@@ -282,8 +288,8 @@ enum TagTemplatePart {
 impl TagTemplate {
     const PLACEHOLDERS: [(&'static str, TagTemplatePart); 3] = [
         ("{version}", TagTemplatePart::Version),
-        ("{major}", TagTemplatePart::Number(0)),
-        ("{minor}", TagTemplatePart::Number(1)),
+        ("{major}", TagTemplatePart::Number(MAJOR)),
+        ("{minor}", TagTemplatePart::Number(MINOR)),
     ];
 
     /// Reads a template. `None` if it has no placeholder, or cannot be a tag.
@@ -303,16 +309,16 @@ impl TagTemplate {
             parts.push(TagTemplatePart::Text(rest.to_owned()));
         }
 
-        let numbers: Vec<&TagTemplatePart> =
+        let placeholders: Vec<&TagTemplatePart> =
             parts.iter().filter(|part| !matches!(part, TagTemplatePart::Text(_))).collect();
         let has_valid_placeholders = matches!(
-            numbers[..],
-            [TagTemplatePart::Version | TagTemplatePart::Number(0)]
-                | [TagTemplatePart::Number(0), TagTemplatePart::Number(1)]
+            placeholders[..],
+            [TagTemplatePart::Version | TagTemplatePart::Number(MAJOR)]
+                | [TagTemplatePart::Number(MAJOR), TagTemplatePart::Number(MINOR)]
         );
         // Two adjacent numbers could be read in several ways.
         let are_separated =
-            !parts.windows(2).any(|two| !two.iter().any(|part| matches!(part, TagTemplatePart::Text(_))));
+            parts.windows(2).all(|pair| pair.iter().any(|part| matches!(part, TagTemplatePart::Text(_))));
         let text = parts
             .iter()
             .filter_map(|part| if let TagTemplatePart::Text(text) = part { Some(text) } else { None });
@@ -431,7 +437,7 @@ impl fmt::Display for TagTemplate {
         self.0.iter().try_for_each(|part| match part {
             TagTemplatePart::Text(text) => f.write_str(text),
             TagTemplatePart::Version => f.write_str("{version}"),
-            TagTemplatePart::Number(0) => f.write_str("{major}"),
+            TagTemplatePart::Number(MAJOR) => f.write_str("{major}"),
             TagTemplatePart::Number(_) => f.write_str("{minor}"),
         })
     }

@@ -90,15 +90,15 @@ pub(super) fn check_builders_are_distinct(builders: &[Builder]) -> Result<(), Po
             }
         }
 
-        for BuilderCredential { may_sign, .. } in &builder.credentials {
-            if let Some((_, other)) = credentials.iter().find(|(other, _)| other.overlaps(may_sign)) {
-                let what = match may_sign {
+        for BuilderCredential { may_sign: signer, .. } in &builder.credentials {
+            if let Some((_, other)) = credentials.iter().find(|(other, _)| other.overlaps(signer)) {
+                let what = match signer {
                     AcceptedSigner::Key(key) => format!("the {key:?}"),
                     AcceptedSigner::Certificate(matcher) => format!("some certificate of {matcher}"),
                 };
                 return Err(duplicate_error(what, other));
             }
-            credentials.push((may_sign, &builder.name));
+            credentials.push((signer, &builder.name));
         }
 
         for slot in &builder.slots {
@@ -166,12 +166,12 @@ impl RawBuilder {
         let builder_revocation = Revocation::from(self.revoked);
         let mut credentials = Vec::new();
         for key in keys {
-            let may_sign = key.load_key(table, &mut read_key_file)?;
+            let signer = key.load_key(table, &mut read_key_file)?;
             let label = format!("key `{}`", key.key);
             let window = parse_validity_period(table, &label, key.from, key.until)?;
-            let revoked = builder_revocation.min(key.revoked.into());
+            let revoked = builder_revocation.stricter(key.revoked.into());
             credentials.push(BuilderCredential {
-                may_sign,
+                may_sign: signer,
                 claims: CommitClaimSource::Workflow,
                 window,
                 revoked,
@@ -181,9 +181,14 @@ impl RawBuilder {
             let matcher = identity.to_matcher(table)?;
             let label = format!("san `{}`", identity.san);
             let window = parse_validity_period(table, &label, identity.from, identity.until)?;
-            let revoked = builder_revocation.min(identity.revoked.into());
-            let may_sign = AcceptedSigner::Certificate(matcher);
-            credentials.push(BuilderCredential { may_sign, claims: identity.claims, window, revoked });
+            let revoked = builder_revocation.stricter(identity.revoked.into());
+            let signer = AcceptedSigner::Certificate(matcher);
+            credentials.push(BuilderCredential {
+                may_sign: signer,
+                claims: identity.claims,
+                window,
+                revoked,
+            });
         }
         if credentials.is_empty() {
             return Err(table_error(

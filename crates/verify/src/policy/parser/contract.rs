@@ -52,7 +52,8 @@ impl RawContractFields {
         let rpc = self.rpc.filter(|rpc| !rpc.is_empty()).ok_or_else(|| missing_field_error("rpc"))?;
         let rpc = parse_rpc_addresses(table, &rpc)?;
 
-        let agree = self.agree.unwrap_or(rpc.len() / 2 + 1);
+        let majority = rpc.len() / 2 + 1;
+        let agree = self.agree.unwrap_or(majority);
         if agree == 0 || agree > rpc.len() {
             return Err(table_error(
                 table,

@@ -2,6 +2,9 @@
 
 use quorate_types::text::is_hidden_char;
 
+const MAX_NAME_BYTES: usize = 100;
+const MAX_VOTE_VALUE_BYTES: usize = 1024;
+
 /// Why a policy is refused.
 #[derive(Debug, thiserror::Error)]
 pub enum PolicyError {
@@ -75,12 +78,12 @@ impl PolicyError {
 
 /// Checks a name for output: it must be short, printable and not empty.
 pub(super) fn check_name(table: &str, field: &str, name: &str) -> Result<(), PolicyError> {
-    check_text(table, field, name, 100)
+    check_text(table, field, name, MAX_NAME_BYTES)
 }
 
 /// Checks the sources, targets or git refs of a rule. They can be as long as in a vote.
 pub(super) fn check_vote_values(table: &str, field: &str, values: &[String]) -> Result<(), PolicyError> {
-    values.iter().try_for_each(|value| check_text(table, field, value, 1024))
+    values.iter().try_for_each(|value| check_text(table, field, value, MAX_VOTE_VALUE_BYTES))
 }
 
 /// Checks a text for output: it must be printable, not empty, and have at most `max_bytes`.

@@ -94,7 +94,9 @@ fn count_possible_votes(
         }
     }
 
-    if distinct_by.iter().count() > 2 && eligible().count() > MAX_BUILDERS_COMPARED {
+    // The first domain is always the operator.
+    let extra_domain_count = distinct_by.iter().skip(1).count();
+    if extra_domain_count > 1 && eligible().count() > MAX_BUILDERS_COMPARED {
         return Err(table_error(
             table,
             format!(
@@ -105,13 +107,16 @@ fn count_possible_votes(
 
     let possible = count_distinct_builders(eligible(), distinct_by);
     if possible < quorum.get() as usize {
-        let s = if possible == 1 { "" } else { "s" };
-        let distinctness =
-            distinct_by.describe_extra_domains().map(|also| format!(" that differ in operator and {also}"));
+        let plural = if possible == 1 { "" } else { "s" };
+        let distinctness = distinct_by
+            .describe_extra_domains()
+            .map(|domains| format!(" that differ in operator and {domains}"));
         let distinctness = distinctness.unwrap_or_default();
         return Err(table_error(
             table,
-            format!("quorum = {quorum}, but {platform} has builders of {possible} operator{s}{distinctness}"),
+            format!(
+                "quorum = {quorum}, but {platform} has builders of {possible} operator{plural}{distinctness}"
+            ),
         ));
     }
 

@@ -94,7 +94,7 @@ impl Policy {
         let trusts = keep_used_trusts(trusts, &builders)?;
         let images = parse_image_tables(file.image, &builders, &trusts, line_at)?;
         let waivers = parse_waiver_tables(file.waive, line_at)?;
-        let (anchors, contracts) = parse_anchor_tables(file.anchor, &images, line_at, read_and_pin)?;
+        let (release_logs, contracts) = parse_anchor_tables(file.anchor, &images, line_at, read_and_pin)?;
 
         Ok(Self {
             digest: Digest::of(&digest_input),
@@ -102,7 +102,7 @@ impl Policy {
             builders,
             trusts,
             waivers,
-            release_logs: anchors,
+            release_logs,
             contracts,
         })
     }
@@ -205,7 +205,7 @@ fn parse_anchor_tables(
     line_at: impl Fn(usize) -> Option<usize>,
     mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
 ) -> Result<(Vec<ReleaseLogRule>, Vec<ContractRule>), PolicyError> {
-    let mut anchors: Vec<ReleaseLogRule> = Vec::new();
+    let mut release_logs: Vec<ReleaseLogRule> = Vec::new();
     let mut contracts = Vec::new();
     for anchor in tables {
         let line = line_at(anchor.span().start);
@@ -224,10 +224,10 @@ fn parse_anchor_tables(
 
         match anchor {
             anchor::ParsedAnchor::Log(anchor) => {
-                if anchors.iter().any(|other| other.reference() == anchor.reference()) {
+                if release_logs.iter().any(|other| other.reference() == anchor.reference()) {
                     return refuse(format!("the log `{}` is listed twice", anchor.key()));
                 }
-                anchors.push(anchor);
+                release_logs.push(anchor);
             }
             anchor::ParsedAnchor::Contract(contract) => {
                 let compares_only_images = |image: &&ImageRule| {
@@ -244,10 +244,11 @@ fn parse_anchor_tables(
         }
     }
 
-    Ok((anchors, contracts))
+    Ok((release_logs, contracts))
 }
 
-/// Keeps the trusts that builders use. The default trust exists even if the policy does not define it.
+/// Checks that the trust of each builder exists and suits its credentials, and drops the unused trusts. The default
+/// trust exists even if the policy does not define it.
 fn keep_used_trusts(
     mut trusts: BTreeMap<String, TrustRule>,
     builders: &[Builder],

@@ -87,8 +87,8 @@ pub(super) fn parse_tag_rules(
 /// Why one of the tag rules can never apply, if there is one.
 fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[String]) -> Option<String> {
     for (at, TagRule { tags: pattern, feed, .. }) in rules.iter().enumerate() {
-        if let Some(before) = rules.iter().take(at).find(|before| before.tags.is_superset_of(pattern)) {
-            let wide = &before.tags;
+        if let Some(earlier) = rules.iter().take(at).find(|earlier| earlier.tags.is_superset_of(pattern)) {
+            let wide = &earlier.tags;
             return Some(format!(
                 "the rule for `{pattern}` never applies: the rule for `{wide}` comes first and matches all its tags"
             ));
@@ -103,10 +103,10 @@ fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[Stri
         }
 
         let can_match_ref = |git_ref: &String| {
-            let known = Glob::new(git_ref);
-            let has_overlap = feed.refs.is_empty() || feed.refs.iter().any(|own| own.overlaps(&known));
+            let allowed_ref = Glob::new(git_ref);
+            let has_overlap = feed.refs.is_empty() || feed.refs.iter().any(|own| own.overlaps(&allowed_ref));
             // The versions that a pattern will match are not known yet.
-            if known.is_exact() { feed.accepts_ref(Some(git_ref)) } else { has_overlap }
+            if allowed_ref.is_exact() { feed.accepts_ref(Some(git_ref)) } else { has_overlap }
         };
         let is_reachable = refs.is_empty() || feed.accepts_any_ref() || refs.iter().any(can_match_ref);
         if !is_reachable {
@@ -133,11 +133,11 @@ impl RawTagRule {
         let is_allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-' | b'*');
         let has_valid_start = !self.name.is_empty() && !self.name.starts_with(['.', '-']);
         let tags = if self.name.contains('{') {
-            let bad = || {
+            let invalid_name_error = || {
                 let known = "`{version}`, `{major}.{minor}` or `{major}`, with plain text around them";
                 table_error(table, format!("tag: {:?} is not a valid name: use {known}", self.name))
             };
-            TagPattern::Named(TagTemplate::parse(&self.name).ok_or_else(bad)?)
+            TagPattern::Named(TagTemplate::parse(&self.name).ok_or_else(invalid_name_error)?)
         } else if has_valid_start && self.name.bytes().all(is_allowed) {
             TagPattern::Glob(Glob::new(&self.name))
         } else {

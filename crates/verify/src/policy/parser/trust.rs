@@ -72,7 +72,7 @@ impl RawTrust {
         let only_v2 = matches!(self.transparency, TransparencyLevel::RekorV2);
         let transparency = match (self.transparency, rekor_field) {
             (TransparencyLevel::Rekor | TransparencyLevel::RekorV2, _) => {
-                // That many operators have at least as many logs.
+                // Each operator needs a log of its own, so the larger number counts. The default is one log.
                 let logs = self.logs.max(self.operators).unwrap_or(NonZeroUsize::MIN);
                 if logs.get() > MAX_LOGS {
                     return Err(table_error(

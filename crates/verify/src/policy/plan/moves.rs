@@ -122,7 +122,8 @@ impl CurrentTagTarget {
 
         let deleted_count =
             verdict.refusals.iter().filter(|refusal| refusal.reason == Reason::ChildAbsent).count();
-        let found = if deleted_count == 0 || deleted_count < verdict.refusals.len() {
+        let has_other_refusals = deleted_count < verdict.refusals.len();
+        let target = if deleted_count == 0 || has_other_refusals {
             Self::from_verdict(&verdict, tag)
         } else if deleted_count == candidate.manifest_descriptors().len() {
             Self::Deleted { digest: verdict.digest }
@@ -131,14 +132,14 @@ impl CurrentTagTarget {
             Self::from_verdict(&remainder, tag).into_former()
         };
 
-        if matches!(found, Self::Other { .. })
+        if matches!(target, Self::Other { .. })
             && verdict.approval().is_none()
             && let Some(FormerRelease { sequence, commit, version }) =
                 find_former_release(policy, candidate, evidence, tag)
         {
             return (Self::Former { digest: candidate.digest(), sequence, commit, version }, verdict);
         }
-        (found, verdict)
+        (target, verdict)
     }
 
     /// The same release, after a check in addition to the votes has refused it.
@@ -220,11 +221,11 @@ pub fn plan_tag_move(
     }
     if current.other_digest() != expected {
         let describe = |digest: Option<Digest>| digest.map_or("nothing".to_owned(), |d| d.to_string());
-        let now = describe(current.other_digest());
+        let actual = describe(current.other_digest());
         let expected = describe(expected);
         return Err((
             Reason::TagUnexpected,
-            format!("`{tag}` names {now}, but was expected to name {expected}"),
+            format!("`{tag}` names {actual}, but was expected to name {expected}"),
         ));
     }
 
@@ -254,12 +255,12 @@ pub fn plan_tag_move(
                 is_same_commit: *commit == release.group.commit,
                 version: version.as_ref(),
             };
-            let order = match kind {
+            let order_check = match kind {
                 TagKind::Newest => check_is_newest(tag, &new_release, &tagged_release),
                 _ => check_moves_forward(tag, &new_release, &tagged_release),
             };
 
-            match order {
+            match order_check {
                 Ok(()) => Ok(TagMove::Replace),
                 Err(_) if allowances.rollback => Ok(TagMove::Rollback),
                 // The tag can neither move back, nor stay on an image that `verify` refuses.
@@ -269,6 +270,7 @@ pub fn plan_tag_move(
                 Err(refusal) => Err(refusal),
             }
         }
+        // The tag names a withdrawn, misplaced or deleted release.
         _ => Ok(TagMove::Replace),
     }
 }
