@@ -117,6 +117,9 @@ pub async fn fetch_key_operators(
     contract: &ContractRule,
     keys: &[Vec<u8>],
 ) -> Result<Vec<(Vec<u8>, Digest)>, Error> {
+    /// The answer of the contract for a key that it does not know.
+    const NO_OPERATOR: [u8; 32] = [0; 32];
+
     let address = to_prefixed_hex(&contract.address);
     let mut failures = Vec::new();
     for url in &contract.rpc {
@@ -134,7 +137,7 @@ pub async fn fetch_key_operators(
             Ok(known) => {
                 return Ok(known
                     .into_iter()
-                    .filter(|(_, operator)| operator.as_bytes() != &[0; 32])
+                    .filter(|(_, operator)| operator.as_bytes() != &NO_OPERATOR)
                     .collect());
             }
             Err(error) => failures.push(error.to_string()),
@@ -171,12 +174,12 @@ async fn fetch_agreed_block<'a>(
 
     latest_blocks.sort_by_key(|(_, block)| std::cmp::Reverse(block.number));
     // An endpoint that lags behind does not delay the others.
-    let Some((_, last)) = latest_blocks.get(contract.agree - 1) else {
+    let Some((_, newest_common)) = latest_blocks.get(contract.agree - 1) else {
         return Err(too_few(latest_blocks.len(), &failures));
     };
-    let block_number = last.number;
+    let block_number = newest_common.number;
 
-    let agreeing = latest_blocks.iter().map(async |(url, head)| {
+    let requests = latest_blocks.iter().map(async |(url, head)| {
         let block = if head.number == block_number {
             head.clone()
         } else {
@@ -184,20 +187,19 @@ async fn fetch_agreed_block<'a>(
         };
         Ok((*url, block))
     });
-    let (mut agreeing, block_failures) =
-        collect_answers_in_time(service, agreeing, latest_blocks.len()).await;
+    let (mut answers, block_failures) = collect_answers_in_time(service, requests, latest_blocks.len()).await;
     failures.extend(block_failures);
 
-    let count = |of: &EthereumBlock| agreeing.iter().filter(|(_, block)| block == of).count();
-    let majority = agreeing.iter().map(|(_, block)| (count(block), block)).max_by_key(|(count, _)| *count);
+    let count = |of: &EthereumBlock| answers.iter().filter(|(_, block)| block == of).count();
+    let majority = answers.iter().map(|(_, block)| (count(block), block)).max_by_key(|(count, _)| *count);
     match majority.map(|(count, block)| (count, block.clone())) {
         Some((count, block)) if count >= contract.agree && block.number == block_number => {
-            agreeing.retain(|(_, other)| *other == block);
-            Ok((block, agreeing.into_iter().map(|(url, _)| url).collect()))
+            answers.retain(|(_, other)| *other == block);
+            Ok((block, answers.into_iter().map(|(url, _)| url).collect()))
         }
         majority => {
             let count = majority.as_ref().map_or(0, |(count, _)| *count);
-            if count < agreeing.len() || majority.is_some_and(|(_, block)| block.number != block_number) {
+            if count < answers.len() || majority.is_some_and(|(_, block)| block.number != block_number) {
                 failures.push(Error::undecided("the endpoints return different blocks"));
             }
             Err(too_few(count, &failures))

@@ -231,14 +231,17 @@ impl GitOutput {
 
     /// The reason of a failure: the first line that `git` printed on stderr.
     fn describe_failure(&self) -> String {
+        const MAX_CHARS: usize = 300;
+
         if self.is_owned_by_another_user() {
             return "the checkout belongs to another user, and git reads it only after `git config --global \
                     --add safe.directory \"$PWD\"` in its top folder"
                 .to_owned();
         }
 
-        let words: String = self.stderr.lines().next().unwrap_or_default().chars().take(300).collect();
-        format!("`git` failed: {words}")
+        let first_line: String =
+            self.stderr.lines().next().unwrap_or_default().chars().take(MAX_CHARS).collect();
+        format!("`git` failed: {first_line}")
     }
 }
 

@@ -96,6 +96,7 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
         sequence
     };
 
+    // A job or a checkout of another commit says nothing about this build.
     let job = job.filter(|job| job.commit.as_ref() == Some(&commit));
     let checkout = match checkout {
         Ok(checkout) => checkout.filter(|checkout| checkout.head == commit),
@@ -114,24 +115,26 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
                 return given;
             }
             let system = job.as_ref().map_or("", |job| job.system);
-            let (value, taken_from) =
-                from_job.map(|v| (v, system)).or_else(|| from_git.map(|v| (v, "the checkout")))?;
+            let (value, taken_from) = from_job
+                .map(|value| (value, system))
+                .or_else(|| from_git.map(|value| (value, "the checkout")))?;
             notes.push(format!("{field} {value}, from {taken_from}"));
             Some(value)
         };
 
     let job_field = |field: fn(&CiJob) -> &Option<String>| job.as_ref().and_then(|job| field(job).clone());
-    let origin = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
-    let source_uri = given_or_derived("source", given.source_uri, job_field(|job| &job.source_uri), origin);
+    let remote_uri = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
+    let source_uri =
+        given_or_derived("source", given.source_uri, job_field(|job| &job.source_uri), remote_uri);
 
-    let checked_out = checkout.and_then(|checkout| checkout.git_ref);
+    let checkout_ref = checkout.and_then(|checkout| checkout.git_ref);
     let job_ref = job_field(|job| &job.git_ref);
     // A branch can be named like a version. The job or the checkout knows which kind a short name has.
-    let built_ref = job_ref.as_ref().or(checked_out.as_ref());
+    let built_ref = job_ref.as_ref().or(checkout_ref.as_ref());
     let built_name = built_ref
         .and_then(|full| full.strip_prefix("refs/heads/").or_else(|| full.strip_prefix("refs/tags/")));
     let given_ref = given.git_ref.filter(|name| Some(name.as_str()) != built_name);
-    let git_ref = given_or_derived("ref", given_ref, job_ref, checked_out);
+    let git_ref = given_or_derived("ref", given_ref, job_ref, checkout_ref);
 
     Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
 }

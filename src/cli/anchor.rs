@@ -174,9 +174,9 @@ impl CliCommand for AnchorArgs {
 
                 let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
                 let anchors: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
-                let anchoring = check_log_keys(keys, &anchors, session)?;
+                let log_keys = check_log_keys(keys, &anchors, session)?;
 
-                let renewed = renew_release_logs(&registry, &policy, &anchoring).await?;
+                let renewed = renew_release_logs(&registry, &policy, &log_keys).await?;
                 let notes = renewed.notes.clone();
                 Ok(CommandOutput::success(renewed).with_notes(notes))
             }
@@ -352,11 +352,11 @@ pub(super) fn check_log_keys(
     anchors: &[&ReleaseLogRule],
     session: &CommandSession,
 ) -> Result<ReleaseLogKeys, Error> {
-    let log_signer = ReleaseLogKeys { keys };
+    let log_keys = ReleaseLogKeys { keys };
     if anchors.is_empty() {
         return Err(Error::invalid_request("the policy has no release log for this image").hint(ADD_LOG_HINT));
     }
-    if !log_signer.has_key_for_any(anchors) {
+    if !log_keys.has_key_for_any(anchors) {
         let logs: Vec<String> = anchors.iter().map(|anchor| format!("`{}`", anchor.key())).collect();
         return Err(Error::invalid_request(format!(
             "the key does not belong to the log {}",
@@ -381,7 +381,7 @@ pub(super) fn check_log_keys(
             .hint("add the URL after the key: `witness NAME KEY https://…`"));
     }
 
-    Ok(log_signer)
+    Ok(log_keys)
 }
 
 fn ensure_log_key(log_name: &str, file: &Path, passphrase_variable: &str) -> Result<CommandOutput, Error> {
@@ -393,17 +393,16 @@ fn ensure_log_key(log_name: &str, file: &Path, passphrase_variable: &str) -> Res
     };
 
     let repository = log_name.split('#').next().unwrap_or_default();
-    let log_key = repository
-        .parse::<quorate_types::oci::Repository>()
-        .ok()
-        .and_then(|_| LogKey::new(log_name, pair.public()));
+    let is_repository = repository.parse::<quorate_types::oci::Repository>().is_ok();
+    let log_key = if is_repository { LogKey::new(log_name, pair.public()) } else { None };
     let line = log_key.map(|key| key.to_verifier_key()).ok_or_else(|| {
         Error::invalid_request(format!("`{log_name}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;
 
     if let Some(pem) = new_pem {
-        files::write_new_file(file, pem.as_bytes(), true).map_err(|error| {
+        let is_secret = true;
+        files::write_new_file(file, pem.as_bytes(), is_secret).map_err(|error| {
             Error::invalid_request(format!("cannot write `{}`", format_path(file))).caused_by(error)
         })?;
     }

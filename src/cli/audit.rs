@@ -195,7 +195,7 @@ impl CliCommand for AuditArgs {
 
         let pinned_input =
             if self.pin { pin_approved_images(&manifest_files, &audit, &mut notes)? } else { None };
-        // The next command in a pipe may ignore the exit code.
+        // The next command in a pipe may ignore the exit code, so it gets no manifests after an error.
         let pinned_input =
             pinned_input.map(|text| if error.is_none() { text.into_bytes() } else { Vec::new() });
 
@@ -284,7 +284,8 @@ impl AuditArgs {
         let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
 
-        let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
+        let images =
+            workloads.iter().flat_map(|workload| &workload.uses).filter_map(|used| used.image.as_ref().ok());
         let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
         for repository in repositories {
             if policy.find_image_rule(repository).is_some() {
@@ -351,6 +352,7 @@ fn pin_approved_images(
     audit: &AuditResult,
     notes: &mut Vec<String>,
 ) -> Result<Option<String>, Error> {
+    // The audit lists the uses in the order of the files, so each file takes the next ones.
     let mut uses = audit.image_uses();
     let mut pinned_files = Vec::new();
     for file in manifest_files {

@@ -145,8 +145,8 @@ impl BuildArgs {
         printer: Printer,
     ) -> Result<BuildPredicate, Error> {
         let mut builds = self.resolve_builds(self.builder.as_deref(), registry, printer).await?;
-        match (builds.pop(), builds.is_empty()) {
-            (Some(build), true) => Ok(build),
+        match builds.pop() {
+            Some(build) if builds.is_empty() => Ok(build),
             _ => Err(Error::invalid_request("only the build of one system is allowed here")),
         }
     }
@@ -271,11 +271,10 @@ impl BuildArgs {
             hints.push("`--builder` is the name in the policy, and a CI job must always give it");
             hints.push("`--result x86_64-linux=PATH` also sets the system");
         }
-        if self.result.is_empty()
-            && self.nar_hash.is_empty()
-            && self.build_metadata.is_empty()
-            && (origin_error.is_some() || !problems.is_empty())
-        {
+        let lacks_result =
+            self.result.is_empty() && self.nar_hash.is_empty() && self.build_metadata.is_empty();
+        let has_other_problem = origin_error.is_some() || !problems.is_empty();
+        if lacks_result && has_other_problem {
             problems.push(MISSING_RESULT.to_owned());
         }
         if problems.is_empty() {

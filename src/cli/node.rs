@@ -178,9 +178,10 @@ impl NodeCheckArgs {
         containerd
             .check_verifier_folder(containerd::read_verifier_folder(Path::new(&containerd.folder))?, timeout);
         if cluster.as_ref().is_some_and(|cluster| cluster.mode_on_nodes() == EnforcementMode::Enforce) {
-            let standing =
-                |one: &Repository| find_image_coverage(&policy, cluster.as_ref(), one, None, clock::now());
-            containerd.check_sandbox_image(|one| !matches!(standing(one), ImageCoverage::Uncovered));
+            let coverage = |image: &Repository| {
+                find_image_coverage(&policy, cluster.as_ref(), image, None, clock::now())
+            };
+            containerd.check_sandbox_image(|image| !matches!(coverage(image), ImageCoverage::Uncovered));
         }
 
         let probe_timeout = session.timeout_or(timeouts::NODE_SECONDS).saturating_sub(DEADLINE_MARGIN);

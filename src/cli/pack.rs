@@ -90,8 +90,8 @@ impl CliCommand for PackArgs {
         let write_bundle = |bundle: &[u8]| match (&self.out, &page_template) {
             (None, _) => Ok(()),
             (Some(path), None) => write_pack_output("offline bundle", path, bundle),
-            (Some(path), Some(empty)) => {
-                let page = empty.fill(&self.build_page_data(&policy, bundle, roots)?);
+            (Some(path), Some(template)) => {
+                let page = template.fill(&self.build_page_data(&policy, bundle, roots)?);
                 notes.push(format!(
                     "the release page `{}` has the digest\n{}",
                     format_path(path),

@@ -214,10 +214,10 @@ impl CliCommand for PolicyArgs {
                 let extended_policy =
                     files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))
                         .map_err(offer_new_policy)?;
-                let operators =
+                let fewest_operators =
                     extended_policy.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
                 let note = format!(
-                    "{operators} operators can vote with this builder; `quorum` is the number that must agree"
+                    "{fewest_operators} operators can vote with this builder; `quorum` is the number that must agree"
                 );
                 Ok(CommandOutput::success(builder).with_notes([note]))
             }

@@ -179,19 +179,19 @@ impl CliCommand for PromoteArgs {
 
         let service = ServiceClient::with_client(registry.http());
         let trust_and_services;
-        let mut warning = None;
-        let recording = if self.record {
+        let mut token_warning = None;
+        let record_signer = if self.record {
             trust_and_services = trust_args
                 .load_trust_and_services(&self.signing, TransparencyLevel::default(), &registry, session)
                 .await?;
             let (trust, services) = &trust_and_services;
-            warning = self.signing.token_exposure_warning(self.key.as_ref(), services);
+            token_warning = self.signing.token_exposure_warning(self.key.as_ref(), services);
             Some(self.prepare_record_signer(&policy, services, &service, trust).await?)
         } else {
             None
         };
 
-        let anchoring = if self.anchor.is_empty() {
+        let log_keys = if self.anchor.is_empty() {
             None
         } else {
             let keys = load_log_keys(&flatten_lists(&self.anchor), &self.key_passphrase_env)?;
@@ -199,7 +199,7 @@ impl CliCommand for PromoteArgs {
         };
 
         let request = PromoteRequest {
-            log_keys: anchoring.as_ref(),
+            log_keys: log_keys.as_ref(),
             image: self.image.reference.clone(),
             pinned_tag: self.image.pinned_tag.clone(),
             evidence_from,
@@ -216,7 +216,7 @@ impl CliCommand for PromoteArgs {
             wait: self.wait,
             step_timeout: session.timeout_or(timeouts::CHECK_SECONDS),
             copy_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
-            record_signer: recording.as_ref(),
+            record_signer: record_signer.as_ref(),
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
@@ -230,7 +230,7 @@ impl CliCommand for PromoteArgs {
         };
 
         if report.record.is_some()
-            && let Some(text) = warning
+            && let Some(text) = token_warning
         {
             session.warn(&text);
         }

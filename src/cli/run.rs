@@ -80,6 +80,7 @@ fn parse_arguments(
     version: &'static str,
 ) -> Result<Cli, ExitCode> {
     let node::ProgramArguments { arguments, is_from_containerd } = node::translate_containerd_args(arguments);
+    // The first argument is the name of the program.
     let has_no_arguments = arguments.len() < 2;
     let mut command = Cli::with_help(has_no_arguments || arguments.iter().any(|argument| argument == "-h"))
         .version(version);
@@ -130,10 +131,16 @@ fn run_command(
     settings: &RunSettings,
     session: &CommandSession,
 ) -> Result<CommandOutput, Error> {
+    const MIN_THREADS: usize = 2;
+    const MAX_THREADS: usize = 4;
+    const CLEANUP_TIME: Duration = Duration::from_millis(250);
+
+    let thread_count = std::thread::available_parallelism()
+        .map_or(MIN_THREADS, |cores| cores.get().clamp(MIN_THREADS, MAX_THREADS));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         // Each transfer of a copy hashes its blob on one of these threads.
-        .worker_threads(std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 4)))
+        .worker_threads(thread_count)
         .build()
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
 
@@ -151,7 +158,7 @@ fn run_command(
         progress.abort();
     }
     // Tasks that still wait for a disk or a name get a moment to clean up.
-    runtime.shutdown_timeout(Duration::from_millis(250));
+    runtime.shutdown_timeout(CLEANUP_TIME);
     clear_progress();
     result
 }

@@ -62,7 +62,10 @@ impl ServiceArgs {
         if let Some(url) = &self.notify_url {
             require_secure_url(url, &session.plain_http_hosts())?;
         }
-        let Some(every) = self.every else { return Ok(run_once().await?.0) };
+        let Some(every) = self.every else {
+            let (output, _metrics) = run_once().await?;
+            return Ok(output);
+        };
 
         let status_pages = Arc::new(Mutex::new(StatusPages::default()));
         if let Some(address) = self.status {

@@ -162,8 +162,8 @@ impl SigningArgs {
         let has_urls = self.fulcio_url.is_some() || self.rekor_url.is_some() || self.tsa_url.is_some();
         let now = clock::now();
 
-        let services = match (&self.signing_config, has_urls) {
-            (Some(path), _) => {
+        let services = match &self.signing_config {
+            Some(path) => {
                 let services =
                     SigningServices::parse_config(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
                 // A runner may have variables with the URLs, while the project has a file with the same services.
@@ -175,7 +175,7 @@ impl SigningArgs {
                 }
                 services
             }
-            (None, true) => SigningServices {
+            None if has_urls => SigningServices {
                 fulcio: self.fulcio_url.clone(),
                 logs: self
                     .rekor_url
@@ -184,7 +184,7 @@ impl SigningArgs {
                     .collect(),
                 tsas: self.tsa_url.iter().cloned().collect(),
             },
-            (None, false) => match (published_config, trusted_instance) {
+            None => match (published_config, trusted_instance) {
                 (Some(config), _) => SigningServices::parse_config(&String::from_utf8_lossy(config), now)?,
                 (None, Some(instance)) => {
                     printer.print_message(

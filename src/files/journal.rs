@@ -141,11 +141,11 @@ fn parse_unfinished_writes(
     bytes: &[u8],
     subject: JournalSubject<'_>,
 ) -> Result<TagsBeforeInterruption, (Reason, String)> {
-    let mut earlier = TagsBeforeInterruption::new();
+    let mut unfinished = TagsBeforeInterruption::new();
     let lines = bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-    for (number, line) in lines.enumerate() {
+    for (line_index, line) in lines.enumerate() {
         let malformed =
-            || (Reason::JournalMalformed, format!("line {} is not a line of a journal", number + 1));
+            || (Reason::JournalMalformed, format!("line {} is not a line of a journal", line_index + 1));
         let line: Value = serde_json::from_slice(line).map_err(|_| malformed())?;
         let text = |pointer: &str| line.pointer(pointer).and_then(Value::as_str);
 
@@ -173,21 +173,21 @@ fn parse_unfinished_writes(
             "writing" => {
                 for entry in line.pointer("/tags").and_then(Value::as_array).ok_or_else(malformed)? {
                     let (tag, before) = parse_tag_before_write(entry).ok_or_else(malformed)?;
-                    earlier.insert(tag, before);
+                    unfinished.insert(tag, before);
                 }
             }
             // After a correct write, there is nothing left to report.
-            "written" if line.get("right") == Some(&Value::Bool(true)) => earlier.clear(),
-            "end" if matches!(text("/outcome"), Some("moved" | "unchanged")) => earlier.clear(),
+            "written" if line.get("right") == Some(&Value::Bool(true)) => unfinished.clear(),
+            "end" if matches!(text("/outcome"), Some("moved" | "unchanged")) => unfinished.clear(),
             _ => {}
         }
 
-        if number == 0 && text("/step") != Some("begin") {
+        if line_index == 0 && text("/step") != Some("begin") {
             return Err(malformed());
         }
     }
 
-    Ok(earlier)
+    Ok(unfinished)
 }
 
 fn parse_tag_before_write(entry: &Value) -> Option<(Tag, Option<Digest>)> {

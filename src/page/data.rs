@@ -143,7 +143,8 @@ impl ReleasePageTemplate {
     pub(crate) fn fill(&self, data: &PageData) -> String {
         // Without `<`, no text can end the element or start a comment.
         let json = serde_json::to_string(data).unwrap_or_default().replace('<', "\\u003c");
-        format!("{}{DATA_START_TAG}{json}</script>{}", self.0, self.1)
+        let Self(before, after) = self;
+        format!("{before}{DATA_START_TAG}{json}</script>{after}")
     }
 }
 

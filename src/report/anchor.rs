@@ -151,8 +151,7 @@ fn render_log_status(text: &mut String, status: &ReleaseLogStatus) {
     let _ = writeln!(text, "  stored as {place}");
 
     for (witness, signed_at) in witnesses {
-        let signature =
-            signed_at.map_or("has not signed".to_owned(), |signature| format!("signed {signature}"));
+        let signature = signed_at.map_or("has not signed".to_owned(), |time| format!("signed {time}"));
         push_wrapped_line(text, "  ", 4, &format!("witness {} {signature}", to_printable_line(witness)));
     }
 

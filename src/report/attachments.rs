@@ -195,12 +195,18 @@ pub(super) fn render_attachments_markdown(text: &mut String, results: &[Attachme
 
 /// The note for stderr, if an attachment was not copied.
 pub(crate) fn describe_skipped_attachments(results: &[AttachmentResult]) -> Option<String> {
-    let obstacles = results.iter().filter_map(|result| match &result.action {
-        AttachmentAction::Skipped(obstacle) => Some(obstacle),
-        _ => None,
-    });
-    let has_failed = obstacles.map(|obstacle| matches!(obstacle, AttachmentError::RequestFailed(_))).max()?;
+    let obstacles: Vec<_> = results
+        .iter()
+        .filter_map(|result| match &result.action {
+            AttachmentAction::Skipped(obstacle) => Some(obstacle),
+            _ => None,
+        })
+        .collect();
+    if obstacles.is_empty() {
+        return None;
+    }
 
+    let has_failed = obstacles.iter().any(|obstacle| matches!(obstacle, AttachmentError::RequestFailed(_)));
     let next_step = if has_failed {
         "run the same command again to copy them"
     } else {

@@ -137,6 +137,7 @@ impl AuditResult {
 
     /// The most severe answer, or `None` without any image.
     pub fn most_severe(&self) -> Option<&AuditedImage> {
+        // Reversed, so that the first of several equal answers wins.
         self.images.iter().rev().max_by_key(|image| image.answer.severity())
     }
 
@@ -478,7 +479,8 @@ pub fn render_audit_markdown(audit: &AuditResult) -> String {
     for image in audit.images_to_explain().filter(|image| !image.answer.is_allowed()) {
         let name = markdown::escape_markdown(&format_image_name(image));
         let why = markdown::escape_markdown(&image.why);
-        let _ = writeln!(text, "| {name} | {} | {why} |", answer_symbol_word_color(image.answer).1);
+        let (_, answer, _) = answer_symbol_word_color(image.answer);
+        let _ = writeln!(text, "| {name} | {answer} | {why} |");
     }
 
     if let Some(unchecked) = describe_unchecked_kinds(&audit.unchecked) {
@@ -568,9 +570,11 @@ impl RenderReport for ExemptionsReport {
 }
 
 fn describe_use(namespaces: &BTreeSet<String>) -> String {
+    const MAX_LIST_BYTES: usize = 250;
+
     let mut reason = "runs in ".to_owned();
     for (number, namespace) in namespaces.iter().enumerate() {
-        if reason.len() + namespace.len() > 250 {
+        if reason.len() + namespace.len() > MAX_LIST_BYTES {
             let _ = write!(reason, " and {} more", namespaces.len() - number);
             break;
         }

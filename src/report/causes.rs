@@ -108,8 +108,10 @@ impl CausesText<'_> {
         );
 
         let is_unchecked = evidence == CauseEvidence::Metadata;
-        let programs = if is_unchecked { group.programs.min(PRINTED_UNCHECKED_PROGRAMS) } else { 0 };
-        let printed = group.entries.len().min(programs.max(PRINTED_EXPLAINED_FILES));
+        let unchecked_programs =
+            if is_unchecked { group.programs.min(PRINTED_UNCHECKED_PROGRAMS) } else { 0 };
+        let limit = unchecked_programs.max(PRINTED_EXPLAINED_FILES);
+        let printed = group.entries.len().min(limit);
         for (number, entry) in group.entries.iter().take(printed).enumerate() {
             self.add_line(4, &format!("- {}", name_entry(entry)));
             if is_unchecked && number == 0 {

@@ -344,7 +344,8 @@ fn is_plain_ref(git_ref: &str) -> bool {
 fn append_wrapped_options(mut command: String, options: impl Iterator<Item = String>) -> String {
     let mut line = String::new();
     for option in options {
-        if line.is_empty() || line.len() + option.len() + 3 > text_columns() {
+        let width_with_option = line.len() + " ".len() + option.len() + " \\".len();
+        if line.is_empty() || width_with_option > text_columns() {
             command.push_str(&line);
             command.push_str(" \\\n");
             " ".clone_into(&mut line);

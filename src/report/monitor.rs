@@ -223,10 +223,10 @@ pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
         }
     }
 
-    for (standing, open) in report.findings() {
-        let heading = format!("✗ {}: {}", standing.as_str(), report.format_signer(open));
+    for (status, signature) in report.findings() {
+        let heading = format!("✗ {}: {}", status.as_str(), report.format_signer(signature));
         let _ = writeln!(text, "\n{}", style.paint(ResultTone::Bad, &heading));
-        render_finding_details(&mut text, standing, open);
+        render_finding_details(&mut text, status, signature);
     }
     if report.findings().next().is_some() {
         text.push('\n');
@@ -330,8 +330,8 @@ pub fn render_monitor_json(report: &MonitorReport) -> Value {
         error: if let LogScanOutcome::Unread(error) = &log.progress { Some((&**error).into()) } else { None },
     });
 
-    let open = [OpenSignatureStatus::Waiting, OpenSignatureStatus::Unread].into_iter();
-    let open = open.flat_map(|state| {
+    let open_states = [OpenSignatureStatus::Waiting, OpenSignatureStatus::Unread].into_iter();
+    let open = open_states.flat_map(|state| {
         report.signatures_with(state).map(move |open| to_signature_json(report, state, open))
     });
 

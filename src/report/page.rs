@@ -110,11 +110,11 @@ fn render_verdict_explanation(
     };
 
     let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
-    if cells.any(|cell| cell.reason == Some(Reason::TimeInFuture))
+    let is_clock_behind = cells.any(|cell| cell.reason == Some(Reason::TimeInFuture))
         || data
             .created
-            .is_some_and(|created| created.duration_since(now).as_secs() > CLOCK_BEHIND_AFTER_SECONDS)
-    {
+            .is_some_and(|created| created.duration_since(now).as_secs() > CLOCK_BEHIND_AFTER_SECONDS);
+    if is_clock_behind {
         page.add_markup("<p><strong>Check the clock of this device.</strong> It shows ")
             .add_text(&format_date(now));
         page.add_markup(", which is earlier than this release. Correct it, then reload the page.</p>\n");

@@ -23,7 +23,7 @@ use super::json::{
     FileDigestJson, ImageJson, NoteJson, json_types, to_json_document, to_optional_string, to_strings,
 };
 use super::render::RenderReport;
-use super::style::{TextStyle, format_short_digest, push_wrapped_line, shorten_digests};
+use super::style::{SHORT_HASH_DIGITS, TextStyle, format_short_digest, push_wrapped_line, shorten_digests};
 #[doc(hidden)]
 pub use crate::compat::renamed::report::policy::*;
 pub use crate::compat::report::policy::*;
@@ -146,7 +146,8 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     let optional = join(optional.collect());
 
     let withdrawn = rule.withdrawn.iter().map(|one| {
-        let commit = one.commit.as_ref().map(|commit| commit.as_str().chars().take(12).collect());
+        let commit =
+            one.commit.as_ref().map(|commit| commit.as_str().chars().take(SHORT_HASH_DIGITS).collect());
         let release = commit.map(|commit: String| format!("commit {commit}"));
         let release = release.or_else(|| {
             one.configs.first().map(|config| format!("image with {}", format_short_digest(config)))

@@ -156,10 +156,12 @@ pub fn render_push_json(report: &PushOutcome) -> Value {
         PushOutcome::Pushed(pushed) => pushed,
     };
 
-    let outcome = match (pushed.dry_run, pushed.targets.iter().all(|target| target.sent.is_ok())) {
-        (true, _) => "dry-run",
-        (false, true) => "pushed",
-        (false, false) => "failed",
+    let outcome = if pushed.dry_run {
+        "dry-run"
+    } else if pushed.targets.iter().all(|target| target.sent.is_ok()) {
+        "pushed"
+    } else {
+        "failed"
     };
 
     let failure = |error: &Error| TargetErrorJson { message: error.to_string(), causes: error.causes() };

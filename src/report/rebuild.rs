@@ -240,6 +240,7 @@ pub(crate) fn short_ref_name(git_ref: &str) -> &str {
 /// One run.
 impl RebuildReport {
     pub(crate) fn new(builds: Vec<RebuildRow>, identical: u64, time: Timestamp) -> Self {
+        // The most severe status is the greatest.
         let outcome = builds.iter().map(|row| row.status).max().unwrap_or(RebuildStatus::Waiting);
         Self { media_type: MEDIA_TYPE, outcome, time, identical, builds }
     }
@@ -347,15 +348,15 @@ impl RenderReport for RebuildReport {
             let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
             for row in rows {
                 let [name, platform, detail] = row.to_cells();
-                let (sign, color) = row.status.symbol_and_color();
+                let (symbol, color) = row.status.symbol_and_color();
                 let mut line = String::new();
                 push_wrapped_line(
                     &mut line,
-                    &format!("{sign} {name:name_width$}  {platform:platform_width$}  "),
+                    &format!("{symbol} {name:name_width$}  {platform:platform_width$}  "),
                     4,
                     &detail,
                 );
-                text.push_str(&line.replacen(sign, &style.paint(color, sign), 1));
+                text.push_str(&line.replacen(symbol, &style.paint(color, symbol), 1));
 
                 text.push_str(&describe_causes(&row.groups, 4, ["one  ", "other"]));
                 for line in &row.log {

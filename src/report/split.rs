@@ -35,6 +35,7 @@ pub struct PlatformDifferences {
 impl PlatformDifferences {
     /// The most severe difference.
     pub fn most_severe_cause(&self) -> DifferenceCauseCode {
+        // The most severe cause sorts first.
         self.differences
             .iter()
             .map(|difference| difference.cause)

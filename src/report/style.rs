@@ -13,7 +13,7 @@ pub use crate::compat::renamed::report::style::*;
 /// The columns that a line must fit, if stdout is no terminal.
 pub(super) const DEFAULT_COLUMNS: usize = 80;
 /// Hex digits of a digest or a commit inside a sentence.
-const SHORT_HASH_DIGITS: usize = 12;
+pub(super) const SHORT_HASH_DIGITS: usize = 12;
 
 /// The columns of stdout, if it is a terminal. `TextStyle` cannot have them: callers of the library fill in its fields.
 pub(crate) static STDOUT_COLUMNS: OnceLock<usize> = OnceLock::new();
@@ -98,6 +98,7 @@ pub(super) fn format_short_digest(digest: impl Display) -> String {
 /// The same text with only the first digits of each SHA-256 digest, so that no line breaks inside a digest.
 pub(crate) fn shorten_digests(text: &str) -> String {
     const SCHEME: &str = "sha256:";
+    const DIGEST_DIGITS: usize = 64;
 
     let mut parts = text.split(SCHEME);
     let mut short = parts.next().unwrap_or_default().to_owned();
@@ -105,7 +106,7 @@ pub(crate) fn shorten_digests(text: &str) -> String {
         short.push_str(SCHEME);
         let digits = part.bytes().take_while(u8::is_ascii_hexdigit).count();
         match (part.get(..SHORT_HASH_DIGITS), part.get(digits..)) {
-            (Some(first), Some(rest)) if digits == 64 => {
+            (Some(first), Some(rest)) if digits == DIGEST_DIGITS => {
                 short.push_str(first);
                 short.push('…');
                 short.push_str(rest);
@@ -128,6 +129,7 @@ pub(super) fn format_commit(commit: &CommitHash, sequence: u64) -> String {
 
 /// The time of a commit, if its sequence is in the range of such times.
 pub(super) fn sequence_as_time(sequence: u64) -> Option<Timestamp> {
+    // Unix times with ten digits: the years 2001 to 2286.
     if !(1_000_000_000..10_000_000_000).contains(&sequence) {
         return None;
     }

@@ -181,7 +181,9 @@ fn render_text_table(text: &mut String, table: &ReportTable, style: TextStyle) {
     let mut shown = Vec::new();
     for row in &table.0 {
         shown.push(row.clone());
-        if table_width(&shown) > text_columns() && shown.len() > 2 {
+        // Each part of the table repeats the first column, and has at least one other.
+        let can_split = shown.len() > 2;
+        if table_width(&shown) > text_columns() && can_split {
             shown.pop();
             render_columns(text, &shown, style);
             text.push('\n');
@@ -192,13 +194,16 @@ fn render_text_table(text: &mut String, table: &ReportTable, style: TextStyle) {
     render_columns(text, &shown, style);
 }
 
+/// The spaces between two columns.
+const COLUMN_GAP: usize = 2;
+
 /// The width of a column in characters, with the space after it.
 fn column_width(column: &[TableCell]) -> usize {
-    column.iter().map(|field| to_printable_line(&field.text).chars().count()).max().unwrap_or(0) + 2
+    column.iter().map(|field| to_printable_line(&field.text).chars().count()).max().unwrap_or(0) + COLUMN_GAP
 }
 
 fn table_width(columns: &[Vec<TableCell>]) -> usize {
-    columns.iter().map(|column| column_width(column)).sum::<usize>().saturating_sub(2)
+    columns.iter().map(|column| column_width(column)).sum::<usize>().saturating_sub(COLUMN_GAP)
 }
 
 fn render_columns(text: &mut String, columns: &[Vec<TableCell>], style: TextStyle) {

@@ -161,7 +161,8 @@ pub(super) fn describe_repairs(verdict: &Verdict) -> String {
 pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
     const MISSING: &str = "votes are missing";
     let rows = &verdict.platforms;
-    let is_rejected = |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == VoteStatus::Rejected);
+    let has_rejected_vote =
+        |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == VoteStatus::Rejected);
 
     Some(match verdict.outcome {
         VerdictOutcome::Met(_) => return None,
@@ -183,7 +184,7 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
             "a builder disagrees",
             "`quorate verify --explain-split` names the field, layer or file that differs",
         ),
-        VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(is_rejected) => {
+        VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(has_rejected_vote) => {
             (MISSING, FIX_VOTES_HINT)
         }
         VerdictOutcome::Short if verdict.group.is_none() => (
@@ -292,13 +293,14 @@ pub(super) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option
 
 /// Describes a platform with fewer votes than its quorum, and names the builders that can still vote.
 fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow) -> MissingVotesText {
-    let counted: Vec<&str> = row
+    let counted_operators: Vec<&str> = row
         .cells
         .iter()
         .filter(|cell| cell.status == VoteStatus::Counted)
         .map(|cell| cell.operator.as_str())
         .collect();
-    let may_vote = |cell: &&BuilderCell| cell.can_still_count() && !counted.contains(&cell.operator.as_str());
+    let may_vote =
+        |cell: &&BuilderCell| cell.can_still_count() && !counted_operators.contains(&cell.operator.as_str());
     let (rejected, silent): (Vec<&BuilderCell>, Vec<&BuilderCell>) = row
         .cells
         .iter()

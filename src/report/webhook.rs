@@ -83,10 +83,12 @@ pub fn render_webhook_ended_json() -> Value {
 
 /// The warning that a changed policy or other file could not be loaded.
 pub fn describe_reload_failure(error: &Error) -> String {
+    const MAX_WARNING_CHARS: usize = 250;
+
     let mut text = to_printable_line(&format!(
         "quorate could not load its new files and still uses the old ones: {error}"
     ));
-    if let Some((end, _)) = text.char_indices().nth(250) {
+    if let Some((end, _)) = text.char_indices().nth(MAX_WARNING_CHARS) {
         text.truncate(end);
     }
     text

@@ -64,11 +64,14 @@ pub(crate) fn clear_progress() {
 }
 
 fn format_progress_line(time: Duration, sent: u64, received: u64, compared: u64) -> String {
+    const MB: u64 = 1_000_000;
+    const TENTH_MB: u64 = MB / 10;
+
     let mut line = format!("… {} s", time.as_secs());
     for (bytes, what) in [(sent, "sent"), (received, "received"), (compared, "compared")] {
         // Small transfers, such as manifests, are not worth showing.
-        if bytes >= 100_000 {
-            let _ = write!(line, ", {}.{} MB {what}", bytes / 1_000_000, bytes / 100_000 % 10);
+        if bytes >= TENTH_MB {
+            let _ = write!(line, ", {}.{} MB {what}", bytes / MB, bytes / TENTH_MB % 10);
         }
     }
     line

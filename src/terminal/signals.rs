@@ -45,7 +45,7 @@ impl Interrupt {
         printer: Printer,
         limit: Option<Duration>,
     ) {
-        let late = async {
+        let timeout = async {
             let Some(limit) = limit else { return std::future::pending().await };
             tokio::time::sleep(limit).await;
             // Writing and restoring tags has its own timeouts.
@@ -53,26 +53,26 @@ impl Interrupt {
                 tokio::time::sleep(limit + EXTRA_TIME_FOR_TAGS).await;
             }
         };
-        tokio::pin!(late);
+        tokio::pin!(timeout);
 
         let (error, code) = loop {
             let (error, code) = tokio::select! {
                 () = signals.next() => (self.record_signal(), EXIT_CODE_INTERRUPTED),
-                () = &mut late => (self.record_timeout(), EXIT_CODE_UNDECIDED),
+                () = &mut timeout => (self.record_timeout(), EXIT_CODE_UNDECIDED),
             };
             if let Some(error) = error {
                 break (error, code);
             }
         };
 
-        let print_error_late = async {
+        let print_error_after_delay = async {
             tokio::time::sleep(EXIT_AFTER).await;
             // Stderr may block, so the exit does not wait for this.
             let _ = tokio::task::spawn_blocking(move || printer.print_error(&error)).await;
         };
         tokio::select! {
             () = signals.next() => {}
-            () = print_error_late => {}
+            () = print_error_after_delay => {}
         }
         #[allow(clippy::exit, reason = "the main thread may be blocked forever")]
         std::process::exit(code)

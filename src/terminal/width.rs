@@ -23,11 +23,13 @@ pub(super) fn fit_headline(text: &str, columns: usize) -> String {
 /// Breaks the first line of a message between words. It begins after `used` columns. Further lines are meant to be
 /// copied, and stay as they are.
 pub(super) fn wrap_first_line(message: &str, mut used: usize, columns: usize) -> String {
+    const INDENT: &str = "  ";
+
     let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
     let mut text = String::new();
     for (number, word) in split_words(first).enumerate() {
         // A reference that is wider than the terminal breaks before its digest.
-        let is_too_wide = word.chars().count() + 2 > columns;
+        let is_too_wide = word.chars().count() + INDENT.len() > columns;
         let at = match word.find("@sha256:") {
             Some(at) if is_too_wide => at + 1,
             _ => word.len(),
@@ -37,8 +39,9 @@ pub(super) fn wrap_first_line(message: &str, mut used: usize, columns: usize) ->
         for (space, part) in [(if number == 0 { "" } else { " " }, name), ("", digest)] {
             let width = part.chars().count();
             if !text.is_empty() && width > 0 && used + space.len() + width > columns {
-                text.push_str("\n  ");
-                used = 2;
+                text.push('\n');
+                text.push_str(INDENT);
+                used = INDENT.len();
             } else {
                 text.push_str(space);
                 used += space.len();

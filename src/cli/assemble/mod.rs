@@ -305,15 +305,15 @@ impl CliCommand for AssembleArgs {
             registry.announce_access(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
         }
 
-        if self.has_no_sources() && self.platforms.is_empty() {
+        let policy_selects_platforms = self.has_no_sources() && self.platforms.is_empty();
+        if policy_selects_platforms {
             for source in self.find_new_platforms(&rules, &registry).await? {
                 notes.push(format!("using `{}` for a platform in `since`", source.place));
                 request.sources.push(source);
             }
         }
 
-        let has_ambiguous_platforms =
-            self.has_no_sources() && self.platforms.is_empty() && !have_same_required_platforms(&rules);
+        let has_ambiguous_platforms = policy_selects_platforms && !have_same_required_platforms(&rules);
         let result = assemble_index(&registry, request).await.map_err(|error| match error.kind() {
             ErrorKind::Request if has_ambiguous_platforms => error.hint(AMBIGUOUS_PLATFORMS_HINT),
             _ => error,

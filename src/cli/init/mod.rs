@@ -213,7 +213,7 @@ impl InitArgs {
             Err(taken) if detected.checkout.top.join(POLICY_PATH).is_file() => {
                 return Err(taken.hint("nothing was written; `--dry-run` shows the new content, and another `--image` adds that image"));
             }
-            free => free?,
+            result => result?,
         }
 
         prompt.ask_for_missing(&mut request, forge, detected).await?;

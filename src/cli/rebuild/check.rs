@@ -39,16 +39,16 @@ impl RebuildArgs {
                 .hint("run it once for each `--system`"));
         };
 
-        let tell = |text: &str| session.printer.print_message(&to_printable_line(text));
+        let print_line = |text: &str| session.printer.print_message(&to_printable_line(text));
         if has_uncommitted_changes().await {
-            tell(
+            print_line(
                 "warning: only the commit HEAD is built, and this checkout has changes that are not committed",
             );
         }
 
         // Each checkout has a folder and a lock of its own, so a running second builder does not block the check.
-        let name = Digest::of(checkout.as_os_str().as_encoded_bytes()).to_hex();
-        let folder = StateFolder::open(&state.join("checks").join(format!("{name:.12}")))?;
+        let path_hash = Digest::of(checkout.as_os_str().as_encoded_bytes()).to_hex();
+        let folder = StateFolder::open(&state.join("checks").join(format!("{path_hash:.12}")))?;
 
         let options = self.machine.or_command(&format!("sh ./{BUILD_SCRIPT}"));
         let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
@@ -71,7 +71,7 @@ impl RebuildArgs {
             registry,
             timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             started_at: clock::now(),
-            progress: &tell,
+            progress: &print_line,
         };
         // The first signal ends the build.
         let report = session.interrupt.run_with_grace_period(Duration::ZERO, Box::pin(check.run())).await;

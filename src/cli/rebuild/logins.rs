@@ -73,7 +73,8 @@ impl LoginCheck<'_> {
 
     /// Without a sandbox, a build can read every login of its container or job.
     async fn refuse_logins_of_job(&self, repository: &Repository) -> Result<(), Error> {
-        let found = Credentials::from_environment().find_login(repository, true).await;
+        let is_only_registry = true;
+        let found = Credentials::from_environment().find_login(repository, is_only_registry).await;
         let has_login = !matches!(found.login, Login::Anonymous);
         if has_login
             && (self.images.contains(&repository)

@@ -187,7 +187,9 @@ impl CliCommand for RebuildArgs {
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
 
-        let final_document = || RebuildReport::new(Vec::new(), 0, clock::now()).render_json();
+        // Each run of a service prints its own report, so the last document has no builds.
+        let identical_images = 0;
+        let final_document = || RebuildReport::new(Vec::new(), identical_images, clock::now()).render_json();
         self.service.run_once_or_repeat(session, run_once, final_document).await
     }
 }
@@ -295,6 +297,7 @@ impl RebuildArgs {
         let notified = self.notify_of_new_findings(&report, folder, session).await;
         let metrics = report.render_metrics();
 
+        // The first error determines the exit code. The others are only printed.
         let mut errors = [report.to_error(), notified.err(), self.service.write_metrics(&metrics).err()]
             .into_iter()
             .flatten();
@@ -454,7 +457,8 @@ impl RebuildArgs {
 
         let service = ServiceClient::with_client(registry.http());
         let signer = self.load_signer(policy, &registry, session).await?;
-        signer.check_publication(false, &service, session).await?;
+        let only_public_source = false;
+        signer.check_publication(only_public_source, &service, session).await?;
         let signing = SigningSetup {
             hand: signer.method,
             services: &signer.services,

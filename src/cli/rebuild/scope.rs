@@ -87,6 +87,8 @@ impl RebuildScopeArgs {
         policy: Option<(&Policy, &Builder)>,
         has_fixed_recipe: bool,
     ) -> Result<RebuildScope, Error> {
+        const ALL_DIGITS: u8 = u8::MAX;
+
         let (policy, builder) = policy.unzip();
         let mut projects = Vec::new();
         let mut images = BTreeSet::new();
@@ -108,8 +110,9 @@ impl RebuildScopeArgs {
                 ))
                 .hint("leave out `--target`, or use one of `targets`"));
             }
+            // Each target is an image of its own. A repository without targets has one image.
             let target_count = if self.target.is_some() { 1 } else { targets.len().max(1) };
-            images.extend((0..target_count).map(|target| (repository.clone(), target)));
+            images.extend((0..target_count).map(|target_index| (repository.clone(), target_index)));
 
             for (url, source_uri) in
                 self.list_git_sources(&repository, &rules.iter().flat_map(|rule| &rule.sources).collect())?
@@ -140,7 +143,7 @@ impl RebuildScopeArgs {
             max_refs: self.newest,
             machine_share: self.share,
             commit_prefix: self.commit_prefix.clone(),
-            commit_length: self.commit_length.unwrap_or(u8::MAX).into(),
+            commit_length: self.commit_length.unwrap_or(ALL_DIGITS).into(),
         })
     }
 

@@ -295,7 +295,7 @@ impl InitAdvice<'_> {
         if found.is_empty() {
             let may_have_pushed = !self.old_jobs.is_empty()
                 || matches!(self.latest, LatestTagState::PointsTo(_))
-                || self.latest == LatestTagState::Unknown && self.old_jobs.has_files();
+                || (self.latest == LatestTagState::Unknown && self.old_jobs.has_files());
             if !may_have_pushed {
                 return None;
             }
@@ -309,11 +309,9 @@ impl InitAdvice<'_> {
         if found.len() > MAX_OLD_JOB_LINES {
             let mut last_path = "";
             let places = found.keys().map(|line| {
-                if std::mem::replace(&mut last_path, &line.path) == line.path {
-                    line.number.to_string()
-                } else {
-                    line.to_string()
-                }
+                let is_same_file = last_path == line.path;
+                last_path = &line.path;
+                if is_same_file { line.number.to_string() } else { line.to_string() }
             });
             let mut text = format!("{text}: {}", places.collect::<Vec<_>>().join(", "));
             if found.values().any(|kind| *kind == PushingLineKind::ImplicitLatest) {

@@ -63,7 +63,7 @@ impl InitAdvice<'_> {
         }
 
         let jobs = self.old_jobs.select_release_jobs(Some(project.image()));
-        let (path, name, output) = jobs.builds().find_map(|(line, build)| match build {
+        let (path, build_step, attest_input) = jobs.builds().find_map(|(line, build)| match build {
             ExistingBuild::Dockerfile(_) if self.old_jobs.line_text(line).contains("build-push-action") => Some((
                 &line.path,
                 "docker/build-push-action (with `id: build` and `provenance: false`; for equal builds, also with the variable \
@@ -88,7 +88,7 @@ impl InitAdvice<'_> {
 
         let arch = project.systems().iter().map(NixSystem::tag_suffix).collect::<Vec<_>>().join(",");
         let text = format!(
-            "to keep the build of {path}, add two steps after {name}, in one job for each platform. The build must push the tag \
+            "to keep the build of {path}, add two steps after {build_step}, in one job for each platform. The build must push the tag \
              in `image`. {signer}. Move the job `release` there, with your job in `needs:`, and `arch: {arch}` instead of \
              `quorate:`. Run that workflow for git tags, and remove {}",
             project.workflow_path()
@@ -102,7 +102,7 @@ impl InitAdvice<'_> {
             "    builder: github".to_owned(),
             format!("    target: {}", project.vote_target()),
             "    system: x86_64-linux".to_owned(),
-            format!("    {output}"),
+            format!("    {attest_input}"),
         ]))
     }
 

@@ -16,7 +16,7 @@ pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag neve
      [[image.tag]]\nname = \"latest\"\nrule = \"newest\"";
 
 impl PromoteReport {
-    /// Notes on tags that moved.
+    /// Advice on the tags, attachments and release logs of an approved release. Empty without an approval.
     pub fn notes(&self) -> Vec<String> {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
 

@@ -36,7 +36,7 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
     let width = report.tags.iter().map(|tag| tag.tag.as_str().len()).max().unwrap_or(0);
     for tag in &report.tags {
         let (mark, line) = report.describe_tag_result(tag);
-        let allowed = match tag.allowed {
+        let allowing_option = match tag.allowed {
             Some("rollback") => " (`--allow-rollback`)",
             Some(_) => " (`--adopt`)",
             None => "",
@@ -47,8 +47,9 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
             &mut lines,
             &format!("{symbol} {:<width$}  ", tag.tag.as_str()),
             4,
-            &format!("{line}{allowed}"),
+            &format!("{line}{allowing_option}"),
         );
+        // The color comes after the wrapping, which would count its escape codes as columns.
         text.push_str(&lines.replacen(symbol, &style.paint(tone, symbol), 1));
     }
 
