@@ -43,20 +43,25 @@ pub async fn compare_images(
         try_join(read_platform_images(registry, one), read_platform_images(registry, other)).await?;
 
     let platforms: BTreeSet<&Platform> = ours.keys().chain(theirs.keys()).collect();
+    let both_are_single = ours.len() == 1 && theirs.len() == 1;
     // An image for one platform is not compared with the other platforms of an index.
     let is_compared = |platform: &&Platform| {
-        let is_single_other = |side: &ImagesByPlatform| side.len() == 1 && !side.contains_key(*platform);
-        !is_single_other(&ours) && !is_single_other(&theirs) || ours.len() + theirs.len() == 2
+        let is_wanted_by = |side: &ImagesByPlatform| side.len() > 1 || side.contains_key(*platform);
+        both_are_single || (is_wanted_by(&ours) && is_wanted_by(&theirs))
     };
     let mut pairs = Vec::new();
     for platform in platforms.into_iter().filter(is_compared) {
         // An index can have several images for a platform. Each of them is compared.
         let sides = [&ours, &theirs].map(|side| side.get(platform).map_or(&[][..], Vec::as_slice));
-        let pair_at = |at: usize| (platform, sides.map(|images| images.get(at).or(images.last())));
-        pairs.extend((0..sides[0].len().max(sides[1].len())).map(pair_at));
+        let pair_count = sides[0].len().max(sides[1].len());
+        for position in 0..pair_count {
+            // The side with fewer images repeats its last one.
+            let pair = sides.map(|images| images.get(position).or(images.last()));
+            pairs.push((platform, pair));
+        }
     }
 
-    let mut splits = Vec::new();
+    let mut comparisons = Vec::new();
     // One comparison at a time bounds the memory.
     for &(platform, sides) in &pairs {
         let ImageComparison { differences, causes } = if let [Some(ours), Some(theirs)] = sides {
@@ -72,9 +77,10 @@ pub async fn compare_images(
             })
         };
 
-        let [ours, theirs] =
-            sides.map(|side| side.map_or_else(|| Digest::of(b""), |side| side.config.digest));
-        splits.push(PlatformDifferences {
+        // The report needs a digest for each side, even for one that lacks the platform.
+        let absent_digest = Digest::of(b"");
+        let [ours, theirs] = sides.map(|side| side.map_or(absent_digest, |side| side.config.digest));
+        comparisons.push(PlatformDifferences {
             platform: platform.clone(),
             builders: Vec::new(),
             ours,
@@ -83,9 +89,10 @@ pub async fn compare_images(
             causes,
         });
     }
-    Ok(splits)
+    Ok(comparisons)
 }
 
+/// The images of one source, which has at least one.
 type ImagesByPlatform = BTreeMap<Platform, Vec<ComparedImage>>;
 
 /// Reads the image that a build has left.

@@ -190,7 +190,7 @@ impl<'a> JudgingContext<'a> {
 
     /// The second half of [`Self::fetch_and_judge`], for callers that add or remove bundles first.
     ///
-    /// It adds the votes in the repositories of `names` to `parts`: a mirror does not get later dissents, and a
+    /// It adds the votes in the repositories of the policy's `names` to `parts`: a mirror does not get later dissents, and a
     /// pull-through cache gets no votes at all. The bundles in `cached_bundles` come from earlier reads, and are added too.
     ///
     /// # Errors
@@ -206,12 +206,12 @@ impl<'a> JudgingContext<'a> {
         let with_own_votes = self.judge_own_votes(location, parts, skipped, expected).await?;
 
         let own_count = parts.bundles.len();
-        let needs_answer = cached_bundles.is_empty()
+        let needs_origin_votes = cached_bundles.is_empty()
             && !self.are_names_optional
             && !unread_votes::can_decide_locally(&with_own_votes.verdict);
         let time_left = self.registry.time_left();
         let context =
-            self.with_deadline(if needs_answer { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
+            self.with_deadline(if needs_origin_votes { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
         let unread = context.add_origin_votes(location, parts).await;
         parts.bundles.extend(cached_bundles);
 
@@ -220,9 +220,9 @@ impl<'a> JudgingContext<'a> {
             with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
         }
         if unread.is_none() {
-            let names = self.origin_repositories(location);
+            let origins = self.origin_repositories(location);
             let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
-            if self.add_unlisted_votes(location, &names, verdict, parts).await? {
+            if self.add_unlisted_votes(location, &origins, verdict, parts).await? {
                 with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
             }
         }
@@ -343,8 +343,9 @@ impl<'a> JudgingContext<'a> {
 
             // A builder whose vote for another commit is counted may have an unlisted vote, too.
             let is_short = matches!(verdict.outcome, VerdictOutcome::Short);
-            let missing = row.cells.iter().filter(|cell| !is_short || cell.status != VoteStatus::Counted);
-            let builders = missing
+            let cells_to_search =
+                row.cells.iter().filter(|cell| !is_short || cell.status != VoteStatus::Counted);
+            let builders = cells_to_search
                 .filter_map(|cell| policy.builders().iter().find(|builder| builder.name == cell.builder));
             let slots: Vec<Slot> = builders.flat_map(|builder| builder.slots.iter().cloned()).collect();
 
@@ -363,7 +364,7 @@ impl<'a> JudgingContext<'a> {
         Ok(parts.bundles.len() > listed_count)
     }
 
-    /// The repositories in `names` that are not among the [places of votes](Self::vote_repositories).
+    /// The repositories in the policy's `names` that are not among the [places of votes](Self::vote_repositories).
     fn origin_repositories(&self, location: ImageRepositories<'_>) -> BTreeSet<&Repository> {
         let already_read = self.vote_repositories(location.stored_in);
         let names = self
@@ -374,26 +375,27 @@ impl<'a> JudgingContext<'a> {
         names.filter(|name| *name != location.judged_as && !already_read.contains(name)).collect()
     }
 
-    /// Adds the votes in the repositories of `names` to `parts`. Returns the most severe failure to read one of them.
+    /// Adds the votes in the [origin repositories](Self::origin_repositories) to `parts`.
+    /// Returns the most severe failure to read one of them.
     async fn add_origin_votes(
         &self,
         location: ImageRepositories<'_>,
         parts: &mut ImageParts,
     ) -> Option<UnreadVotes> {
-        let names = self.origin_repositories(location);
-        if names.is_empty() {
+        let origins = self.origin_repositories(location);
+        if origins.is_empty() {
             return None;
         }
 
         let mut reads = Vec::new();
         for image in list_child_manifests(parts, self.policy, location.judged_as) {
-            for &name in &names {
-                reads.push(async move { (name, self.collect_votes(location, name, image.digest).await) });
+            for &origin in &origins {
+                reads.push(async move { (origin, self.collect_votes(location, origin, image.digest).await) });
             }
         }
 
         let mut failures = Vec::new();
-        for (name, result) in join_all(reads).await {
+        for (origin, result) in join_all(reads).await {
             match result {
                 Ok(collected) => {
                     for bundle in collected.bundles {
@@ -402,13 +404,16 @@ impl<'a> JudgingContext<'a> {
                     let skipped: Vec<_> = to_rejections(collected.skipped, None).collect();
                     if let Some(failure) = find_withheld_vote_error(self.policy, location.judged_as, &skipped)
                     {
-                        failures.push(UnreadVotes { repository: name.clone(), failure });
+                        failures.push(UnreadVotes { repository: origin.clone(), failure });
                     }
                 }
-                Err(failure) => failures.push(UnreadVotes { repository: name.clone(), failure }),
+                Err(failure) => failures.push(UnreadVotes { repository: origin.clone(), failure }),
             }
         }
-        failures.into_iter().min_by_key(|unread| unread.failure.is_outage())
+        // An outage is the least severe failure.
+        let (outages, severe): (Vec<_>, Vec<_>) =
+            failures.into_iter().partition(|unread| unread.failure.is_outage());
+        severe.into_iter().chain(outages).next()
     }
 }
 

@@ -48,24 +48,24 @@ pub(crate) async fn query_contract(
 
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
     if contract.agree < contract.rpc.len()
-        && let Ok(settled) = AgreedBlock::fetch_newest(&service, contract, true).await
-        && settled.check_age().is_ok()
-        && let Ok(ProvenContractState::Stored) = settled.fetch_proven_state(&own_roots).await
+        && let Ok(block) = AgreedBlock::fetch_newest(&service, contract, true).await
+        && block.check_age().is_ok()
+        && let Ok(ProvenContractState::Stored) = block.fetch_proven_state(&own_roots).await
     {
         return Ok(ContractAnswer::Counted);
     }
 
-    let settled = match AgreedBlock::fetch_newest(&service, contract, false).await {
-        Ok(settled) => settled,
+    let block = match AgreedBlock::fetch_newest(&service, contract, false).await {
+        Ok(block) => block,
         Err(error) => return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error))),
     };
-    if let Err(error) = settled.check_age() {
+    if let Err(error) = block.check_age() {
         return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)));
     }
 
-    match settled.fetch_proven_state(&own_roots).await {
+    match block.fetch_proven_state(&own_roots).await {
         Ok(ProvenContractState::Nothing) => {}
-        answered => return Ok(to_contract_answer(contract, &settled, answered)),
+        answered => return Ok(to_contract_answer(contract, &block, answered)),
     }
 
     // The contract may have counted the same builds for another commit, or in another repository.
@@ -81,7 +81,7 @@ pub(crate) async fn query_contract(
         return Ok(ContractAnswer::NotCounted);
     }
 
-    Ok(to_contract_answer(contract, &settled, settled.fetch_proven_state(&roots).await))
+    Ok(to_contract_answer(contract, &block, block.fetch_proven_state(&roots).await))
 }
 
 fn to_contract_answer(
@@ -184,7 +184,7 @@ pub async fn build_contract_calls(
         Error::invalid_request("this release has no record: too few votes state the build result")
             .hint("let as many builders as the quorum requires attest with `quorate attest`")
     })?;
-    let (head, hashes) = release.first_leaf_and_image_hashes();
+    let (first_leaf, image_hashes) = release.first_leaf_and_image_hashes();
     let votes = collect_contract_votes(policy, &verdict, &gathered);
     let keys: BTreeSet<Vec<u8>> =
         votes.values().flatten().map(|vote| contract_vote_key(vote).to_vec()).collect();
@@ -198,7 +198,7 @@ pub async fn build_contract_calls(
             fetch_key_operators(&service, contract, &keys).await?.into_iter().collect();
 
         let mut parts = Vec::new();
-        for (hash, system) in hashes.iter().zip(release.images().keys()) {
+        for (hash, system) in image_hashes.iter().zip(release.images().keys()) {
             let part_votes = votes.get(hash).into_iter().flatten();
             let operator_votes: BTreeMap<&Digest, &Vec<u8>> = part_votes
                 .filter_map(|vote| Some((operators_by_key.get(contract_vote_key(vote))?, vote)))
@@ -221,7 +221,7 @@ pub async fn build_contract_calls(
         calls.push(ContractCall {
             to: contract.address,
             chain: contract.chain,
-            data: contract::encode_release_call(&head, &parts),
+            data: contract::encode_release_call(&first_leaf, &parts),
         });
     }
 

@@ -99,16 +99,16 @@ impl ComparedImage {
         differences.extend(self.field_differences(theirs));
 
         let pairs = diagnosis.layer_pairs();
-        let first_other = pairs.iter().position(|pair| pair.has_other_diff_ids);
+        let first_differing_pair = pairs.iter().position(|pair| pair.has_other_diff_ids);
         let work: Vec<_> = pairs
             .iter()
             .take(MAX_COMPARED_LAYERS)
             .map(|pair| (pair, progress::COMPARING.add_work(1)))
             .collect();
-        for (number, (pair, _work)) in work.into_iter().enumerate() {
+        for (position, (pair, _work)) in work.into_iter().enumerate() {
             let found = match compare_layers(registry, [self, theirs], pair, &mut diagnosis).await {
                 Ok(found) => found,
-                Err(error) if Some(number) == first_other => return Err(error),
+                Err(error) if Some(position) == first_differing_pair => return Err(error),
                 // The images differ in any case. The error is not shown: an image JSON can name any file as a layer.
                 Err(_) => vec![unknown_difference(&self.name_layers(pair), "cannot be read".to_owned())],
             };

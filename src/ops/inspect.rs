@@ -254,7 +254,7 @@ impl ImageInspector<'_> {
             Ok(self.registry.list_tagged_referrers(self.repository, digest).await?)
         };
 
-        let known: BTreeSet<Digest> = match &listed {
+        let listed_digests: BTreeSet<Digest> = match &listed {
             Referrers::Listed(entries) => entries.iter().map(|entry| entry.digest).collect(),
             Referrers::Unsupported => BTreeSet::new(),
         };
@@ -262,7 +262,9 @@ impl ImageInspector<'_> {
             try_join3(self.collect_votes(digest, listed), tagged_referrers, self.read_cosign_tags(digest))
                 .await?;
 
-        collected.others.extend(tagged_referrers.into_iter().filter(|entry| !known.contains(&entry.digest)));
+        collected
+            .others
+            .extend(tagged_referrers.into_iter().filter(|entry| !listed_digests.contains(&entry.digest)));
         // Only cosign's tags have this annotation in the report.
         for referrer in &mut collected.others {
             referrer.annotations.remove(COSIGN_TAG_ANNOTATION);

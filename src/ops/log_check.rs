@@ -148,6 +148,7 @@ async fn check_release_log(
     let mut log = match source.fetch_log(anchor, false).await {
         Ok(log) => log,
         Err(problem) => {
+            // An attached proof can replace the log, unless the log must confirm a tag.
             let proofs =
                 if tag.is_none() { source.fetch_proofs(image).await.unwrap_or_default() } else { Vec::new() };
             return match (query.find_in_proofs(&proofs), problem) {

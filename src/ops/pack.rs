@@ -86,6 +86,8 @@ pub(crate) async fn pack_image(
     }
     let verdict = judged.verdict;
     refuse_quorum_below_policy(policy, repository, &expected, &verdict)?;
+
+    // Judging may have added bundles from other repositories.
     parts.bundles.retain(is_from_known_signer);
     if !matches!(verdict.outcome, VerdictOutcome::Met(_)) {
         return Ok(PackReport { verdict, packed: None });

@@ -39,6 +39,7 @@ pub(crate) async fn find_parent_indexes(
 
     let tags = tags.into_iter().filter(|tag| !is_attachment_tag(tag));
     let mut tags: Vec<_> = tags.map(|tag| (ReleaseVersion::from_tag(&tag), tag)).collect();
+    // The highest version comes first, and tags without a version come last.
     tags.sort_by(|one, other| other.cmp(one));
     tags.truncate(MAX_TAGS_SEARCHED);
 

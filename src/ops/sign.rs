@@ -119,10 +119,10 @@ impl SigningSetup<'_> {
             payload.map_err(|error| Error::undecided("cannot write the statement").caused_by(error))?;
         let message = pre_auth_encoding(&payload);
 
-        let mut expired = None;
+        let mut expired_key = None;
         let mut last_failure = String::new();
         for _ in 0..MAX_SIGNING_ATTEMPTS {
-            let key = self.signing_key(expired.as_ref()).await?;
+            let key = self.signing_key(expired_key.as_ref()).await?;
             let is_from_earlier_run = earlier_bundle.is_some();
             let bundle = if let Some(bundle) = earlier_bundle.take() {
                 bundle
@@ -159,7 +159,7 @@ impl SigningSetup<'_> {
                 // The certificate expired before the services responded.
                 (Err((Reason::CertificateTime, detail)), SigningKey::Certified(certified)) => {
                     last_failure = describe_failed_verification(Reason::CertificateTime, &detail);
-                    expired = Some(certified);
+                    expired_key = Some(certified);
                 }
                 (Err((reason, detail)), _) => return Err(unusable_bundle_error(reason, &detail)),
             }

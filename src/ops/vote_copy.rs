@@ -92,13 +92,19 @@ pub(super) async fn attach_missing_votes(
 
             let slot = &select_builder_slot(context, attestation)?;
             let target = BundleTarget { repository, subject, slot, has_referrers_api };
-            let time = times.map(|(first, _)| first);
+            let earliest_time = times.map(|(first, _)| first);
             if state == TargetImageState::Existing {
                 registry.upload_bundles(repository, &[bundle_bytes]).await?;
             }
-            attach_uploaded_bundle(registry, target, bundle_bytes, attestation.predicate_type(), time)
-                .await
-                .map(Some)
+            attach_uploaded_bundle(
+                registry,
+                target,
+                bundle_bytes,
+                attestation.predicate_type(),
+                earliest_time,
+            )
+            .await
+            .map(Some)
         }));
     }
 

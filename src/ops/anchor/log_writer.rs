@@ -49,6 +49,12 @@ pub(super) struct ReleaseLogWriter<'a> {
 /// A witness has seen another history than the registry returned, with this many releases if it reports that.
 pub(super) struct WitnessConflict(pub(super) Option<u64>);
 
+/// The answer of a witness that reports no conflict.
+enum CosignOutcome {
+    Signed { is_enough: bool },
+    Failed,
+}
+
 /// Why a release log was not written.
 pub(super) enum LogWriteError {
     /// Another attempt may succeed, with the log that the registry has then.
@@ -97,7 +103,7 @@ impl<'a> ReleaseLogWriter<'a> {
                 Err(LogWriteError::Conflict(WitnessConflict(witnessed_size))) => {
                     log = self.complete_interrupted_write(&log, witnessed_size, release, agreement).await?;
                 }
-                sealed => sealed?,
+                cosigned => cosigned?,
             }
         }
 
@@ -106,9 +112,9 @@ impl<'a> ReleaseLogWriter<'a> {
             index = Some(add_release(&mut log, release, anchor, agreement)?);
 
             // No content that a witness has signed may be lost, or overwritten by another run.
-            let mut next = log.clone();
-            next.add_checkpoint(self.sign_checkpoint(&log)?, anchor, clock::now());
-            self.store_log(anchor.pending_reference(), &next).await?;
+            let mut pending_log = log.clone();
+            pending_log.add_checkpoint(self.sign_checkpoint(&log)?, anchor, clock::now());
+            self.store_log(anchor.pending_reference(), &pending_log).await?;
             match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await {
                 Ok(stored) if stored.begins_with(&log) => {}
                 Ok(_) | Err(ReleaseLogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
@@ -139,20 +145,27 @@ impl<'a> ReleaseLogWriter<'a> {
         let anchor = self.anchor;
         let size = log.releases().len();
         let conflict = Err(LogWriteError::Conflict(WitnessConflict(witnessed_size)));
-        let missing = witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
-        let Some(missing) = missing else { return conflict };
+        let missing_count =
+            witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
+        let Some(missing_count) = missing_count else { return conflict };
 
-        let stored = match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await {
-            Ok(stored) => stored,
+        let pending_log = match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await
+        {
+            Ok(pending_log) => pending_log,
             Err(ReleaseLogProblem::Refused(_)) => ReleaseLog::default(),
             Err(ReleaseLogProblem::Unavailable(_)) => return conflict,
         };
 
         let mut longer = log.clone();
-        if stored.begins_with(log) && stored.releases().len() >= size + missing {
-            stored.releases().iter().skip(size).take(missing).for_each(|added| longer.append(added.clone()));
+        if pending_log.begins_with(log) && pending_log.releases().len() >= size + missing_count {
+            pending_log
+                .releases()
+                .iter()
+                .skip(size)
+                .take(missing_count)
+                .for_each(|added| longer.append(added.clone()));
         } else if let Some(release) =
-            release.filter(|release| missing == 1 && find_release_index(log, release).is_none())
+            release.filter(|release| missing_count == 1 && find_release_index(log, release).is_none())
         {
             // The interrupted run may have added this very release.
             add_release(&mut longer, release, anchor, agreement)?;
@@ -162,7 +175,7 @@ impl<'a> ReleaseLogWriter<'a> {
 
         match self.sign_and_cosign(&mut longer).await {
             Err(LogWriteError::Conflict(_)) => return conflict,
-            sealed => sealed?,
+            cosigned => cosigned?,
         }
 
         let others = longer.releases().iter().skip(size).filter(|added| Some(*added) != release);
@@ -216,7 +229,7 @@ impl<'a> ReleaseLogWriter<'a> {
             }
         };
 
-        let mut note = signed.clone();
+        let mut cosigned = signed.clone();
         let mut failed = BTreeMap::new();
         let mut has_conflict = false;
 
@@ -235,14 +248,15 @@ impl<'a> ReleaseLogWriter<'a> {
         let mut record_answer =
             |answered: Result<WitnessResponse, Error>, known: &PolicyWitness| match answered {
                 Ok(WitnessResponse::Cosigned(line)) => {
-                    note = note.with_cosignature(&known.witness, &line).unwrap_or_else(|| note.clone());
-                    Ok(Some(verify_checkpoint_time(&note, anchor).is_ok()))
+                    cosigned =
+                        cosigned.with_cosignature(&known.witness, &line).unwrap_or_else(|| cosigned.clone());
+                    Ok(CosignOutcome::Signed { is_enough: verify_checkpoint_time(&cosigned, anchor).is_ok() })
                 }
-                Ok(WitnessResponse::Elsewhere(ahead)) => Err(WitnessConflict(ahead)),
+                Ok(WitnessResponse::Elsewhere(witnessed_size)) => Err(WitnessConflict(witnessed_size)),
                 Err(error) => {
                     let why = [vec![error.to_string()], error.causes()].concat().join(": ");
                     failed.insert(known.witness.to_string(), why);
-                    Ok(None)
+                    Ok(CosignOutcome::Failed)
                 }
             };
 
@@ -250,8 +264,8 @@ impl<'a> ReleaseLogWriter<'a> {
         for known in witnesses.by_ref() {
             let (answered, known) = ask_witness(known).await;
             match record_answer(answered, &known) {
-                Ok(None) => {}
-                Ok(Some(is_enough)) => {
+                Ok(CosignOutcome::Failed) => {}
+                Ok(CosignOutcome::Signed { is_enough }) => {
                     self.conflicting_witnesses.remove(&known.witness.to_string());
                     has_enough = is_enough;
                     break;
@@ -280,8 +294,8 @@ impl<'a> ReleaseLogWriter<'a> {
 
             unanswered.remove(&known.witness.to_string());
             match record_answer(answered, &known) {
-                Ok(None) => {}
-                Ok(Some(is_enough)) => {
+                Ok(CosignOutcome::Failed) => {}
+                Ok(CosignOutcome::Signed { is_enough }) => {
                     self.conflicting_witnesses.remove(&known.witness.to_string());
                     has_enough |= is_enough;
                 }
@@ -296,7 +310,7 @@ impl<'a> ReleaseLogWriter<'a> {
         failed.extend(unanswered.into_iter().map(|name| (name, "it did not answer in time".to_owned())));
         self.failed_witnesses.append(&mut failed);
 
-        let Err(why) = verify_checkpoint_time(&note, anchor) else { return Ok(note) };
+        let Err(why) = verify_checkpoint_time(&cosigned, anchor) else { return Ok(cosigned) };
         if has_conflict {
             // Another run may be ahead. A witness that keeps reporting another history is ignored later.
             return Err(WitnessConflict(None).into());

@@ -110,7 +110,7 @@ impl ReleaseLogKeys {
             if let Some(index) = existing_index
                 && (is_recently_witnessed(&log, anchor) || self.find_key(anchor).is_none())
             {
-                // Witnesses signed this log recently.
+                // The log needs no renewal, or this run has no key to renew it.
                 let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
                 return Ok(WrittenReleaseLog {
                     log,
@@ -138,7 +138,7 @@ impl ReleaseLogKeys {
             }
             previous_size = size;
 
-            let ahead = match writer.write_with_witnesses(log, release, agreement).await {
+            let witnessed_size = match writer.write_with_witnesses(log, release, agreement).await {
                 Ok((log, index)) => {
                     let is_new = index.is_some_and(|index| index >= size as u64);
                     let action = if is_new { ReleaseLogAction::Added } else { ReleaseLogAction::Renewed };
@@ -149,12 +149,12 @@ impl ReleaseLogKeys {
                     );
                     return Ok(WrittenReleaseLog { log, index, action, notes });
                 }
-                Err(LogWriteError::Conflict(WitnessConflict(size))) => size,
+                Err(LogWriteError::Conflict(WitnessConflict(witnessed_size))) => witnessed_size,
                 Err(LogWriteError::Failed(error)) => return Err(error),
             };
 
             let pause = pauses.next().unwrap_or_default();
-            let error = witness_conflict_error(anchor, ahead, size);
+            let error = witness_conflict_error(anchor, witnessed_size, size);
             if pause >= registry.time_left() || last_growth.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
                 return Err(error);
             }
@@ -205,7 +205,7 @@ impl ReleaseLogKeys {
         })?;
 
         let anchors = policy.release_logs_for(repository);
-        // If a key is missing, no log is written.
+        // A log whose key is missing must have the release already. Otherwise no log is written.
         for anchor in anchors.iter().filter(|anchor| self.find_key(anchor).is_none()) {
             if find_release_index(&fetch_log_or_empty(registry, anchor).await?, &release).is_none() {
                 return Err(self.missing_key_error(anchor));
@@ -216,21 +216,22 @@ impl ReleaseLogKeys {
         for anchor in anchors {
             let written =
                 self.add_or_renew(registry, anchor, Some(&release), policy.agreement(repository)).await?;
+            // Only a renewal without a release has no index, so this skips no log.
             let WrittenReleaseLog { log, index: Some(index), action, notes } = written else { continue };
 
             let proof = log.inclusion_proof(index);
-            let entry = proof.as_ref().and_then(|proof| {
+            let log_entry = proof.as_ref().and_then(|proof| {
                 let log = anchor.key().name().to_owned();
                 let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).ok()?;
                 Some(ReleaseLogEntry { log, index, size: proof.signed_checkpoint().tree_size(), seen })
             });
-            let entry = entry.ok_or_else(|| {
+            let log_entry = log_entry.ok_or_else(|| {
                 Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
                     .hint("run the same command again")
             })?;
 
             added.push(LoggedReleaseReport {
-                held: entry,
+                held: log_entry,
                 action,
                 proof: proof.map(|proof| proof.to_string()),
                 notes,
@@ -313,11 +314,12 @@ async fn plan_log_entries(
     let mut reports = Vec::new();
     for anchor in anchors {
         let log = anchor.key().name().to_owned();
-        if let Some(held) = existing.iter().find(|held| held.log == log) {
-            reports.push(report_without_proof(held.clone(), ReleaseLogAction::Already));
+        if let Some(entry) = existing.iter().find(|entry| entry.log == log) {
+            reports.push(report_without_proof(entry.clone(), ReleaseLogAction::Already));
         } else {
-            let held = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
-            reports.push(report_without_proof(held, ReleaseLogAction::Planned));
+            // A planned entry has only the name of its log. The other values are placeholders.
+            let entry = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
+            reports.push(report_without_proof(entry, ReleaseLogAction::Planned));
         }
     }
     reports
@@ -342,7 +344,7 @@ async fn require_log_entries(
     Ok(checked
         .entries
         .into_iter()
-        .map(|held| report_without_proof(held, ReleaseLogAction::Already))
+        .map(|entry| report_without_proof(entry, ReleaseLogAction::Already))
         .collect())
 }
 

@@ -107,14 +107,16 @@ async fn flatten_index(
 ) -> Result<(Vec<SourceIndexEntry>, Vec<Descriptor>), RefusalOrError> {
     let mut manifests = Vec::new();
     let mut all_artifacts = Vec::new();
+    // The indexes at one depth, each with the platforms of the entries that lead to it.
     let mut level = vec![(bytes, Vec::new())];
     let mut read_indexes = BTreeSet::new();
 
     while !level.is_empty() {
         let mut nested = Vec::new();
         for (bytes, outer_platforms) in level {
+            let depth = outer_platforms.len();
             let IndexEntries { images, indexes, artifacts } =
-                release::classify_index_entries(place, bytes, outer_platforms.len())?;
+                release::classify_index_entries(place, bytes, depth)?;
             let to_entry =
                 |descriptor| SourceIndexEntry { descriptor, outer_platforms: outer_platforms.clone() };
             manifests.extend(images.into_iter().map(to_entry));

@@ -243,10 +243,10 @@ impl AttachmentDestination<'_> {
         let writes = referrers.iter().map(|(from, attachment)| {
             let is_present =
                 existing.entries.iter().any(|entry| entry.digest == attachment.manifest().digest());
-            let admitted = if is_present { None } else { Some(self.reserve_room(attachment, &mut room)) };
+            let reservation = if is_present { None } else { Some(self.reserve_room(attachment, &mut room)) };
             async move {
-                let Some(admitted) = admitted else { return Ok(AttachmentAction::Present) };
-                admitted?;
+                let Some(reservation) = reservation else { return Ok(AttachmentAction::Present) };
+                reservation?;
                 self.write_blobs_and_manifest(from, attachment).await.map_err(to_obstacle)?;
                 Ok(AttachmentAction::Copied)
             }

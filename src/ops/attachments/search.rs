@@ -54,15 +54,17 @@ impl AttachmentSearch {
         let store = ImageStore::from(repository);
         let mut reads = Vec::new();
         for (&subject, listed) in subjects.iter().zip(lists) {
-            let unlisted = |obstacle| {
+            let skipped_referrers = |obstacle| {
                 Err(Box::new(AttachmentIdentity::without_digest(subject, None).into_skipped(obstacle)))
             };
             match listed {
-                Err(error) => found.push(unlisted(to_obstacle(error))),
+                Err(error) => found.push(skipped_referrers(to_obstacle(error))),
                 Ok(mut listed) => {
                     listed.retain(|entry| !is_quorate_artifact(entry));
-                    if !listed.split_off(self.reserve_attachments(listed.len())).is_empty() {
-                        found.push(unlisted(AttachmentError::TooMany));
+                    let allowed_count = self.reserve_attachments(listed.len());
+                    if listed.len() > allowed_count {
+                        listed.truncate(allowed_count);
+                        found.push(skipped_referrers(AttachmentError::TooMany));
                     }
                     reads.extend(
                         listed.into_iter().map(|entry| read_referrer(registry, &store, subject, entry)),
@@ -85,11 +87,11 @@ impl AttachmentSearch {
     ) -> Vec<(ImageStore, FoundAttachment)> {
         let artifacts: Vec<_> =
             artifacts.iter().filter(|(_, entry)| media_type::is_manifest(&entry.media_type)).collect();
-        let allowed = self.reserve_attachments(artifacts.len());
+        let allowed_count = self.reserve_attachments(artifacts.len());
 
         let reads = artifacts.into_iter().enumerate().map(|(position, (store, entry))| async move {
             let read = async {
-                if position >= allowed {
+                if position >= allowed_count {
                     return Err(AttachmentError::TooMany);
                 }
                 Attachment::parse_index_entry(
@@ -98,13 +100,13 @@ impl AttachmentSearch {
                     images,
                 )
             };
-            let name = || AttachmentIdentity {
+            let identity = || AttachmentIdentity {
                 index_entry: Some(entry.digest),
                 ..AttachmentIdentity::from_list_entry(find_attested_image(entry), entry)
             };
             Some((
                 store.clone(),
-                read.await.map_err(|obstacle| Box::new(name().into_skipped(obstacle))).transpose()?,
+                read.await.map_err(|obstacle| Box::new(identity().into_skipped(obstacle))).transpose()?,
             ))
         });
 

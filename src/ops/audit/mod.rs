@@ -101,8 +101,8 @@ pub async fn audit_workloads(
         positions.get(&AuditedImageKey::from_use(image_use)).copied().unwrap_or_default()
     };
     let workloads = workloads.into_iter().map(|workload| {
-        let numbers = workload.uses.iter().map(position_of).collect();
-        (workload, numbers)
+        let image_positions = workload.uses.iter().map(position_of).collect();
+        (workload, image_positions)
     });
 
     let mut judged = BTreeMap::new();
@@ -117,6 +117,28 @@ pub async fn audit_workloads(
         judged,
         judged_by_name: auditor.results,
         unchecked: BTreeMap::new(),
+    }
+}
+
+/// What the tag of a running image names now.
+#[derive(Clone, Copy)]
+enum TagState {
+    NoKnownChange,
+    Gone,
+    At(Digest),
+}
+
+/// The decision on an image, with its reason.
+struct AuditAnswer<'a> {
+    /// The image whose result led to the decision, if there is one.
+    judged_as: Option<&'a ImageName>,
+    decision: AdmissionDecision,
+    why: String,
+}
+
+impl AuditAnswer<'_> {
+    fn undecided(kind: ErrorKind, why: String) -> Self {
+        Self { judged_as: None, decision: AdmissionDecision::Undecided(kind), why }
     }
 }
 
@@ -215,11 +237,11 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
         self.results.get_key_value(parents().find(is_approved).or_else(|| parents().next())?)
     }
 
-    /// Resolves the tags from which running images were started. `None` means that a tag no longer exists.
+    /// Resolves the tags from which running images were started. Tags that cannot be read are left out.
     async fn resolve_running_tags(
         &self,
         checks: &BTreeSet<AuditedImageKey>,
-    ) -> BTreeMap<ImageName, Option<Digest>> {
+    ) -> BTreeMap<ImageName, TagState> {
         let tags: BTreeSet<ImageName> =
             checks.iter().filter_map(|check| self.select_tag_to_resolve(check)).collect();
 
@@ -229,7 +251,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
                 .with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()))
                 .fetch_current_digest(&tag.reference)
                 .await;
-            Some((tag, digest.ok()?))
+            Some((tag, digest.ok()?.map_or(TagState::Gone, TagState::At)))
         });
         resolutions.buffered(MAX_CONCURRENT_TAGS).filter_map(async |known| known).collect().await
     }
@@ -248,23 +270,23 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
     fn to_image_report(
         &self,
         check: &AuditedImageKey,
-        current_tags: &BTreeMap<ImageName, Option<Digest>>,
+        current_tags: &BTreeMap<ImageName, TagState>,
     ) -> AuditedImage {
         let AuditedImageKey { image, running, .. } = check;
-        let (judged_as, (answer, why)) = match image {
+        let AuditAnswer { judged_as, decision, why } = match image {
             Ok(image) => self.answer_with_name_check(check, image),
-            Err((_, why)) => (None, (AdmissionDecision::Undecided(ErrorKind::Request), why.clone())),
+            Err((_, why)) => AuditAnswer::undecided(ErrorKind::Request, why.clone()),
         };
 
-        let current_digest = image
-            .as_ref()
-            .ok()
-            .and_then(|image| self.find_current_digest(image, running.as_ref(), current_tags));
-        let note = match (running, current_digest) {
-            (Some(RunningImageId::Image(digest)), Some(Some(now))) if now != *digest => {
+        let tag_state = match image {
+            Ok(image) => self.find_tag_state(image, running.as_ref(), current_tags),
+            Err(_) => TagState::NoKnownChange,
+        };
+        let note = match (running, tag_state) {
+            (Some(RunningImageId::Image(digest)), TagState::At(now)) if now != *digest => {
                 Some(format!("its tag names {now} now: the next Pod runs that image"))
             }
-            (_, Some(None)) => Some("its tag is gone: the next Pod may not start".to_owned()),
+            (_, TagState::Gone) => Some("its tag is gone: the next Pod may not start".to_owned()),
             _ => None,
         };
 
@@ -273,7 +295,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
                 .as_ref()
                 .map_or_else(|(written, _)| written.clone(), |image| image.reference.to_string()),
             running: running.clone(),
-            answer,
+            answer: decision,
             why,
             notes: note.into_iter().collect(),
             by: judged_as.map(|image| image.reference.clone()),
@@ -281,58 +303,46 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
         }
     }
 
-    /// The digest to which the name of a running image now resolves. `None` if no change is known, and
-    /// `Some(None)` if the tag no longer exists.
-    #[allow(clippy::option_option, reason = "not known, or known to be gone")]
-    fn find_current_digest(
+    fn find_tag_state(
         &self,
         image: &ImageName,
         running: Option<&RunningImageId>,
-        current_tags: &BTreeMap<ImageName, Option<Digest>>,
-    ) -> Option<Option<Digest>> {
+        current_tags: &BTreeMap<ImageName, TagState>,
+    ) -> TagState {
         match (self.results.get(image), running) {
             (Some(Ok(named)), Some(RunningImageId::Image(digest))) if !named.holds.contains_key(digest) => {
-                Some(Some(named.verdict.digest))
+                TagState::At(named.verdict.digest)
             }
-            _ => current_tags.get(image).copied(),
+            _ => current_tags.get(image).copied().unwrap_or(TagState::NoKnownChange),
         }
     }
 
-    /// The judged image, if there is one, and the answer with its reason.
-    fn answer_with_name_check(
-        &self,
-        check: &AuditedImageKey,
-        image: &ImageName,
-    ) -> (Option<&ImageName>, (AdmissionDecision, String)) {
+    /// The answer for the running image. If it is allowed, the image that its name would start must be allowed too.
+    fn answer_with_name_check(&self, check: &AuditedImageKey, image: &ImageName) -> AuditAnswer<'_> {
         let running = self.answer_single_check(check, image);
-        let (_, (running_answer, _)) = &running;
-        if !running_answer.is_allowed() {
+        if !running.decision.is_allowed() {
             return running;
         }
         let Some(by_name) = check.to_check_by_name() else { return running };
 
-        let (judged_as, (answer, why)) = self.answer_single_check(&by_name, image);
-        if answer.is_allowed() {
+        let AuditAnswer { judged_as, decision, why } = self.answer_single_check(&by_name, image);
+        if decision.is_allowed() {
             return running;
         }
 
         let why = format!("`status` names another image, but `kubectl apply` would start this one: {why}");
-        (judged_as, (answer, why))
+        AuditAnswer { judged_as, decision, why }
     }
 
-    fn answer_single_check(
-        &self,
-        check: &AuditedImageKey,
-        image: &ImageName,
-    ) -> (Option<&ImageName>, (AdmissionDecision, String)) {
+    fn answer_single_check(&self, check: &AuditedImageKey, image: &ImageName) -> AuditAnswer<'_> {
         let running = check.running.as_ref();
-        if let Some(answer) =
+        if let Some((decision, why)) =
             self.admission_for(image).decide_without_votes(find_known_digest(image, running))
         {
-            return (None, answer);
+            return AuditAnswer { judged_as: None, decision, why };
         }
 
-        let undecided = |why: String| (None, (AdmissionDecision::Undecided(ErrorKind::Undecided), why));
+        let undecided = |why: String| AuditAnswer::undecided(ErrorKind::Undecided, why);
         if let Some(RunningImageId::Other(id)) = running {
             return undecided(format!("the node reports the image ID `{id}`, which is not a digest"));
         }
@@ -342,7 +352,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
             return undecided(why.to_owned());
         };
 
-        let answer = match result {
+        let (decision, why) = match result {
             Err(error) => answer_from_error(error),
             Ok(verified) if is_refused_as_platform_image(verified) && judged_as != image => {
                 return undecided(
@@ -360,7 +370,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
                 self.admission_for(image).decide_by_verdict(&verified.verdict, reason)
             }
         };
-        (Some(judged_as), answer)
+        AuditAnswer { judged_as: Some(judged_as), decision, why }
     }
 
     /// The judged image and its result. `None` if no judged image matches the running image.

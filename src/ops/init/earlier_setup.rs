@@ -50,7 +50,6 @@ impl EarlierSetup {
             .iter()
             .map(|rule| rule.required_quorum(&VerdictPurpose::Verify).quorum.get());
 
-        // The released type of a generated file has a static path.
         let image_name = FlakePackage::from_image_name(image);
         let workflow_path = forge.release_workflow_path();
         Ok(Some(Self {
@@ -59,6 +58,7 @@ impl EarlierSetup {
             workflow: read_checkout_file(top, workflow_path).unwrap_or_default(),
             quorum: quorums.max().unwrap_or(1),
             key: builder.unrevoked_keys().last().cloned(),
+            // The paths are leaked, because the released type of a generated file has a static path.
             new_workflow_path: workflow_path.replace(".yml", &format!("-{}.yml", image_name.as_str())).leak(),
             new_script_path: format!("{BUILD_SCRIPT}-of-{}", image_name.as_str()).leak(),
         }))

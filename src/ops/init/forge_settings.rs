@@ -43,7 +43,7 @@ impl ForgeApi {
                 .hint("set it to `user:password`")
         })?;
 
-        // A forge can be below a path of its host.
+        // The URL is `FORGE/OWNER/NAME`. It is split from the end: a forge can be below a path of its host.
         let mut parts = home.url().rsplitn(3, '/').map(str::to_owned);
         let repository_name = parts.next().unwrap_or_default();
         let owner = parts.next().unwrap_or_default();

@@ -141,15 +141,14 @@ fn find_system(platform: &Platform) -> Result<NixSystem, Error> {
 
 /// The image that the tag `latest` names, and its platforms if it is an index.
 async fn fetch_latest_tag(registry: &Registry, repository: &Repository) -> (LatestTagState, Vec<Platform>) {
-    let found = match ("latest".parse(), registry.announce_access(repository, Access::Pull)) {
-        (Ok(tag), Ok(())) => registry.fetch_manifest(&repository.at_tag(tag)).await.ok(),
-        _ => None,
+    let (Ok(tag), Ok(())) = ("latest".parse(), registry.announce_access(repository, Access::Pull)) else {
+        return (LatestTagState::Unknown, Vec::new());
     };
 
-    match found {
-        None => (LatestTagState::Unknown, Vec::new()),
-        Some(None) => (LatestTagState::Absent, Vec::new()),
-        Some(Some(manifest)) => {
+    match registry.fetch_manifest(&repository.at_tag(tag)).await {
+        Err(_) => (LatestTagState::Unknown, Vec::new()),
+        Ok(None) => (LatestTagState::Absent, Vec::new()),
+        Ok(Some(manifest)) => {
             let children = ImageIndex::parse(manifest.bytes).map(|index| index.manifests).unwrap_or_default();
             // BuildKit gives its attestations the platform `unknown/unknown`.
             let platforms = children.into_iter().filter_map(|child| child.platform);

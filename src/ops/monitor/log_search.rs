@@ -37,9 +37,8 @@ pub(super) async fn search_rekor_index(
 ) -> Result<Vec<(u64, BuilderSignature)>, Error> {
     let mut new_ids: Vec<(LogEntryId, String)> = Vec::new();
     let mut has_uri_index = false;
-    for may_sign in policy.builders().iter().flat_map(|builder| &builder.credentials).map(|one| &one.may_sign)
-    {
-        let ids = match may_sign {
+    for signer in policy.builders().iter().flat_map(|builder| &builder.credentials).map(|one| &one.may_sign) {
+        let ids = match signer {
             AcceptedSigner::Key(key) => reader.search_by_key(key).await?,
             AcceptedSigner::Certificate(matcher) => {
                 let name = to_exact_san(&matcher.san).ok_or_else(|| {
@@ -76,7 +75,8 @@ pub(super) async fn search_rekor_index(
         )));
     }
 
-    let from = if state.searched.is_empty() { from } else { from.saturating_sub(INDEX_LAG_ENTRIES) };
+    let is_first_search = state.searched.is_empty();
+    let from = if is_first_search { from } else { from.saturating_sub(INDEX_LAG_ENTRIES) };
     let mut found = Vec::new();
     for batch in new_ids.chunks(ENTRIES_PER_REQUEST) {
         let ids: Vec<String> = batch.iter().map(|(_, id)| id.clone()).collect();
@@ -89,7 +89,7 @@ pub(super) async fn search_rekor_index(
         }
     }
 
-    state.searched.extend(new_ids.into_iter().map(|(half, _)| half).chain([SEARCHED_MARKER]));
+    state.searched.extend(new_ids.into_iter().map(|(short_id, _)| short_id).chain([SEARCHED_MARKER]));
     Ok(found)
 }
 

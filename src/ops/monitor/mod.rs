@@ -93,7 +93,7 @@ pub async fn monitor_logs(
     request: &MonitorRequest,
 ) -> (MonitorState, MonitorReport) {
     let context = &JudgingContext::new(registry, policy, trusts, evidence_from);
-    let (observed, unsupported_logs) = context.trusts.monitored_logs();
+    let (monitored_logs, unsupported_logs) = context.trusts.monitored_logs();
     let service = ServiceClient::with_client(registry.http());
     let watch = Arc::new(BuilderWatchList::new(context.policy));
 
@@ -101,7 +101,7 @@ pub async fn monitor_logs(
     let mut state = previous_state.clone();
     let start = clock::now();
     let last_run = request.state.as_ref().map_or(start, |state| state.time);
-    // The remaining time is for reading images.
+    // The logs get three quarters of the time. The rest is for reading images.
     let read_until = Instant::now() + registry.time_left() / 4 * 3;
     let recently = last_run.max(start - LOG_SWITCHED_OFF_AFTER);
 
@@ -114,14 +114,15 @@ pub async fn monitor_logs(
         .collect();
 
     let mut skipped_as_v1 = Vec::new();
-    for log in &observed {
+    for log in &monitored_logs {
         let is_key_expired = log.valid_until().is_some_and(|until| until < start);
         // Entries after the key's expiry do not count, and earlier entries were already read.
         if log.valid_until().is_some_and(|until| until < last_run) || is_frozen_and_fully_read(log, &state) {
             continue;
         }
 
-        let shares_key = observed.iter().any(|other| other.id() == log.id() && other.name() != log.name());
+        let shares_key =
+            monitored_logs.iter().any(|other| other.id() == log.id() && other.name() != log.name());
         let scan = TransparencyLogScan {
             log,
             watch: &watch,
@@ -181,7 +182,7 @@ pub async fn monitor_logs(
         );
     }
 
-    let round = MonitorReport {
+    let report = MonitorReport {
         time: now,
         policy: context.policy.digest(),
         logs,
@@ -197,7 +198,7 @@ pub async fn monitor_logs(
         accounted,
         trouble: errors,
     };
-    (state, round)
+    (state, report)
 }
 
 /// Whether a log is frozen and read to its end.
@@ -293,17 +294,20 @@ impl TransparencyLogScan<'_> {
         state: &mut MonitorState,
     ) -> Result<Option<Vec<LogScanReport>>, Error> {
         let name = self.log.name();
-        let given = self.request.addresses.get(name);
-        let address = match given {
+        let given_address = self.request.addresses.get(name);
+        let address = match given_address {
             Some(address) => address.clone(),
             None => self.address_in_trusted_root()?,
         };
 
-        let reader = RekorReader::discover(service, &address, given.is_some(), !self.log.is_v2()).await;
+        let may_be_tiles_url = given_address.is_some();
+        let may_be_v1 = !self.log.is_v2();
+        let reader = RekorReader::discover(service, &address, may_be_tiles_url, may_be_v1).await;
         if self.log.requires_v2() && !self.log.is_v2() {
             // The entries count only in a Rekor v2. The log is one if it was read as one before, or responds as one now.
             let is_v2 = |tree: &TreeProgress| {
-                tree.log == self.log.id() && !tree.origin.bytes().all(|b| b.is_ascii_digit())
+                let is_v1_tree_id = tree.origin.bytes().all(|b| b.is_ascii_digit());
+                tree.log == self.log.id() && !is_v1_tree_id
             };
             let was_v2 = state.trees.iter().any(is_v2);
             if !was_v2 && !reader.as_ref().is_ok_and(RekorReader::is_v2) {
@@ -321,14 +325,15 @@ impl TransparencyLogScan<'_> {
             for shard in reader.fetch_tree_heads().await? {
                 // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
                 // if the key of the log has ended.
-                let is_last = |head: &TreeHead| {
+                let is_final_head = |head: &TreeHead| {
                     let known = state
                         .find_tree(&self.log.id(), &head.origin)
                         .and_then(TreeProgress::checkpoint_size_and_root);
                     is_frozen_checkpoint(&shard.checkpoint)
                         && (self.is_key_expired || known == Some((head.size, head.root)))
                 };
-                let head = match self.log.verify_checkpoint_with_known_heads(&shard.checkpoint, is_last) {
+                let head = match self.log.verify_checkpoint_with_known_heads(&shard.checkpoint, is_final_head)
+                {
                     Ok(head) => head,
                     // Trees that ended may have had another key.
                     Err(_) if !shard.grows => continue,
@@ -349,11 +354,11 @@ impl TransparencyLogScan<'_> {
 
             // A log must keep listing its inactive shards.
             let id = self.log.id();
-            let known = state.trees.iter().filter(|tree| {
+            let vanished_trees = state.trees.iter().filter(|tree| {
                 let is_its_own = tree.log == id && self.log.is_possible_origin(&tree.origin);
                 is_its_own && !origins.contains(&tree.origin) && (reader.is_v2() || !self.shares_key)
             });
-            logs.extend(known.map(|tree| LogScanReport {
+            logs.extend(vanished_trees.map(|tree| LogScanReport {
                 log: name.to_owned(),
                 origin: Some(tree.origin.clone()),
                 from: tree.frontier.size(),
@@ -467,18 +472,18 @@ impl TransparencyLogScan<'_> {
         let mut tree = start;
         loop {
             let save_interval = if reader.is_v2() { SAVE_AFTER_ENTRIES_V2 } else { SAVE_AFTER_ENTRIES_V1 };
-            let next =
+            let next_signed_size =
                 known_head.map(|(size, _)| size).filter(|size| tree.size() < *size).unwrap_or(head.size);
-            let to = next.min(head.size).min(tree.size() + save_interval);
+            let to = next_signed_size.min(head.size).min(tree.size() + save_interval);
 
             let read = async {
                 let (grown, found) = self.read_entries(reader, shard, tree.clone(), to, head.size).await?;
-                let is_right = match known_head {
+                let is_consistent = match known_head {
                     _ if to == head.size => grown.root() == head.root,
                     Some((size, root)) if size == to => grown.root() == root,
                     _ => self.is_prefix_of_tree(reader, shard, &head, &grown).await?,
                 };
-                Ok::<_, Error>((grown, found, is_right))
+                Ok::<_, Error>((grown, found, is_consistent))
             };
             let (grown, found, is_consistent) = match read.await {
                 Ok(read) => read,
@@ -581,14 +586,15 @@ impl TransparencyLogScan<'_> {
         };
 
         let leaf = merkle::hash_leaf(&inclusion.entry);
-        let edge = merkle::frontier_before(last, inclusion.tree_size, &inclusion.hashes).map(|mut edge| {
-            edge.push(leaf);
-            edge
-        });
+        let frontier =
+            merkle::frontier_before(last, inclusion.tree_size, &inclusion.hashes).map(|mut frontier| {
+                frontier.push(leaf);
+                frontier
+            });
         let is_included =
             merkle::root_from_inclusion_proof(leaf, last, inclusion.tree_size, &inclusion.hashes)
                 == Some(root);
-        Ok(is_included && edge.as_ref() == Some(prefix))
+        Ok(is_included && frontier.as_ref() == Some(prefix))
     }
 
     /// Whether the log proves that its tree `to` contains all entries of `from`. Only for a Rekor v1.
@@ -647,22 +653,22 @@ impl TransparencyLogScan<'_> {
         size: u64,
     ) -> Result<(MerkleFrontier, Vec<(u64, BuilderSignature)>), Error> {
         let from = tree.size();
-        let parts = reader.batches_in_tree(from, to, size).map(|part| {
+        let batches = reader.batches_in_tree(from, to, size).map(|batch| {
             let reader = reader.clone();
-            let shown = shard.clone();
+            let shard = shard.clone();
             let watch = self.watch.clone();
             async move {
-                let entries = reader.fetch_entries(&shown, part).await?;
+                let entries = reader.fetch_entries(&shard, batch).await?;
                 let read =
-                    tokio::task::spawn_blocking(move || scan_entries(part.first, &entries, from, &watch));
+                    tokio::task::spawn_blocking(move || scan_entries(batch.first, &entries, from, &watch));
                 read.await.map_err(|_| Error::undecided("interrupted"))
             }
         });
 
-        let mut parts = stream::iter(parts).buffered(MAX_CONCURRENT_READS);
+        let mut batches = stream::iter(batches).buffered(MAX_CONCURRENT_READS);
         let mut signatures = Vec::new();
-        while let Some(part) = parts.next().await {
-            let ScannedBatch { leaves, signatures: batch_signatures } = part?;
+        while let Some(batch) = batches.next().await {
+            let ScannedBatch { leaves, signatures: batch_signatures } = batch?;
             for leaf in leaves {
                 tree.push(leaf);
             }

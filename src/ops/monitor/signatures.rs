@@ -53,7 +53,7 @@ pub(super) async fn remove_corroborated_signatures(
         return errors;
     }
 
-    let unsearchable = require_searchable_rules(context.policy, repositories);
+    let rules_check = require_searchable_rules(context.policy, repositories);
     let policy_repositories =
         context.policy.image_rules().iter().filter_map(|rule| rule.repository().parse().ok());
     let repositories: BTreeSet<Repository> =
@@ -80,7 +80,7 @@ pub(super) async fn remove_corroborated_signatures(
             }
         }
     }
-    if let Err(error) = unsearchable {
+    if let Err(error) = rules_check {
         read_errors.push(error);
     }
 
@@ -222,8 +222,8 @@ fn match_signatures_to_bundles(
 ) {
     let evidence = LazyCell::new(|| verify_bundles(context, bundles));
     for bytes in bundles {
-        let Ok(sealed) = RawBundle::parse(bytes) else { continue };
-        let payload = sealed.payload();
+        let Ok(bundle) = RawBundle::parse(bytes) else { continue };
+        let payload = bundle.payload();
         let signed_digests = [
             SignedDigest::Message(Digest::of(&pre_auth_encoding(payload))),
             SignedDigest::Statement(Digest::of(payload)),
@@ -246,11 +246,11 @@ fn match_signatures_to_bundles(
             continue;
         }
 
-        let is_corroborated = |said: &AnyStatement| {
+        let is_corroborated = |vote: &AnyStatement| {
             is_confirmed_by_other_operator(
                 context.policy,
                 repository,
-                (builder, said),
+                (builder, vote),
                 &evidence,
                 clock::now(),
             )

@@ -91,10 +91,12 @@ pub(super) async fn copy_release(
             .await?;
     }
 
+    // A vote that the destination had already is `None`.
+    let new_vote_count = attached.iter().flatten().flatten().count();
     Ok(CopySummary {
         from: source.clone(),
         images: children.iter().filter(|(target, _)| target.state != TargetImageState::Existing).count(),
-        attestations: attached.iter().flatten().flatten().count(),
+        attestations: new_vote_count,
     })
 }
 

@@ -119,7 +119,7 @@ impl NewerReleaseSearch<'_> {
         let Self { approval, tag, scope, .. } = *self;
         let context = &self.promotion.step_context();
 
-        // Whether each image that was read is unapproved.
+        // Whether each image that was read is unapproved. An image with `false` is not a rival when it appears again.
         let mut is_unapproved_by_digest: BTreeMap<Digest, bool> = BTreeMap::new();
         if let Some(digest) = self.current_digest {
             is_unapproved_by_digest.insert(digest, false);
@@ -153,9 +153,9 @@ impl NewerReleaseSearch<'_> {
             }
 
             if release_count + unapproved.len() >= MAX_RIVAL_TAGS && !rivals.is_empty() {
-                if release_count == 0
-                    || best.release_order_for(tag).is_some_and(|(version, _)| version.is_some())
-                {
+                let best_has_version =
+                    best.release_order_for(tag).is_some_and(|(version, _)| version.is_some());
+                if release_count == 0 || best_has_version {
                     unapproved.extend(rivals);
                     return Err(too_many_newer_tags_error(tag, &unapproved));
                 }

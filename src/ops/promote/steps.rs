@@ -256,9 +256,11 @@ impl PromotionRun<'_> {
         journal: &mut Journal,
     ) -> Result<(), Error> {
         let confirmed = self.tag_writer().read_back(&mut plan.writes, result).await;
-        let noted = journal
+        let journaled = journal
             .append_step("written", json!({ "tags": plan.journal_entries(), "right": confirmed.is_ok() }));
-        confirmed.and(noted)
+
+        confirmed?;
+        journaled
     }
 
     /// Registries cannot compare and swap, so a write may have replaced a newer release that another job promoted at the
@@ -277,7 +279,7 @@ impl PromotionRun<'_> {
         }
 
         let new_tags = match self.list_tags().await {
-            RepositoryTagList::Read(now) => RepositoryTagList::Read(&now - listed),
+            RepositoryTagList::Read(listed_now) => RepositoryTagList::Read(&listed_now - listed),
             RepositoryTagList::Unsupported => return Ok(()),
             RepositoryTagList::Failed(error) => {
                 let why = "the tags were written, but it is not known whether a newer release was promoted meanwhile";

@@ -78,6 +78,7 @@ impl TagWriter<'_> {
         let interrupt = self.interrupt;
         writes.iter_mut().for_each(TagWrite::cancel_if_due);
 
+        // It stays `None` if the read is skipped, or cut off by an interrupt.
         let mut read_result = None;
         // After an interrupt, tags are restored even if all writes succeeded.
         if matches!(result, TagWriteOutcome::Done) && !interrupt.is_interrupted() {
@@ -119,11 +120,13 @@ impl TagWriter<'_> {
         let retain =
             try_join_all(images.iter().map(|(image, retention)| self.retain_manifests(image, *retention)));
         let (retained, unchanged) = join(retain, self.check_unchanged(&mut immutable)).await;
-        unchanged.and(retained)?;
+        unchanged?;
+        retained?;
 
         let (written, unchanged) =
             join(self.write_together(&mut immutable, journal), self.check_unchanged(&mut mutable)).await;
-        written.and(unchanged)?;
+        written?;
+        unchanged?;
 
         self.write_together(&mut mutable, journal).await
     }

@@ -102,7 +102,10 @@ impl<'a> PushDestination<'a> {
             tag_writer::write_candidate_tags(registry, repository, &self.tags, media_type, bytes),
         )
         .await;
-        writes.results.into_iter().chain([stored.map_err(Error::from)]).collect::<Result<(), _>>()?;
+        for written in writes.results {
+            written?;
+        }
+        stored?;
         Ok(writes.new_versions)
     }
 

@@ -3,6 +3,8 @@
 //! Another compression gives another digest, which has no votes. So an image that a tag names keeps its form, after
 //! this machine has checked its layers.
 
+use std::cmp::Reverse;
+
 use futures_util::future::{join, join_all};
 use quorate_image::ImageStore;
 use quorate_types::error::Error;
@@ -239,11 +241,12 @@ impl<'a> ExistingImageSearch<'a> {
                     // Votes that cannot be read may exist.
                     Err(_) => true,
                 };
-            ((!has_votes, !has_commit_hash(image.tag)), image)
+            let precedence = (has_votes, has_commit_hash(image.tag));
+            (precedence, image)
         });
 
         let mut ranked = join_all(ranked).await;
-        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.sort_by_key(|(precedence, _)| Reverse(*precedence));
         ranked.into_iter().map(|(_, image)| image).collect()
     }
 }

@@ -28,6 +28,8 @@ use quorate_diagnosis::shell::split_commands;
 
 /// The script that `init` writes.
 pub(crate) const BUILD_SCRIPT: &str = "build-image";
+/// The folder of the two builds. Each check replaces those of the last one.
+const CHECK_BUILD_ID: &str = "last";
 /// The second build starts at least this long after the first. Times in zip files have steps of two seconds.
 const BUILD_INTERVAL: Duration = Duration::from_secs(2);
 /// After this time, a warning is printed without the digest of its base image.
@@ -55,8 +57,8 @@ pub(crate) struct CheckoutCheck<'a> {
 impl CheckoutCheck<'_> {
     pub(crate) async fn run(&self) -> Result<CheckReport, Error> {
         self.machine.check(self.progress).await?;
-        let folders = [1, 2].map(|number| BuildFolder::new(self.builds, "last", number));
-        self.machine.remove_folder(&self.builds.join("last")).await?;
+        let folders = [1, 2].map(|number| BuildFolder::new(self.builds, CHECK_BUILD_ID, number));
+        self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID)).await?;
         let warnings = self.check_dockerfiles().await?;
 
         let interval = tokio::time::sleep(BUILD_INTERVAL);
@@ -93,7 +95,7 @@ impl CheckoutCheck<'_> {
 
         let warnings = self.find_drift(&registry, &first, warnings).await?;
         if is_same {
-            self.machine.remove_folder(&self.builds.join("last")).await?;
+            self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID)).await?;
         }
 
         let images = folders.iter().map(BuildFolder::image_path).filter(|image| image.exists()).collect();
@@ -214,6 +216,7 @@ async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
     let mut files: BTreeMap<_, _> = lock_files.iter().map(|path| (name_of(path), String::new())).collect();
 
     let mut requirements = list_tracked_files(&["*requirements*.txt", "requirements/*.txt"]).await?;
+    // Of several files with one name, the one with the shortest path counts.
     requirements.sort_by_key(String::len);
     for path in requirements.iter().take(MAX_READ_FILES) {
         let content = read_committed_file(path).await?.unwrap_or_default();

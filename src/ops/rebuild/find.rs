@@ -99,9 +99,12 @@ impl RebuildRun<'_> {
         let tag_time =
             |git_ref: &GitRef| new_tags.get(&git_ref.name).map_or(git_ref.created, |seen| seen.as_second());
         let oldest = clock::now().as_second().saturating_sub(self.scope.max_tag_age.as_secs());
-        let (part, parts) = self.scope.machine_share;
-        let is_ours =
-            |commit: &CommitHash| Digest::of(commit.as_str().as_bytes()).as_bytes()[0] % parts + 1 == part;
+        let (machine_number, machine_count) = self.scope.machine_share;
+        let is_ours = |commit: &CommitHash| {
+            let hash_byte = Digest::of(commit.as_str().as_bytes()).as_bytes()[0];
+            let assigned_machine = hash_byte % machine_count + 1;
+            assigned_machine == machine_number
+        };
         refs.retain(|git_ref| is_ours(&git_ref.commit) && (!git_ref.is_tag() || tag_time(git_ref) >= oldest));
         refs.sort_by_key(|git_ref| Reverse((tag_time(git_ref), git_ref.created)));
 
@@ -243,13 +246,13 @@ impl RebuildRun<'_> {
 
         let mut images_of_refs = BTreeMap::new();
         if project.candidate.is_none()
-            && let Some((_, shared)) = &votes
+            && let Some((_, commit_image)) = &votes
         {
             for git_ref in refs {
-                if let Some(own) =
-                    Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, shared)).await?
+                if let Some(ref_image) =
+                    Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, commit_image)).await?
                 {
-                    images_of_refs.insert(&git_ref.name, own);
+                    images_of_refs.insert(&git_ref.name, ref_image);
                 }
             }
         }
@@ -259,9 +262,9 @@ impl RebuildRun<'_> {
             refs.iter().flat_map(|one| self.scope.systems.iter().map(move |system| (one, *system)))
         {
             let target = self.scope.target.clone();
-            let work = if let Some((policy, shared)) = &votes {
+            let work = if let Some((policy, commit_image)) = &votes {
                 let GatheredImage { candidate, evidence, .. } =
-                    images_of_refs.get(&git_ref.name).unwrap_or(shared);
+                    images_of_refs.get(&git_ref.name).unwrap_or(commit_image);
                 let checkout = RefToRebuild {
                     builder: &self.voter.name,
                     source: project.source_uri.as_deref(),

@@ -13,6 +13,10 @@ use crate::rebuild::sandbox::BuildConditions;
 use crate::rebuild::state::{BuildRecord, StateFolder};
 use crate::report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
 
+/// The numbers of the two builds of a job.
+const FIRST_BUILD: usize = 1;
+const SECOND_BUILD: usize = 2;
+
 const NOT_REPEATABLE_NOTE: &str = "built only once, so no dissent is signed: Nix cannot repeat a flake that imports from a \
     derivation, or has content-addressed derivations";
 
@@ -66,13 +70,13 @@ impl RebuildRun<'_> {
         let settings = self.machine.as_ref().map(BuildMachine::fingerprint);
         if settings.is_some() && record.settings != settings {
             self.remove_builds(&self.build_id(job)).await?;
-            let used = record.used;
+            let last_used = record.used;
             *record = BuildRecord::default();
-            record.used = used;
+            record.used = last_used;
             record.settings = settings;
         }
 
-        let first = match self.ensure_build_result(job, 1, mirror, record).await? {
+        let first = match self.ensure_build_result(job, FIRST_BUILD, mirror, record).await? {
             Some(BuildResult::Image(first)) => first,
             Some(_) => return Err(Error::undecided("the first build left no image")),
             None => return Ok(row.with_status(RebuildStatus::Unbuilt, "waiting for `--build-only`")),
@@ -82,7 +86,7 @@ impl RebuildRun<'_> {
         let agreement = self.agreement(&job.repository);
         let is_unstable =
             |second: BuildContent| agreement.compared_part(second) != agreement.compared_part(first);
-        if job.is_expected_result(first) && !record.result(2).is_some_and(is_unstable) {
+        if job.is_expected_result(first) && !record.result(SECOND_BUILD).is_some_and(is_unstable) {
             let row = self.sign_vote(job, statement, row).await?;
             if matches!(row.status, RebuildStatus::Voted | RebuildStatus::Already) {
                 self.remove_builds(&self.build_id(job)).await?;
@@ -90,7 +94,7 @@ impl RebuildRun<'_> {
             return Ok(row);
         }
 
-        let Some(second) = self.ensure_build_result(job, 2, mirror, record).await? else {
+        let Some(second) = self.ensure_build_result(job, SECOND_BUILD, mirror, record).await? else {
             return Ok(
                 row.with_status(RebuildStatus::Unbuilt, "waiting for a second build by `--build-only`")
             );
@@ -99,14 +103,14 @@ impl RebuildRun<'_> {
             return Ok(row.with_status(RebuildStatus::Built, "built twice, because the first result differs"));
         }
 
-        let images = [1, 2].map(|number| self.build_folder(job, number).image_path());
+        let images = [FIRST_BUILD, SECOND_BUILD].map(|number| self.build_folder(job, number).image_path());
         match second {
             BuildResult::UnstableStep(derivation) => Ok(row
                 .with_status(
                     RebuildStatus::Unstable,
                     format!("two builds on this machine differ in {derivation}"),
                 )
-                .with_files([self.build_folder(job, 2).log_path()])),
+                .with_files([self.build_folder(job, SECOND_BUILD).log_path()])),
             BuildResult::Image(second) if is_unstable(second) => Ok(self.report_unstable(images, row).await),
             BuildResult::NotRepeatable => {
                 let row = self.report_difference(job, &images[0], record, row).await;
@@ -173,8 +177,8 @@ impl RebuildRun<'_> {
         }
 
         let attempt = match build_number {
-            1 if self.retry => BuildAttempt::Retry,
-            1 => BuildAttempt::First,
+            FIRST_BUILD if self.retry => BuildAttempt::Retry,
+            FIRST_BUILD => BuildAttempt::First,
             _ => BuildAttempt::Second,
         };
         let order = BuildOrder {

@@ -49,6 +49,7 @@ impl RebuildRun<'_> {
         let build = BuildPredicate {
             commit: job.commit.clone(),
             system: job.system,
+            // A placeholder until the build has a result.
             content: BuildContent { nar_hash: NarHash::from_bytes([0; 32]), config_digest: Digest::of(b"") },
             builder: self.voter.name.clone(),
             sequence: self.voter.sequence.unwrap_or(job.committer_time),
@@ -137,6 +138,7 @@ impl RebuildRun<'_> {
             again: false,
             attach: true,
             bundle_out: None,
+            // Any `Some` skips the download of layers that this machine has cached.
             reuse_from: Some(Vec::new()),
         };
 

@@ -91,7 +91,7 @@ impl StatusRun<'_> {
             }
         }
 
-        // Without a time, a candidate is most likely new.
+        // The newest row comes first. Without a time, a candidate is most likely new.
         status.rows.sort_by_cached_key(|row| {
             Reverse((row.sequence.unwrap_or(u64::MAX), row.version().cloned(), row.digest))
         });

@@ -40,6 +40,7 @@ pub(super) fn predict_promotion(
             Ok(TagMove::Create) if kind == TagKind::Immutable => effect = PromotionEffect::CreatesVersionTag,
             // Only `promote` finds out whether a tag may leave an unapproved image.
             Ok(TagMove::Create | TagMove::Replace) | Err((Reason::TagUnverified, _)) => {
+                // A new version tag outranks a move.
                 effect = effect.max(PromotionEffect::MovesTags);
             }
             Ok(_) | Err(_) => {}

@@ -36,7 +36,7 @@ pub(super) async fn explain_disagreements(
     evidence: &ImageEvidence,
     verdict: &Verdict,
 ) -> Vec<PlatformDifferences> {
-    let mut splits = Vec::new();
+    let mut disagreements = Vec::new();
     let store = ImageStore::Repository(repository.clone());
     for row in &verdict.platforms {
         let ours = row.digest.and_then(|digest| parse_judged_image(parts, digest, &store));
@@ -57,7 +57,7 @@ pub(super) async fn explain_disagreements(
 
             let platform = row.platform.clone();
             let builders = builders.into_iter().map(str::to_owned).collect();
-            splits.push(PlatformDifferences {
+            disagreements.push(PlatformDifferences {
                 platform,
                 builders,
                 ours: config,
@@ -67,7 +67,7 @@ pub(super) async fn explain_disagreements(
             });
         }
     }
-    splits
+    disagreements
 }
 
 fn parse_judged_image(parts: &ImageParts, digest: Digest, store: &ImageStore) -> Option<ComparedImage> {
@@ -93,17 +93,18 @@ fn collect_differing_results<'a>(
             continue;
         }
 
-        let theirs = statement.build.content.config_digest;
-        let approved = (statement.claim == StatementClaim::Build).then_some(statement.subject);
-        let manifest = approved.filter(|manifest| Some(*manifest) != row.digest);
-        let agreed = row.cells.iter().find(|cell| cell.status == quorate_verify::policy::VoteStatus::Counted);
-        let has_other_nar_hash = agreed
+        let their_config = statement.build.content.config_digest;
+        let approved_manifest = (statement.claim == StatementClaim::Build).then_some(statement.subject);
+        let manifest = approved_manifest.filter(|manifest| Some(*manifest) != row.digest);
+        let counted_cell =
+            row.cells.iter().find(|cell| cell.status == quorate_verify::policy::VoteStatus::Counted);
+        let has_other_nar_hash = counted_cell
             .and_then(|cell| cell.content)
             .is_some_and(|content| content.nar_hash != statement.build.content.nar_hash);
 
-        if theirs != config || manifest.is_some() || has_other_nar_hash {
+        if their_config != config || manifest.is_some() || has_other_nar_hash {
             results
-                .entry(DifferingBuildResult { config: theirs, manifest })
+                .entry(DifferingBuildResult { config: their_config, manifest })
                 .or_default()
                 .insert(&builder.name);
         }

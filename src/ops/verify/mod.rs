@@ -119,6 +119,7 @@ pub(crate) async fn check_images(
         results.push(match result {
             SharedMemoryAttempt::Done(result) => result,
             SharedMemoryAttempt::OverMemoryShare(check) => {
+                // Now it runs alone, with all the memory.
                 verify_image(
                     &client_with_share(1),
                     policy,
