@@ -667,6 +667,17 @@ quorate:wait:
     - if: $[[ inputs.promote-if ]]
       when: on_success
   resource_group: quorate-wait-$CI_PIPELINE_ID
+  variables:
+    QUORATE_JOB_SOURCE: { value: "$[[ inputs.compile-from ]]", expand: false }
+    QUORATE_JOB_REPOSITORY: $[[ inputs.repository ]]
+    QUORATE_JOB_PACKAGE: { value: "$[[ inputs.package-name ]]", expand: false }
+    QUORATE_JOB_TAGS: { value: "$[[ inputs.tags ]]", expand: false }
+    QUORATE_JOB_POLICY: { value: "$[[ inputs.policy ]]", expand: false }
+    QUORATE_JOB_POLICY_REF: { value: "$[[ inputs.policy-ref ]]", expand: false }
+    QUORATE_JOB_POLICY_DIGEST: { value: "$[[ inputs.policy-digest ]]", expand: false }
+    QUORATE_JOB_WAIT: { value: "$[[ inputs.wait ]]", expand: false }
+    QUORATE_JOB_ADOPT: { value: "$[[ inputs.adopt ]]", expand: false }
+
   script:
     - *install
     - *registry
