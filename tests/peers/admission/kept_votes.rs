@@ -82,9 +82,9 @@ fn refresh_running_images(cluster: &Cluster) {
     cluster.prepare_installation();
     cluster.env.write("cluster.toml", "version = 1\nmode = \"enforce\"\nstale = \"8m\"\n");
     cluster.run_script(
-"quorate webhook manifests --image \"registry.test/acme/quorate@$(cat dist/digest)\" --cluster cluster.toml \
+        "quorate webhook manifests --image \"registry.test/acme/quorate@$(cat dist/digest)\" --cluster cluster.toml \
              --authority webhook/ca.crt | kubectl apply --filename=-",
-);
+    );
     cluster.wait_for_rollout("quorate", "quorate");
 
     let read_time = || {
@@ -100,6 +100,10 @@ fn refresh_running_images(cluster: &Cluster) {
 
     cluster.run_script(&format!("ip address del {SERVICES_ADDRESS}/24 dev lan"));
     cluster.kubectl("delete pods --namespace=shop --selector=app=web --grace-period=1");
+        // The status of the Deployment still counts the deleted Pod while the webhook judges the new one.
+    poll_until("a new Pod", || {
+        cluster.list("pods --namespace=shop").iter().any(|pod| pod["status"]["phase"] == "Running")
+    });
     cluster.assert_runs("web", &running);
     assert_eq!(ask_replica(cluster, &list_replicas(cluster)[0], &unused.reference), "undecided");
 }
