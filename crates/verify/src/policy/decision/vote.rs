@@ -459,7 +459,7 @@ fn check_builder_and_time(
     if let Some(sequence) = fields.sequence.filter(is_ahead) {
         return Err((
             Reason::SequenceAhead,
-            format!("the sequence is {sequence}, but the verified time is {time}"),
+            format!("the sequence is {sequence}, but the time is {time}"),
         ));
     }
     Ok(())
