@@ -2,10 +2,6 @@
 //!
 //! Votes are cached, not verdicts: each request is decided by the current rules and the current time.
 
-use crate::sync::lock_for_reading;
-#[cfg(feature = "anchor-evm")]
-use crate::sync::lock_for_reading;
-use crate::sync::lock_for_writing;
 #[cfg(feature = "anchor-evm")]
 use std::sync::Mutex;
 use std::sync::{Arc, RwLock};
@@ -24,14 +20,16 @@ use quorate_verify::policy::Verdict;
 use super::log_cache::{ClusterLogSource, ReleaseLogCache};
 use super::refresh::UsedImages;
 use super::rules::AdmissionRules;
-use super::vote_cache::READ_TIMEOUT;
-use super::vote_cache::{ImageVotes, ReadCompleteness, RulesGeneration, VoteCache};
+use super::vote_cache::{ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache};
 use super::vote_import::{SharedVotes, import_replica_votes};
 use super::vote_store::VoteFolder;
 use crate::clock;
 use crate::ops::answer::{answer_from_error, describe_verdict};
 use crate::ops::log_check::check_release_logs;
 use crate::registry::Registry;
+#[cfg(feature = "anchor-evm")]
+use crate::sync::lock_for_reading;
+use crate::sync::{lock_for_reading, lock_for_writing};
 
 /// The size limit of a page of cached votes for another replica, in bytes.
 pub const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;

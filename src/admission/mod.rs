@@ -25,7 +25,6 @@ pub(crate) mod vote_import;
 pub(crate) mod vote_store;
 mod votes_to_keep;
 
-use crate::sync::lock_for_writing;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -43,6 +42,7 @@ use serde_json::Value;
 use server::{ServerRequest, ServerResponse};
 
 use crate::files;
+use crate::sync::lock_for_writing;
 
 /// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
 pub const KEPT_VOTES_PATH: &str = "/heard";

@@ -3,23 +3,23 @@
 //! Each registry has one task, which reads one image at a time. Replicas share their results, and skip an image that
 //! another replica has refreshed.
 
-use super::rules::AdmissionRules;
-use crate::kubernetes::KubernetesClient;
-use quorate_cluster::ImageUse;
-use quorate_cluster::name::expand_image_name;
-use quorate_types::oci::image_name::ImageName;
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use quorate_cluster::ImageUse;
+use quorate_cluster::name::expand_image_name;
 use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::admit::AdmissionGuard;
 use super::api_store::KubernetesVoteStore;
+use super::rules::AdmissionRules;
 use crate::clock;
+use crate::kubernetes::KubernetesClient;
 use crate::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
 use crate::sync::lock;
 

@@ -1,6 +1,5 @@
 //! Answers the API server at `/mutate` and `/validate`.
 
-use crate::sync::lock_for_reading;
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -17,7 +16,7 @@ use super::AdmissionWebhook;
 use super::rules::AdmissionRules;
 use super::server::ServerResponse;
 use crate::clock;
-use crate::sync::lock;
+use crate::sync::{lock, lock_for_reading};
 
 /// For this long after `/mutate` ran out of time for a tag, `/validate` does not wait for that tag again.
 const TIMEOUT_REMEMBERED_FOR: Duration = Duration::from_secs(5);

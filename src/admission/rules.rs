@@ -1,15 +1,15 @@
 //! The settings of a cluster, which the webhook and nodes share.
 
-use crate::clock;
+use std::time::Duration;
+
 use jiff::Timestamp;
-use quorate_cluster::ClusterSettings;
-use quorate_cluster::ImageCoverage;
 use quorate_cluster::file::DEFAULT_STALE_PERIOD;
-use quorate_cluster::find_image_coverage;
+use quorate_cluster::{ClusterSettings, ImageCoverage, find_image_coverage};
 use quorate_types::oci::Repository;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
-use std::time::Duration;
+
+use crate::clock;
 
 /// The settings by which a cluster judges images.
 #[derive(Debug)]

@@ -1,6 +1,5 @@
 //! The folder in which a cluster keeps votes: one file for each image, with a limit on the total size.
 
-use crate::sync::lock;
 use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -15,6 +14,7 @@ use quorate_types::oci::{Digest, Reference, TagOrDigest};
 use tokio::sync::Notify;
 
 use crate::files;
+use crate::sync::lock;
 
 /// The suffix of a file name. Before it is the digest of the image's reference.
 const VOTES_SUFFIX: &str = ".kept";

@@ -29,8 +29,7 @@ use crate::ops::attest::{
     AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_under_policy, needs_contract_signature,
 };
 use crate::ops::context::JudgingContext;
-use crate::ops::sign::SigningSetup;
-use crate::ops::sign::slot_for_builder;
+use crate::ops::sign::{SigningSetup, slot_for_builder};
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, AttestOutcome};
 use crate::sigstore::signer::KeySource;

@@ -1,6 +1,5 @@
 //! `quorate audit`.
 
-use crate::ops::context::JudgingContext;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -31,6 +30,7 @@ use crate::kubernetes::pods::NamespaceFilter;
 use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use crate::ops::audit::cluster_pods::ClusterPods;
 use crate::ops::audit::{AuditRules, audit_workloads};
+use crate::ops::context::JudgingContext;
 use crate::ops::verify::{VerifyRequest, VerifySource};
 use crate::registry::Access;
 use crate::report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};

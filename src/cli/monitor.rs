@@ -28,8 +28,7 @@ use super::value_parsers::{
 };
 use crate::files;
 use crate::http::service::ServiceClient;
-use crate::ops::monitor::require_searchable_rules;
-use crate::ops::monitor::{MonitorRequest, monitor_logs};
+use crate::ops::monitor::{MonitorRequest, monitor_logs, require_searchable_rules};
 use crate::report::monitor::{self as report, MonitorReport};
 
 /// Watch the logs for votes that no release explains

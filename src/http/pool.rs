@@ -1,6 +1,5 @@
 //! The `reqwest` clients of a run, with their TLS certificates, proxies and name resolution.
 
-use crate::sync::lock;
 use std::collections::HashMap;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
@@ -19,6 +18,7 @@ use url::Url;
 use super::address::NetworkScope;
 use super::certificates::{TlsCertificates, config_without_roots};
 use crate::files;
+use crate::sync::lock;
 
 /// The hint for a [`ClientSetupError`].
 pub(crate) const TLS_SETUP_HINT: &str = "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`";

@@ -6,8 +6,7 @@ mod login;
 pub(crate) mod pods;
 mod watch;
 
-use std::time::Duration;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use jiff::Timestamp;
 use login::KubernetesProxy;

@@ -1,8 +1,8 @@
 //! Lists the Pods of a cluster.
 
-use quorate_cluster::listed_pod::ListedPod;
 use std::collections::BTreeSet;
 
+use quorate_cluster::listed_pod::ListedPod;
 use quorate_types::error::Error;
 
 use super::{KubernetesClient, KubernetesError, ResourceCollection};

@@ -1,6 +1,5 @@
 //! Reads the release logs, proofs and images that the [rules of release logs](quorate_verify::anchor::check) need.
 
-use crate::sync::lock;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
 
@@ -26,6 +25,7 @@ use super::context::JudgingContext;
 use super::contract_votes::ContractAnswer;
 use crate::clock;
 use crate::registry::Registry;
+use crate::sync::lock;
 
 const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
 

@@ -14,8 +14,7 @@ use quorate_verify::attestation::{
 use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
 use super::context::JudgingContext;
-use super::sign::slot_for_builder;
-use super::sign::{BundleTarget, SigningSetup, attach_bundle, find_legacy_signatures};
+use super::sign::{BundleTarget, SigningSetup, attach_bundle, find_legacy_signatures, slot_for_builder};
 use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::record::*;

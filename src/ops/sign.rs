@@ -1,7 +1,5 @@
 //! The steps for every new statement: sign, timestamp, log, verify, and attach to the image.
 
-use crate::registry::RegistryError;
-use crate::registry::build_bundle_manifest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +19,7 @@ use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::sign::*;
 use crate::http::service::ServiceClient;
-use crate::registry::{BundleLocation, Registry};
+use crate::registry::{BundleLocation, Registry, RegistryError, build_bundle_manifest};
 use crate::report::attest::AttachedBundleReport;
 use crate::sigstore::fulcio::{CertifiedKey, KeylessSigner};
 use crate::sigstore::log::{LogSubmission, RekorLog};

@@ -3,18 +3,17 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
+use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Slot};
+use quorate_verify::attestation::Signer;
 use quorate_verify::gathered_image::VerifiedBundle;
 
 use super::context::JudgingContext;
 use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_any_bundle};
-use super::sign::slot_for_builder;
-use super::sign::{BundleTarget, attach_uploaded_bundle};
+use super::sign::{BundleTarget, attach_uploaded_bundle, slot_for_builder};
 use crate::registry::CollectedBundles;
 use crate::report::attest::AttachedBundleReport;
-use jiff::Timestamp;
-use quorate_verify::attestation::Signer;
 
 /// The image of one platform, and the repository that gets its votes.
 #[derive(Clone, Copy)]

@@ -1,10 +1,10 @@
 //! The files of the commit `HEAD` in the user's checkout.
 
 use quorate_types::error::Error;
+use quorate_types::limits::MAX_DOCKERFILE_BYTES;
 use tokio::process::Command;
 
 use super::programs::{command_with_umask, run_for_text};
-use quorate_types::limits::MAX_DOCKERFILE_BYTES;
 
 fn git_in_checkout() -> Command {
     let mut git = command_with_umask("git");

@@ -1,6 +1,5 @@
 //! The keys of `--signed-by`, in a folder from which git can verify signatures.
 
-use quorate_types::text::decode_byte_order_mark;
 use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -8,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
+use quorate_types::text::decode_byte_order_mark;
 use tempfile::TempDir;
 use tokio::process::Command;
 

@@ -1,7 +1,6 @@
 //! Authentication with basic credentials and bearer tokens (distribution token specification, `token/scope`,
 //! `token/oauth`).
 
-use crate::sync::lock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,6 +18,7 @@ use super::host::{Access, Authentication, BearerToken, RegistryHost};
 use super::transport::{RegistryRequest, RequestAuthorization, RequestPayload, unexpected_status_error};
 use super::{Registry, realm};
 use crate::credentials::{FoundLogin, Login, Secret};
+use crate::sync::lock;
 
 /// The lifetime of a token, in seconds, if the response has no `expires_in`.
 const DEFAULT_TOKEN_SECONDS: u64 = 60;

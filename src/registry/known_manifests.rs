@@ -2,10 +2,10 @@
 //!
 //! A known manifest is only used after a HEAD request has returned its digest. So moved tags and deletions are noticed.
 
-use quorate_types::oci::pack::ImagePart;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
+use quorate_types::oci::pack::ImagePart;
 use quorate_types::oci::{Digest, Reference, TagOrDigest};
 use reqwest::Method;
 

@@ -1,6 +1,5 @@
 //! Manifests and tags (distribution-spec, "Pulling manifests", "Pushing manifests").
 
-use crate::sync::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -18,6 +17,7 @@ use super::transport::{
 };
 use crate::http::retry::RetryAdvice;
 use crate::interrupt::Interrupt;
+use crate::sync::lock;
 
 /// All accepted media types in one header. Some registries only read the first `Accept` header. Others return
 /// 404 for manifests that they would have to convert.

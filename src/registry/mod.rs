@@ -69,6 +69,7 @@ use quorate_types::limits::MAX_BYTES_IN_MEMORY;
 use quorate_types::oci::Repository;
 pub use referrers::Referrers;
 pub(crate) use referrers_tag::referrers_tag_for;
+use reqwest::Method;
 pub(crate) use run_error::{find_retry_after, is_denied, is_registry_limit_error, is_unknown_content};
 pub use tags::UntagResult;
 use tokio::sync::Semaphore;
@@ -77,7 +78,6 @@ pub(crate) use transport::BodySink;
 use crate::credentials::Credentials;
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::sync::lock;
-use reqwest::Method;
 
 /// How a run connects to registries.
 #[derive(Debug, Clone)]

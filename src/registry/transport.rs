@@ -1,6 +1,5 @@
 //! One request and its answer: limits, redirects, retries.
 
-use crate::sync::lock;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
@@ -24,6 +23,7 @@ use crate::http::address::NetworkScope;
 use crate::http::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
 use crate::http::{ConnectionRoute, tls};
 use crate::progress;
+use crate::sync::lock;
 
 /// The most redirects that are followed for one request.
 const MAX_REDIRECTS: usize = 3;

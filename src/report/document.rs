@@ -1,7 +1,7 @@
 //! A verdict for people, in no particular format. `text`, `markdown` and `html` only lay it out and escape it.
 
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::BuildContent;
 use quorate_verify::policy::decision::verdict::OtherDissent;
@@ -13,7 +13,6 @@ use super::style::{ReportHeadline, ResultTone, format_commit, text_columns};
 use super::verdict::{
     VerifiedImage, find_missing_votes, format_vote_count, to_refusal_error, verdict_headline,
 };
-use quorate_types::oci::Repository;
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
 pub(super) struct VerdictDocument<'a> {

@@ -8,9 +8,9 @@ use std::rc::Rc;
 use std::str::MatchIndices;
 
 use granit_parser::{Event, Options, Parser, ScalarStyle, Span, StructureStyle, Tag, options};
+use quorate_types::limits::{MAX_KUBECONFIG_NODES, MAX_YAML_KEYS};
 
 use crate::document::{DocumentError, DocumentNode, MapEntries, ScalarNode, contains_key, is_parsed_key};
-use quorate_types::limits::{MAX_KUBECONFIG_NODES, MAX_YAML_KEYS};
 
 /// The deepest nesting that is read.
 const MAX_DEPTH: usize = 100;

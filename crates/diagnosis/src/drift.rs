@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
 use quorate_types::oci::Digest;
 
 use crate::content::{FileFacts, SHADOW_PATH};
@@ -12,7 +13,6 @@ use crate::fix::{FixAction, SuggestedFix, is_safe_word};
 use crate::installers::check_installer;
 use crate::listing::LayerListing;
 use crate::shell::COMMAND_PREFIX_WORDS;
-use jiff::Timestamp;
 
 const SECONDS_PER_DAY: u64 = 86_400;
 const LATE_SHADOW_DAY: &str = "late-shadow-day";

@@ -86,7 +86,7 @@ impl ShellScriptSplitter {
     fn end_command(&mut self) {
         self.end_word();
         if !self.words.is_empty() {
-                        // For short commands, the spare capacity would be most of the memory.
+            // For short commands, the spare capacity would be most of the memory.
             self.words.shrink_to_fit();
             self.commands.push(std::mem::take(&mut self.words));
         }

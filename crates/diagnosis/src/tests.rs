@@ -423,10 +423,9 @@ fn upgrades_and_pinned_packages_drift() {
         "apt-get -y dist-upgrade",
         "apt-get install jq=1.6",
         "dnf update",
-                "npm i -g pnpm@10",
+        "npm i -g pnpm@10",
         "yarn install",
         "curl -O \"$URL\"",
-
         "if true; then curl -O https://a.example/b; fi",
         "pip install flask==3.1.0",
         "npm i -g serve@14.2.0",

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{FileLine, FlakePackage};
 use quorate_types::oci::NixSystem;
+
+use crate::{FileLine, FlakePackage};
 
 /// The functions of dockerTools and nix2container that build an image.
 const IMAGE_FUNCTIONS: [&str; 5] = [

@@ -2,25 +2,23 @@
 //!
 //! `audit` has no key of a replica. Replicas verify the dissent in its entry, and replace the entry with a signed one.
 
-use crate::kubernetes::KubernetesClient;
-use crate::kubernetes::ResourceCollection;
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::fetch_required_manifest;
-use crate::report::audit::AuditResult;
-use jiff::Timestamp;
-use quorate_cluster::kept::KeptVotes;
-use quorate_cluster::kept::KeptVotesHeader;
-use quorate_types::oci::Reference;
-use quorate_verify::policy::ReleaseExpectations;
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+use quorate_cluster::kept::{KeptVotes, KeptVotesHeader};
 use quorate_types::error::Error;
+use quorate_types::oci::Reference;
+use quorate_verify::policy::ReleaseExpectations;
 
 use super::client::{ApiStoreError, entries_in};
 use super::entry::{MAX_DATA_BYTES, VoteStoreObject, image_entry_name};
 use crate::admission::vote_cache::READ_TIMEOUT;
 use crate::admission::vote_store::hash_reference;
 use crate::admission::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
+use crate::kubernetes::{KubernetesClient, ResourceCollection};
+use crate::ops::context::JudgingContext;
+use crate::ops::image_parts::fetch_required_manifest;
+use crate::report::audit::AuditResult;
 
 /// How often a write is tried while replicas change the same entry.
 const WRITE_ATTEMPTS: usize = 4;

@@ -1,21 +1,19 @@
 //! Reads and writes single entries of the store.
 
-use crate::admission::rules::AdmissionRules;
-use crate::admission::vote_store::VoteFolder;
-use crate::admission::vote_store::hash_reference;
-use quorate_types::oci::Reference;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_types::error::Error;
+use quorate_types::oci::Reference;
 use tokio::time::timeout;
 
-use super::entry::image_entry_name;
-use super::entry::{TRUSTED_ROOTS_ENTRY, VoteStoreObject};
+use super::entry::{TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name};
 use super::import::import_entry_into;
+use crate::admission::rules::AdmissionRules;
 use crate::admission::server::ServerIdentity;
 use crate::admission::tuf_archive::TufCacheArchive;
+use crate::admission::vote_store::{VoteFolder, hash_reference};
 use crate::kubernetes::{KubernetesClient, KubernetesError, KubernetesLogin, ResourceCollection};
 
 /// The time limit of a request. A watch only has to begin within it.

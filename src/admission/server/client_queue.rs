@@ -1,12 +1,13 @@
 //! Clients that have not sent a complete request. When they use too much memory or too many connections, the
 //! client that waits longest is dropped.
 
-use crate::sync::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
+
+use crate::sync::lock;
 
 /// Clients without a complete request, oldest first.
 pub(super) struct WaitingClients {

@@ -1,7 +1,5 @@
 //! The certificate and key of a server. A replica also uses them as a client, and to sign shared data.
 
-use crate::sync::lock_for_reading;
-use crate::sync::lock_for_writing;
 use std::sync::{Arc, RwLock};
 
 use quorate_types::error::Error;
@@ -13,6 +11,7 @@ use rustls::sign::CertifiedKey;
 use webpki::EndEntityCert;
 
 use super::clients::ReplicaRecognizer;
+use crate::sync::{lock_for_reading, lock_for_writing};
 
 /// One signature scheme for each type of key that a server can have.
 const SIGNATURE_SCHEMES: [SignatureScheme; 4] = [

@@ -4,7 +4,6 @@ mod client_queue;
 mod clients;
 mod identity;
 
-use crate::sync::lock;
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -30,6 +29,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
+
+use crate::sync::lock;
 
 /// The most bytes of a request body. The API server sends an object and its previous version, each at most 3
 /// MiB in etcd.

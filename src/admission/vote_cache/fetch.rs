@@ -1,25 +1,15 @@
 //! Reads the votes on one image from its registries, and adds them to the kept votes.
 
-use crate::image::images::missing_image_error;
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::fetch_required_manifest;
-use crate::ops::image_parts::verify_image_parts;
-use crate::ops::requirements::build_requirements;
-use quorate_cluster::kept::KeptVotes;
-use quorate_cluster::kept::KeptVotesHeader;
-use quorate_cluster::kept::MAX_ENTRY_BYTES;
-use quorate_types::oci::Digest;
-use quorate_types::oci::Tag;
-use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::pack::ImagePart;
-use quorate_types::oci::pack::ImageParts;
-use quorate_verify::policy::VerdictPurpose;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
+use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use quorate_types::error::Error;
-use quorate_types::oci::media_type;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::pack::{ImagePart, ImageParts};
+use quorate_types::oci::{Digest, Tag, media_type};
+use quorate_verify::policy::VerdictPurpose;
 
 use super::read_queue::MAX_CONCURRENT_READS;
 use super::{CacheFreshness, CachedImage, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache};
@@ -28,6 +18,10 @@ use crate::admission::rules::AdmissionRules;
 use crate::admission::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::admission::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
 use crate::clock;
+use crate::image::images::missing_image_error;
+use crate::ops::context::JudgingContext;
+use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
+use crate::ops::requirements::build_requirements;
 use crate::ops::sign::annotate_bundle;
 use crate::registry::{KnownManifests, Registry, build_bundle_manifest};
 

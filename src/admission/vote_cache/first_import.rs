@@ -3,13 +3,12 @@
 //! The votes that are not imported yet may have a dissent. So a request first imports the entry of its own image, or
 //! waits for the end of the import.
 
-use quorate_types::oci::Reference;
-use quorate_types::oci::TagOrDigest;
-use quorate_types::oci::image_name::ImageName;
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 
 use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::{Reference, TagOrDigest};
 use tokio::time::{Instant, timeout_at};
 
 use super::{ImageVotes, RulesGeneration, VoteCache};

@@ -9,8 +9,6 @@ mod fetch;
 mod first_import;
 mod read_queue;
 
-use crate::sync::lock_for_reading;
-use crate::sync::lock_for_writing;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock};
@@ -32,14 +30,12 @@ use self::read_queue::ReadQueue;
 use super::rules::AdmissionRules;
 use super::shared_read::SharedRead;
 use super::vote_store::VoteFolder;
-
 use crate::clock;
-
 use crate::ops::image_parts::verify_image_parts;
 use crate::ops::log_check::collect_log_proofs;
 use crate::ops::requirements::build_requirements;
 use crate::registry::{KnownManifests, Registry};
-use crate::sync::lock;
+use crate::sync::{lock, lock_for_reading, lock_for_writing};
 
 /// Refresh a cached approval in the background after this.
 const APPROVAL_REFRESH_AFTER: Duration = Duration::from_secs(300);

@@ -1,15 +1,11 @@
-use crate::admission::votes_to_keep::VoteSelection;
-use crate::admission::votes_to_keep::select_votes_to_keep;
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::fetch_required_manifest;
-use futures_util::future::join_all;
-use jiff::SignedDuration;
-use quorate_cluster::kept::MAX_ENTRY_BYTES;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use futures_util::future::join_all;
+use jiff::SignedDuration;
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
+use quorate_cluster::kept::MAX_ENTRY_BYTES;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::{Descriptor, ImageIndex, Manifest, media_type};
 use quorate_verify::attestation::{
@@ -24,6 +20,9 @@ use super::*;
 use crate::admission::vote_import::{
     SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size,
 };
+use crate::admission::votes_to_keep::{VoteSelection, select_votes_to_keep};
+use crate::ops::context::JudgingContext;
+use crate::ops::image_parts::fetch_required_manifest;
 use crate::registry::RegistryClientOptions;
 use crate::sigstore::signer::KeyPair;
 

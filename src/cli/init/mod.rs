@@ -6,7 +6,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use quorate_init::{FlakePackage, Forge, ForgeRepository, POLICY_PATH, ProjectSettings, WorkflowSource};
+use quorate_init::{
+    FlakePackage, Forge, ForgeRepository, POLICY_PATH, ProjectSettings, ReleaseBranch, WorkflowSource,
+};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository};
 use quorate_verify::policy::TransparencyLevel;
@@ -27,7 +29,6 @@ use crate::ops::init::{
 };
 use crate::report::init as report;
 use crate::report::init::ForgeChanges;
-use quorate_init::ReleaseBranch;
 
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;

@@ -1,11 +1,10 @@
 //! `quorate rebuild --check`.
 
-use quorate_types::oci::Repository;
 use std::path::Path;
 use std::time::Duration;
 
 use quorate_types::error::Error;
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Repository};
 use quorate_types::text::to_printable_line;
 
 use super::RebuildArgs;

@@ -1,11 +1,12 @@
 //! Checks that no login of a build can push. Each [`BuildMachine`] passes this check when it is created.
 
-use crate::cli::session::CommandSession;
-use crate::cli::value_parsers::flatten_lists;
-use quorate_types::error::Error;
-use quorate_types::oci::Repository;
 use std::collections::BTreeSet;
 
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+
+use crate::cli::session::CommandSession;
+use crate::cli::value_parsers::flatten_lists;
 use crate::credentials::pull_login::contains_secret;
 use crate::credentials::{Credentials, Login};
 use crate::rebuild::machine::BuildMachine;

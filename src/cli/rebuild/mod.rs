@@ -7,7 +7,6 @@ mod scope;
 mod secrets;
 mod source;
 
-use crate::registry::KnownManifests;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -39,15 +38,14 @@ use crate::ops::context::JudgingContext;
 use crate::ops::rebuild::{
     RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, uncounted_vote_error,
 };
-use crate::ops::sign::SigningSetup;
-use crate::ops::sign::slot_for_builder;
+use crate::ops::sign::{SigningSetup, slot_for_builder};
 use crate::process::hide_open_files_from_children;
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;
 use crate::rebuild::state::StateFolder;
 use crate::rebuild::unwritable_path_error;
 use crate::rebuild::work_list::RebuildWorkList;
-use crate::registry::{Access, Registry};
+use crate::registry::{Access, KnownManifests, Registry};
 use crate::report::RenderReport as _;
 use crate::report::rebuild::RebuildReport;
 use crate::sigstore::signer::KeySource;

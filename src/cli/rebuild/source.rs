@@ -1,16 +1,12 @@
 //! The options of `rebuild` that check the source of a release.
 
-use crate::cli::value_parsers::PATH_SEPARATORS;
-use crate::cli::value_parsers::SeparatedList;
-use crate::cli::value_parsers::flatten_lists;
-use crate::cli::value_parsers::list_parser;
-use crate::cli::value_parsers::parse_path;
-use quorate_verify::policy::Glob;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_types::error::Error;
+use quorate_verify::policy::Glob;
 
+use crate::cli::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_path};
 use crate::rebuild::signer_keys::SignerKeys;
 use crate::rebuild::source_check::SourceRequirements;
 

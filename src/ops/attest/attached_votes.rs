@@ -1,11 +1,10 @@
 //! Reads what is attached to an image before a builder adds its vote.
 
-use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
 use futures_util::future::try_join3;
 use quorate_types::error::Error;
-use quorate_types::oci::Slot;
-use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
+use quorate_types::oci::{Descriptor, Digest, Repository, Slot, media_type};
 
+use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
 use crate::ops::sign::find_legacy_signatures;
 use crate::registry::{CollectedBundles, Referrers, Registry};
 

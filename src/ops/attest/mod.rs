@@ -34,8 +34,7 @@ use crate::clock;
 pub use crate::compat::renamed::ops::attest::*;
 use crate::image::images::copy_images;
 use crate::image::layer_cache::LayerCache;
-use crate::registry::is_unknown_content;
-use crate::registry::{CollectedBundles, RawManifest, Registry};
+use crate::registry::{CollectedBundles, RawManifest, Registry, is_unknown_content};
 use crate::report::attest::{AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport};
 
 /// The builds to attest, and where their votes go.

@@ -1,6 +1,5 @@
 //! The files of an earlier run of `init`, to which another image is added.
 
-use quorate_verify::policy::VerdictPurpose;
 use std::path::Path;
 
 use quorate_init::{
@@ -9,7 +8,7 @@ use quorate_init::{
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::attestation::PublicKey;
-use quorate_verify::policy::{Policy, TransparencyLevel};
+use quorate_verify::policy::{Policy, TransparencyLevel, VerdictPurpose};
 
 use super::search::read_checkout_file;
 use crate::files;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_init::{
-    BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings,
+    BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings, POLICY_PATH,
     ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
 };
 use quorate_types::error::Error;
@@ -22,7 +22,6 @@ use crate::files::new_files::create_all_or_none;
 use crate::rebuild::committed_files::list_tracked_links;
 use crate::registry::Registry;
 use crate::report::init::{ForgeChanges, InitAdvice, InitReport};
-use quorate_init::POLICY_PATH;
 
 /// A new project, before anything is written.
 pub(crate) struct InitPlan {

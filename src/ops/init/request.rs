@@ -1,6 +1,9 @@
 //! The values that the user gives to `init`, and those that are still missing.
 
-use quorate_init::{BuildMethod, DerivedSetting, FlakePackage, Forge, WorkflowSource};
+use quorate_init::{
+    BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildMethod, DerivedSetting, FlakePackage, Forge, ReleaseBranch,
+    WorkflowSource,
+};
 use quorate_types::error::Error;
 use quorate_types::oci::{Platform, Reference, Repository};
 use quorate_verify::attestation::PublicKey;
@@ -10,7 +13,6 @@ use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
 use super::earlier_setup::EarlierSetup;
 use super::search;
-use quorate_init::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, ReleaseBranch};
 
 /// The values from options and from the answers of the user. `init` derives the others.
 pub(crate) struct InitRequest {

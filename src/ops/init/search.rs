@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_init::{ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, find_flake_images};
+use quorate_diagnosis::dockerfile::parse_instructions;
+use quorate_init::{
+    DockerfileBuild, ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, find_flake_images,
+};
+use quorate_types::limits::MAX_SEARCHED_BYTES;
 use quorate_types::text::decode_byte_order_mark;
 
 use crate::files;
-use quorate_diagnosis::dockerfile::parse_instructions;
-use quorate_init::DockerfileBuild;
-use quorate_types::limits::MAX_SEARCHED_BYTES;
 
 /// Larger files, and further files and folders, are not searched.
 const MAX_FILE_BYTES: usize = 256 << 10;

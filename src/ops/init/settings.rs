@@ -1,6 +1,8 @@
 //! The settings of a new project, each with its source.
 
-use quorate_init::{BuildMethod, DerivedSetting, Forge, LatestTagState, ProjectError, ProjectSettings};
+use quorate_init::{
+    BuildMethod, DerivedSetting, Forge, LatestTagState, ProjectError, ProjectSettings, ReleaseBranch,
+};
 use quorate_types::error::Error;
 use quorate_types::oci::{ImageIndex, NixSystem, Platform, Repository};
 use quorate_types::text::to_printable_line;
@@ -10,7 +12,6 @@ use super::request::InitRequest;
 use super::search::read_checkout_file;
 use crate::registry::{Access, Registry};
 use crate::report::init::DerivedSettingRow;
-use quorate_init::ReleaseBranch;
 
 /// The settings that `init` derives, unless the user gives them.
 pub(super) struct InitSettings {

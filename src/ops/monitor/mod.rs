@@ -4,8 +4,6 @@
 mod log_search;
 mod signatures;
 
-pub(crate) use signatures::require_searchable_rules;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,6 +22,7 @@ use quorate_verify::policy::Policy;
 use quorate_verify::policy::model::builder::Revocation;
 use quorate_verify::tlog::merkle;
 use quorate_verify::tlog::merkle::MerkleFrontier;
+pub(crate) use signatures::require_searchable_rules;
 use sigstore_merkle::verify_consistency_proof;
 use sigstore_types::Sha256Hash;
 use url::Url;

@@ -2,23 +2,21 @@
 //!
 //! No tags move here. They move after the release was judged again in the target repository.
 
-use futures_util::future::try_join_all;
+use std::collections::BTreeSet;
+
+use futures_util::future::{try_join, try_join_all, try_join3};
 use quorate_types::error::Error;
+use quorate_types::limits::MAX_INDEX_MANIFESTS;
 #[cfg(feature = "anchor-evm")]
 use quorate_types::oci::Descriptor;
-use quorate_types::oci::{Manifest, Repository};
+use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository};
 
 use crate::image::images;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::{GatheredImage, VerifiedBundle};
-use crate::ops::vote_copy::TargetImageState;
-use crate::ops::vote_copy::{VoteCopyTarget, attach_missing_votes};
+use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 use crate::registry::{RawManifest, Registry, RegistryError};
 use crate::report::promote::CopySummary;
-use futures_util::future::{try_join, try_join3};
-use quorate_types::limits::MAX_INDEX_MANIFESTS;
-use quorate_types::oci::{Digest, ImageIndex};
-use std::collections::BTreeSet;
 
 /// The index and those of its manifests that the destination has.
 pub(super) async fn find_present_manifests(

@@ -1,15 +1,16 @@
 //! The first step of a promotion: the verdict. A release from another repository is judged there, copied, and judged again
 //! at the destination.
 
-use crate::report::attachments::AttachmentResult;
-use crate::report::promote::CopySummary;
+use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 
+use futures_util::future::{Either, join, ready, select, try_join};
 use quorate_types::error::Error;
-use quorate_types::oci::Tag;
+use quorate_types::oci::{Digest, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::{ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
-use quorate_verify::unread_votes::is_valid_without_unread_votes;
+use quorate_verify::unread_votes::{is_valid_without_unread_votes, lacks_votes};
 use serde_json::json;
 
 use super::current_tags::EarlyTags;
@@ -17,21 +18,15 @@ use super::version_tags::VersionTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::clock;
 use crate::files::journal::Journal;
-use crate::ops::attachments::copy_attachments;
-use crate::ops::attachments::find_release_attachments;
+use crate::ops::attachments::{copy_attachments, find_release_attachments};
 use crate::ops::context::{ImageRepositories, JudgedImage, JudgingContext};
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::promote::copy;
 use crate::ops::requirements::refuse_quorum_below_policy;
-use crate::registry::RawManifest;
-use crate::registry::RegistryError;
-use crate::report::promote::PromoteReport;
+use crate::registry::{RawManifest, RegistryError};
+use crate::report::attachments::AttachmentResult;
+use crate::report::promote::{CopySummary, PromoteReport};
 use crate::report::verdict::VerdictNoteCode;
-use futures_util::future::{Either, join, ready, select, try_join};
-use quorate_types::oci::Digest;
-use quorate_verify::unread_votes::lacks_votes;
-use std::collections::BTreeSet;
-use std::pin::pin;
 
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {

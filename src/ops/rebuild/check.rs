@@ -5,7 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jiff::{SignedDuration, Timestamp};
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
+use quorate_diagnosis::shell::split_commands;
 use quorate_diagnosis::{
     CauseGroup, DriftContext, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers,
 };
@@ -23,8 +25,6 @@ use crate::rebuild::output::{BuildFolder, BuildResult};
 use crate::rebuild::sandbox::BuildConditions;
 use crate::registry::{Access, Registry};
 use crate::report::rebuild_check::{CheckReport, FileWarning};
-use jiff::{SignedDuration, Timestamp};
-use quorate_diagnosis::shell::split_commands;
 
 /// The script that `init` writes.
 pub(crate) const BUILD_SCRIPT: &str = "build-image";

@@ -1,13 +1,12 @@
 //! Finds the builds that lack this builder's vote. The search starts at git, and never lists the tags of a registry.
 
-use quorate_types::oci::Repository;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt as _};
 use jiff::Timestamp;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, NixSystem, Reference, Tag};
+use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
 use quorate_verify::policy::rebuild::{

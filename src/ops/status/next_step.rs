@@ -10,8 +10,7 @@ use quorate_verify::policy::plan::moves::{
 use quorate_verify::policy::{Approval, Refusal, TagKind};
 
 use super::tags::RepositoryTags;
-use crate::report::status::PromotionEffect;
-use crate::report::status::{ReleaseRow, ReleaseState, RepositoryStatus};
+use crate::report::status::{PromotionEffect, ReleaseRow, ReleaseState, RepositoryStatus};
 
 /// Applies the tag rules to an approved candidate. `targets` has the release tags whose images were read.
 pub(super) fn predict_promotion(

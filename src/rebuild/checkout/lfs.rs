@@ -1,7 +1,7 @@
 //! Replaces the LFS pointers of one working tree with their files, as `git lfs pull` does.
 
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::Path;
 
 use quorate_types::error::Error;
@@ -15,7 +15,6 @@ use crate::rebuild::git::{
 use crate::rebuild::programs::{read_nul_separated_output, run_for_text};
 use crate::rebuild::requirements::require_program;
 use crate::rebuild::unwritable_path_error;
-use std::os::unix::fs::MetadataExt as _;
 
 /// Settings that would leave files out.
 const ALL_FILES: [&str; 4] = ["-c", "lfs.fetchinclude=", "-c", "lfs.fetchexclude="];

@@ -1,5 +1,6 @@
 //! The text of `init` on stderr: the derived settings, and then the required steps.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -11,7 +12,6 @@ use quorate_types::text::to_printable_line;
 
 use super::shorten_copy_path;
 use crate::report::style::push_line_wrapped_at;
-use std::collections::BTreeSet;
 
 /// More lines of old jobs are only listed by their numbers.
 const MAX_OLD_JOB_LINES: usize = 3;

@@ -9,8 +9,10 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
+pub(crate) use certificate::FulcioAuthority;
 use der::{Decode, Encode};
 use http::{Method, Response, StatusCode};
+use identity::Identity;
 use p256::ecdsa::signature::Verifier;
 use p256::ecdsa::{Signature, VerifyingKey};
 use p256::pkcs8::{DecodePublicKey, EncodePublicKey};
@@ -22,9 +24,6 @@ use crate::authority::to_pem;
 use crate::issuer::{self, Issuer};
 use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
-
-pub(crate) use certificate::FulcioAuthority;
-use identity::Identity;
 
 /// The lifetime of Fulcio's certificates.
 const LIFETIME: Duration = Duration::from_secs(600);

@@ -5,15 +5,14 @@ mod tar;
 
 use std::io::{self, Error, Write};
 
+pub use elf::minimal_elf;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::json;
+pub use tar::build_archive;
 
 use crate::client::send;
 use crate::sha256;
-
-pub use elf::minimal_elf;
-pub use tar::build_archive;
 
 /// The media type of the manifests made here.
 pub const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";

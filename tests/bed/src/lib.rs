@@ -46,6 +46,8 @@ mod tuf;
 mod witness;
 
 pub use authority::TlsAuthority;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 pub use bed::Bed;
 pub use fault::{CannedResponse, Fault, FaultAction, Gate};
 pub use fulcio::{CertificateFault, Fulcio, fulcio_authority};
@@ -56,6 +58,7 @@ pub use manual_server::{Exchange, ManualServer};
 pub use registry::{Auth, Registry, RegistryOptions};
 pub use rekor_v1::RekorV1;
 pub use service::{Serve, Service};
+use sha2::{Digest, Sha256};
 pub use store::{Resource, Store, StoreKind, StoredManifest, StoredRepository};
 pub use token_service::{TokenOptions, TokenService};
 pub use traffic::{RecordedRequest, round_trip_depth};
@@ -63,10 +66,6 @@ pub use trusted_root::{keyless_root, trusted_root};
 pub use tsa::Tsa;
 pub use tuf::{Files, Tuf};
 pub use witness::{Witness, WitnessMemory};
-
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use sha2::{Digest, Sha256};
 
 fn base64(bytes: impl AsRef<[u8]>) -> String {
     STANDARD.encode(bytes)

@@ -10,15 +10,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
+use checkpoint::NoteSigner;
 use http::{HeaderValue, Method, Response, StatusCode};
+use merkle::Tree;
 use serde_json::json;
 
 use crate::base64;
 use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
-
-use checkpoint::NoteSigner;
-use merkle::Tree;
 
 /// A transparency log in memory that behaves like `rekor-tiles` 2.3. It signs a checkpoint for each entry,
 /// and entries have no time.

@@ -10,7 +10,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::AccessControl;
+pub use access::Auth;
 use bytes::Bytes;
+use extras::OptionalFeatures;
 use ferro_blob_store::InMemoryBlobStore;
 use ferro_oci_server::{AppState, InMemoryRegistryMeta, router};
 use http::Response;
@@ -19,10 +22,6 @@ use crate::authority::TlsAuthority;
 use crate::fault::Fault;
 use crate::server::Server;
 use crate::traffic::RecordedRequest;
-
-use access::AccessControl;
-pub use access::Auth;
-use extras::OptionalFeatures;
 
 /// A registry in memory.
 pub struct Registry {

@@ -25,9 +25,8 @@ use tokio_rustls::{Accept, TlsAcceptor};
 
 use crate::authority::TlsAuthority;
 use crate::fault::{CannedResponse, Fault, FaultAction, Faults};
-use crate::runtime;
-use crate::tls;
 use crate::traffic::{RecordedRequest, Traffic, round_trip_depth};
+use crate::{runtime, tls};
 
 type ResponseFuture = Pin<Box<dyn Future<Output = Response<Bytes>> + Send>>;
 type Handler = dyn Fn(http::Request<Bytes>) -> ResponseFuture + Send + Sync;

@@ -5,12 +5,11 @@ mod api;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub use api::Resource;
 use bytes::Bytes;
 use serde_json::Value;
 
 use crate::image::{Image, MANIFEST, digest};
-
-pub use api::Resource;
 
 /// The content of a registry, which a test can read, change, copy and compare without a request.
 /// [`Store::serve`] answers the requests of a [`ManualServer`](crate::ManualServer) from it.

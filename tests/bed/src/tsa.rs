@@ -8,13 +8,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 use bytes::Bytes;
+use certificate::Chain;
+pub(crate) use certificate::{VALID_FROM, VALID_UNTIL, distinguished_name, key_identifier};
 use http::{Method, Response, StatusCode};
 
 use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
-
-use certificate::Chain;
-pub(crate) use certificate::{VALID_FROM, VALID_UNTIL, distinguished_name, key_identifier};
 
 /// A timestamp authority with a new root certificate.
 pub type Tsa = Service<TsaState>;

@@ -1,6 +1,5 @@
 //! `rebuild` with real git. A script replaces Nix; `tests/peers/builds/rebuild.rs` has Nix, buildah and the sandbox.
 
-use quorate_support::waiting::poll_until;
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -13,6 +12,7 @@ use quorate::oci::Digest;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fault, Fulcio, Issuer, client, keyless_root};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
+use quorate_support::waiting::poll_until;
 use quorate_support::{
     COMMIT, GITHUB_ISSUER, MAIN_REF, NAR_HASH, ProgramOutput, SOURCE, TestEnv, build_image, describe_cell,
 };

@@ -5,9 +5,7 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_bed::CannedResponse;
-use quorate_bed::FaultAction;
-use quorate_bed::{Auth, Fault, Registry, RegistryOptions};
+use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry, RegistryOptions};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
 use quorate_support::{ProgramOutput, TestEnv, build_image};
 use serde_json::json;

@@ -2,7 +2,6 @@
 
 #![cfg(unix)]
 
-use quorate_support::waiting::poll_until;
 use std::fs;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use futures_util::future::{join_all, select_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use quorate_bed::{Fault, FaultAction, client};
-use quorate_support::waiting::wait_for_expiry;
+use quorate_support::waiting::{poll_until, wait_for_expiry};
 use quorate_support::webhook_client::{WEBHOOK_SERVICE_NAME, WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_process::WebhookProcess;
 use quorate_support::{AMD64, NAR_HASH, ProgramOutput, TestEnv};

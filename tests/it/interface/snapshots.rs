@@ -111,7 +111,8 @@ fn the_reports_about_votes() {
     let release = env.assemble_candidate("git-1", "hello");
     let three_days_ago = (jiff::Timestamp::now().as_second() - 3 * 86_400).to_string();
     let attest = |builder, system| {
-        env.attest(&release, builder, system, &["--sequence", &three_days_ago, "--ref", "refs/tags/v1.4.2"]).exits(0)
+        env.attest(&release, builder, system, &["--sequence", &three_days_ago, "--ref", "refs/tags/v1.4.2"])
+            .exits(0)
     };
     let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
     let monitor = ["monitor", "--state", "state.json", "--log-url", &log];

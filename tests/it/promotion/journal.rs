@@ -1,6 +1,5 @@
 //! `promote --journal`: records an interrupted run, so that the next one can continue.
 
-use super::steps::promote;
 use std::fs;
 use std::process::Stdio;
 
@@ -8,6 +7,8 @@ use quorate_bed::{Fault, FaultAction};
 use quorate_support::waiting::wait_until;
 use quorate_support::{AMD64, Release, TestEnv};
 use serde_json::Value;
+
+use super::steps::promote;
 
 const PROMOTE_OPTIONS: [&str; 4] = ["--tag", "f1,f2,v2", "--journal", "journal.jsonl"];
 

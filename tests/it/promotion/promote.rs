@@ -1,7 +1,5 @@
 //! Options of `promote`, and promotions while another client moves the same tags.
 
-use super::steps::list_writes;
-use super::steps::promote;
 use std::collections::BTreeMap;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
@@ -10,6 +8,8 @@ use quorate_bed::{Fault, FaultAction, Gate, RegistryOptions, client};
 use quorate_support::waiting::{wait_for_message, wait_until, with_rising_timeout};
 use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, ProgramOutput, Release, TestEnv};
 use serde_json::Value;
+
+use super::steps::{list_writes, promote};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 

@@ -1,11 +1,12 @@
 //! `promote --record`: attaches a signed summary to the index before tags move.
 
-use super::steps::list_writes;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_bed::{Fault, RegistryOptions, client, image};
 use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::{Value, json};
+
+use super::steps::list_writes;
 
 const SUMMARY: &str = "https://slsa.dev/verification_summary/v1";
 const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";

@@ -1,11 +1,12 @@
 //! Tags for release lines, versions, prereleases and withdrawn releases.
 
-use super::steps::promote;
 use std::fs;
 
 use quorate_bed::{CannedResponse, Fault, FaultAction, client, image};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::Value;
+
+use super::steps::promote;
 
 /// The tag rules of a project with several release lines.
 const LINE_RULES: &str = "\

@@ -184,9 +184,8 @@ fn manage_with_helm(cluster: &Cluster) {
     assert_wrong_upgrades_fail(cluster, &install, &release);
     assert_audit_job_reports_dissent(cluster, &release);
     assert_restart_stops_no_pod(cluster);
-        assert_first_monitor_job_asks_for_repositories(cluster, &install);
+    assert_first_monitor_job_asks_for_repositories(cluster, &install);
     assert_updates_work_without_webhook(cluster);
-
 
     cluster.run_script(&uninstall);
     let kinds = "validatingwebhookconfigurations,mutatingwebhookconfigurations,clusterroles,customresourcedefinitions";
@@ -220,9 +219,13 @@ fn assert_first_monitor_job_asks_for_repositories(cluster: &Cluster, install: &s
         "spec": { "accessModes": ["ReadWriteOnce"], "capacity": { "storage": "64Mi" }, "hostPath": { "path": "/tmp" } },
     });
     cluster.env.write("volume.json", volume.to_string());
-    cluster.run_script("kubectl apply --filename=volume.json; sed '/^repository/s,/app,/*,' quorate.toml >wide.toml");
+    cluster.run_script(
+        "kubectl apply --filename=volume.json; sed '/^repository/s,/app,/*,' quorate.toml >wide.toml",
+    );
 
-    cluster.run_script(&(install.replace("policy=quorate.toml", "policy=wide.toml") + " --set monitor.enabled=true"));
+    cluster.run_script(
+        &(install.replace("policy=quorate.toml", "policy=wide.toml") + " --set monitor.enabled=true"),
+    );
     let logs = "kubectl logs --namespace=quorate --selector=app.kubernetes.io/name=quorate-monitor || true";
     poll_until("the hint of the first run", || cluster.run_script(logs).contains("--repository"));
 }

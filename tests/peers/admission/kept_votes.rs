@@ -4,6 +4,7 @@
 use std::net::{TcpListener, TcpStream};
 use std::{fs, io, thread};
 
+use jiff::Timestamp;
 use libtest_mimic::Trial;
 use quorate_bed::Tuf;
 use quorate_support::peers::Peers;
@@ -11,7 +12,6 @@ use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
 
 use super::complete_cluster::{Cluster, Release, cluster_trial};
-use jiff::Timestamp;
 
 /// The address of the private registry. The TUF repository shares it, so both go down together.
 const SERVICES_ADDRESS: &str = "10.200.0.2";
@@ -100,7 +100,7 @@ fn refresh_running_images(cluster: &Cluster) {
 
     cluster.run_script(&format!("ip address del {SERVICES_ADDRESS}/24 dev lan"));
     cluster.kubectl("delete pods --namespace=shop --selector=app=web --grace-period=1");
-        // The status of the Deployment still counts the deleted Pod while the webhook judges the new one.
+    // The status of the Deployment still counts the deleted Pod while the webhook judges the new one.
     poll_until("a new Pod", || {
         cluster.list("pods --namespace=shop").iter().any(|pod| pod["status"]["phase"] == "Running")
     });

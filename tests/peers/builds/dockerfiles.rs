@@ -12,18 +12,17 @@ use libtest_mimic::Trial;
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, USER};
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::waiting::poll_until;
 use quorate_support::{ProgramOutput, describe_cell};
 use serde_json::{Value, json};
 
 use super::apt_mirror::AptMirror;
 use super::reproducible::architecture;
-use crate::jobs::forge_project::REPOSITORY;
 use crate::jobs::forge_project::VotesIn::{OwnRepository, ProjectRepository};
 use crate::jobs::forge_project::{
-    ForgeProject, ORGANISATION, RUNNER_LABELS, SECOND_BUILDER, assert_contains,
+    ForgeProject, ORGANISATION, REPOSITORY, RUNNER_LABELS, SECOND_BUILDER, assert_contains,
 };
 use crate::jobs::gitea::Gitea;
-use quorate_support::waiting::poll_until;
 
 /// The most runs of `rebuild --check` that a project needs.
 const MAX_CHECKS: usize = 3;

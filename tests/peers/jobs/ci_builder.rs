@@ -1,21 +1,19 @@
 //! The scheduled jobs of a second builder, from `examples/rebuilder`. Gitea and its runner are real. act and gitlab-ci-local
 //! run the other two files.
 
-use quorate_support::peers::registries::USER;
-use quorate_support::waiting::poll_until;
-use serde_json::Value;
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use libtest_mimic::Trial;
 use quorate_bed::issuer::{github_job, gitlab_job};
 use quorate_bed::{Issuer, RegistryOptions};
+use quorate_support::peers::registries::USER;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::UpstreamProject;
+use quorate_support::waiting::poll_until;
 use quorate_support::{ProgramOutput, SOURCE, build_image, quorate_program, run_git};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::actions::Checkout;
 use super::gitea::{Gitea, use_stand_ins};

@@ -13,8 +13,10 @@ use quorate_types::oci::{NixSystem, Platform, Repository};
 use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
 use crate::system_packages::SystemPackage;
 use crate::workflow::DEFAULT_SYSTEMS;
-use crate::{ExistingCiJobs, FileLine, FlakePackage, Forge, ForgeRepository, PushingLineKind};
-use crate::{GitTagFormat, ReleaseBranch};
+use crate::{
+    ExistingCiJobs, FileLine, FlakePackage, Forge, ForgeRepository, GitTagFormat, PushingLineKind,
+    ReleaseBranch,
+};
 
 /// The most sources or alternatives that a sentence names.
 const MAX_LISTED_ITEMS: usize = 4;

@@ -1,10 +1,11 @@
 //! The actions of GitHub, Forgejo and Gitea that build and push images.
 
+use quorate_diagnosis::shell::ShellWord;
+
 use super::job::{CiJobReader, DockerfileOptions, ImagePush, PushedTagKind, parse_docker_repository};
 use super::old_build::ExistingBuild;
 use super::variables::{SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::{YamlNode, contains_any_ignoring_case};
-use quorate_diagnosis::shell::ShellWord;
 
 /// The tag in the outputs of docker/metadata-action. The lines of its rules are listed instead of the lines that use them.
 pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";

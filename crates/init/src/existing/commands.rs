@@ -1,12 +1,12 @@
 //! The shell commands that build and push images.
 
+use quorate_diagnosis::shell::{COMMAND_PREFIX_WORDS, ShellWord, split_commands, variable_name_length};
 use quorate_types::oci::NixSystem;
 
 use super::job::{CiJobReader, DockerfileOptions, is_plain_constant};
 use super::old_build::ExistingBuild;
 use super::tool_arguments::ToolArguments;
 use super::variables::UNKNOWN_TEXT;
-use quorate_diagnosis::shell::{COMMAND_PREFIX_WORDS, ShellWord, split_commands, variable_name_length};
 
 /// Programs whose arguments are only text.
 const TEXT_PROGRAMS: [&str; 7] = ["echo", "printf", "grep", "sed", "cat", "[", "[["];

@@ -1,5 +1,6 @@
 //! What one CI job builds and pushes.
 
+use quorate_diagnosis::shell::ShellWord;
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
 use super::actions::METADATA_ACTION_TAG;
@@ -8,7 +9,6 @@ use super::old_build::{DockerfileBuild, ExistingBuild};
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::contains_any_ignoring_case;
 use crate::ReleaseBranch;
-use quorate_diagnosis::shell::ShellWord;
 
 /// Further pushes, builds and platforms of a job are ignored.
 pub(super) const MAX_FINDINGS: usize = 200;

@@ -1,7 +1,8 @@
 //! The builds of existing CI jobs.
 
-use super::job::is_plain_constant;
 use std::collections::BTreeMap;
+
+use super::job::is_plain_constant;
 
 /// How a CI job builds an image.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,11 +3,11 @@
 //! Conditions are not evaluated, so a text can have several values. [`UNKNOWN_TEXT`] replaces each part that only a run of the
 //! job would show.
 
-use quorate_diagnosis::shell::{variable_name_length, variable_reference_length};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use quorate_diagnosis::shell::{variable_name_length, variable_reference_length};
 use quorate_types::glob::Glob;
 
 /// Stands for any text in a value.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_diagnosis::shell::ShellWord;
+
 use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, UNKNOWN_TEXT};
 use super::yaml::YamlNode;
 use crate::{Forge, ForgeRepository};
-use quorate_diagnosis::shell::ShellWord;
 
 /// Further jobs of a file, and deeper calls of workflows or `extends`, are not searched.
 const MAX_JOBS: usize = 100;

@@ -457,10 +457,7 @@ fn check_builder_and_time(
     let max_sequence = time.saturating_add(MAX_SEQUENCE_AHEAD.as_secs());
     let is_ahead = |sequence: &u64| i64::try_from(*sequence).map_or(true, |sequence| sequence > max_sequence);
     if let Some(sequence) = fields.sequence.filter(is_ahead) {
-        return Err((
-            Reason::SequenceAhead,
-            format!("the sequence is {sequence}, but the time is {time}"),
-        ));
+        return Err((Reason::SequenceAhead, format!("the sequence is {sequence}, but the time is {time}")));
     }
     Ok(())
 }
