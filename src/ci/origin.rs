@@ -109,32 +109,27 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
         notes.push("the checkout has changes that are not in the commit: were they built?".to_owned());
     }
 
-    let mut given_or_derived =
-        |field: &str, given: Option<String>, from_job: Option<String>, from_git: Option<String>| {
-            if given.is_some() {
-                return given;
-            }
-            let system = job.as_ref().map_or("", |job| job.system);
-            let (value, taken_from) = from_job
-                .map(|value| (value, system))
-                .or_else(|| from_git.map(|value| (value, "the checkout")))?;
-            notes.push(format!("{field} {value}, from {taken_from}"));
-            Some(value)
-        };
+    let mut derive_field = |field: &str, from_job: Option<String>, from_git: Option<String>| {
+        let system = job.as_ref().map_or("", |job| job.system);
+        let (value, taken_from) = from_job
+            .map(|value| (value, system))
+            .or_else(|| from_git.map(|value| (value, "the checkout")))?;
+        notes.push(format!("{field} {value}, from {taken_from}"));
+        Some(value)
+    };
 
-    let job_field = |field: fn(&CiJob) -> &Option<String>| job.as_ref().and_then(|job| field(job).clone());
+    let job_uri = job.as_ref().and_then(|job| job.source_uri.clone());
     let remote_uri = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
-    let source_uri =
-        given_or_derived("source", given.source_uri, job_field(|job| &job.source_uri), remote_uri);
+    let source_uri = given.source_uri.or_else(|| derive_field("source", job_uri, remote_uri));
 
     let checkout_ref = checkout.and_then(|checkout| checkout.git_ref);
-    let job_ref = job_field(|job| &job.git_ref);
+    let job_ref = job.as_ref().and_then(|job| job.git_ref.clone());
     // A branch can be named like a version. The job or the checkout knows which kind a short name has.
     let built_ref = job_ref.as_ref().or(checkout_ref.as_ref());
     let built_name = built_ref
         .and_then(|full| full.strip_prefix("refs/heads/").or_else(|| full.strip_prefix("refs/tags/")));
-    let given_ref = given.git_ref.filter(|name| Some(name.as_str()) != built_name);
-    let git_ref = given_or_derived("ref", given_ref, job_ref, checkout_ref);
+    let needs_full_ref = given.git_ref.is_none() || given.git_ref.as_deref() == built_name;
+    let git_ref = if needs_full_ref { derive_field("ref", job_ref, checkout_ref) } else { given.git_ref };
 
     Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
 }

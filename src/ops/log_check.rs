@@ -222,9 +222,10 @@ async fn check_tag_names_newest(
 
     let entries = query.find_newer_entries(log, tag, &current, now);
     for entry in entries.iter().take(MAX_NEWER_RELEASES_JUDGED) {
-        let newer =
-            source.judge_previous_release(&repository.at_digest(entry.release.index_digest()), tag).await?;
-        if let Some(refusal) = query.refuse_if_outdated(tag, entry, &current, newer.as_ref())? {
+        let newer_image = repository.at_digest(entry.release.index_digest());
+        // It is judged like the current release: as if the tag named it already.
+        let newer_verdict = source.judge_previous_release(&newer_image, tag).await?;
+        if let Some(refusal) = query.refuse_if_outdated(tag, entry, &current, newer_verdict.as_ref())? {
             return Err(refusal.into());
         }
     }

@@ -12,7 +12,6 @@ use quorate_verify::gathered_image::VerifiedBundle;
 use super::context::JudgingContext;
 use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_any_bundle};
 use super::sign::{BundleTarget, attach_uploaded_bundle, slot_for_builder};
-use crate::registry::CollectedBundles;
 use crate::report::attest::AttachedBundleReport;
 
 /// The image of one platform, and the repository that gets its votes.
@@ -65,14 +64,13 @@ pub(super) async fn attach_missing_votes(
         let verified = bundles.iter().filter_map(|bytes| verify_any_bundle(bytes, policy, trusts).ok());
         verified.map(|vote| VoteIdentity::of(&vote)).collect()
     };
-    let listed = match state {
-        TargetImageState::CopiedWithoutVotes => {
-            CollectedBundles { by_api: true, ..CollectedBundles::default() }
-        }
-        _ => registry.collect_bundles(repository, image, &slots, &types).await?,
+    let is_listed_as_empty_by_api = state == TargetImageState::CopiedWithoutVotes;
+    let (has_referrers_api, mut known) = if is_listed_as_empty_by_api {
+        (true, BTreeSet::new())
+    } else {
+        let listed = registry.collect_bundles(repository, image, &slots, &types).await?;
+        (listed.by_api, identify_all(&listed.bundles))
     };
-    let has_referrers_api = listed.by_api;
-    let mut known = identify_all(&listed.bundles);
 
     let has_all = votes.iter().all(|vote| known.contains(&VoteIdentity::of(&vote.attestation)));
     if state == TargetImageState::Existing && !has_all {
@@ -80,6 +78,7 @@ pub(super) async fn attach_missing_votes(
         known.extend(identify_all(&unlisted.bundles));
     }
 
+    let were_blobs_copied_with_image = state != TargetImageState::Existing;
     let mut uploads = Vec::new();
     for VerifiedBundle { subject, attestation, bundle_bytes } in votes {
         let times = attestation.verified_time_range();
@@ -92,7 +91,7 @@ pub(super) async fn attach_missing_votes(
             let slot = &select_builder_slot(context, attestation)?;
             let target = BundleTarget { repository, subject, slot, has_referrers_api };
             let earliest_time = times.map(|(first, _)| first);
-            if state == TargetImageState::Existing {
+            if !were_blobs_copied_with_image {
                 registry.upload_bundles(repository, &[bundle_bytes]).await?;
             }
             attach_uploaded_bundle(

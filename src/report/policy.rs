@@ -156,13 +156,16 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     });
     let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
 
-    let distinct_by =
-        rule.distinct_by.describe_extra_domains().map(|also| format!(", each from another {also}"));
-    let distinct_by = format!("operators{}", distinct_by.unwrap_or_default());
+    let needed_operators = rule.run.quorum;
+    let possible_operators = rule.voices;
+    let extra_domains = rule.distinct_by.describe_extra_domains();
+    let distinctness =
+        extra_domains.map(|domains| format!(", each from another {domains}")).unwrap_or_default();
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
     let environment = rule.run.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
 
-    // Open targets and refs are no weak spots, so that `--strict` keeps accepting the policies that it accepted.
+    // Unrestricted targets and refs only get advice in this list. Reporting them as weak spots would make
+    // `--strict` refuse policies that it has accepted.
     let allows_any_target =
         rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.feed.targets.is_empty());
     let targets = if allows_any_target {
@@ -183,7 +186,10 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
             "single",
             if rule.single { "an image without an index is allowed".to_owned() } else { String::new() },
         ),
-        ("quorum", format!("{} of {} {distinct_by}{environment}", rule.run.quorum, rule.voices)),
+        (
+            "quorum",
+            format!("{needed_operators} of {possible_operators} operators{distinctness}{environment}"),
+        ),
         ("environments", join(environments)),
         (
             "agree on",

@@ -127,8 +127,9 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
     let runners = format!("[{}]", runners.collect::<Vec<_>>().join(", "));
 
     let [images_workflow, release_workflow] = match &project.workflow_source {
-        Some(pieces) => [IMAGES_WORKFLOW_PATH, ".github/workflows/release.yml"]
-            .map(|file| format!("{}/{file}@{}", pieces.repository().path(), pieces.commit())),
+        Some(workflow_source) => [IMAGES_WORKFLOW_PATH, ".github/workflows/release.yml"].map(|file| {
+            format!("{}/{file}@{}", workflow_source.repository().path(), workflow_source.commit())
+        }),
         None => [COPIED_IMAGES_WORKFLOW_PATH, ".github/workflows/quorate-release.yml"]
             .map(|file| format!("./{file}")),
     };
@@ -154,9 +155,13 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
         format!("{}/{}@{}", source.repository().host(), source.repository().path(), source.commit())
     });
     let (include_kind, component) = match &project.workflow_source {
-        Some(pieces) => (
+        Some(workflow_source) => (
             "component",
-            format!("$CI_SERVER_FQDN/{}/quorate@{}", pieces.repository().path(), pieces.commit()),
+            format!(
+                "$CI_SERVER_FQDN/{}/quorate@{}",
+                workflow_source.repository().path(),
+                workflow_source.commit()
+            ),
         ),
         None => ("local", ".gitlab/quorate.yml".to_owned()),
     };
@@ -210,7 +215,11 @@ fn format_tag_condition(refs_pattern: &str) -> String {
 /// secrets.
 fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
     let locate_action = |name: &str| match &project.workflow_source {
-        Some(pieces) => format!("{}/.forgejo/actions/{name}@{}", pieces.repository().url(), pieces.commit()),
+        Some(workflow_source) => format!(
+            "{}/.forgejo/actions/{name}@{}",
+            workflow_source.repository().url(),
+            workflow_source.commit()
+        ),
         None => format!("./.forgejo/quorate/{name}"),
     };
     let suffixes: Vec<&str> = project.systems.iter().map(NixSystem::tag_suffix).collect();

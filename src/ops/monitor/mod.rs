@@ -401,6 +401,7 @@ impl TransparencyLogScan<'_> {
         Ok(None)
     }
 
+    /// Checks a tree against earlier checkpoints, then reads or searches its new entries.
     async fn scan_tree(
         &self,
         reader: &RekorReader,
@@ -410,10 +411,10 @@ impl TransparencyLogScan<'_> {
     ) -> Result<LogScanReport, Error> {
         let original_state = state.clone();
         let known_tree = original_state.find_tree(&self.log.id(), &head.origin);
-        let is_new = self.is_new_tree(state);
+        let began_after_last_run = self.is_new_tree(state);
         let start = match known_tree {
             Some(tree) => tree.frontier.clone(),
-            None if is_new => MerkleFrontier::default(),
+            None if began_after_last_run => MerkleFrontier::default(),
             None => {
                 reader.fetch_frontier(shard, self.request.from.unwrap_or(head.size).min(head.size)).await?
             }
@@ -421,39 +422,41 @@ impl TransparencyLogScan<'_> {
         let from = start.size();
         let known_head = known_tree.and_then(TreeProgress::checkpoint_size_and_root);
 
+        let index_offset = shard.before;
         let to_report = |to, progress| LogScanReport {
             log: self.log.name().to_owned(),
             origin: Some(head.origin.clone()),
-            from: shard.before + from,
-            to: shard.before + to,
+            from: index_offset + from,
+            to: index_offset + to,
             checkpoint: shard.checkpoint.clone(),
             progress,
         };
-        let broken =
-            |broken, before: &str| to_report(head.size, LogScanOutcome::Broken(broken, before.to_owned()));
+        let report_broken = |size: u64, inconsistency, other_checkpoint: &str| {
+            let outcome = LogScanOutcome::Broken(inconsistency, other_checkpoint.to_owned());
+            LogScanReport { from: index_offset + size, ..to_report(head.size, outcome) }
+        };
 
-        if let (Some(before), Some((size, _))) = (known_tree, known_head)
+        if let (Some(known), Some((size, _))) = (known_tree, known_head)
             && head.size < size
         {
-            let report = broken(LogInconsistency::Shrunk, &before.checkpoint);
-            return Ok(LogScanReport { from: shard.before + size, ..report });
+            return Ok(report_broken(size, LogInconsistency::Shrunk, &known.checkpoint));
         }
 
         if let Some((size, given)) = self.find_contradicting_checkpoint(reader, shard, &head).await? {
             let inconsistency =
                 if size > head.size { LogInconsistency::Shrunk } else { LogInconsistency::Split };
-            return Ok(LogScanReport { from: shard.before + size, ..broken(inconsistency, given) });
+            return Ok(report_broken(size, inconsistency, given));
         }
 
         let report_split_view = |state: &mut MonitorState| {
             state.clone_from(&original_state);
-            match known_tree {
-                Some(before) => Ok(broken(LogInconsistency::Split, &before.checkpoint)),
-                // Without an earlier checkpoint, a mismatch does not prove a split view.
-                None => {
-                    Err(ServiceFailureKind::Malformed.to_error("its entries do not lead to its checkpoint"))
-                }
-            }
+            // Without an earlier checkpoint, a mismatch does not prove a split view.
+            let Some(known) = known_tree else {
+                return Err(
+                    ServiceFailureKind::Malformed.to_error("its entries do not lead to its checkpoint")
+                );
+            };
+            Ok(report_broken(from, LogInconsistency::Split, &known.checkpoint))
         };
 
         if !reader.is_v2() && head.size - from > MAX_NEW_ENTRIES_V1 {
@@ -463,24 +466,22 @@ impl TransparencyLogScan<'_> {
             {
                 return report_split_view(state);
             }
-            self.search_index(reader, shard, &head, shard.before + from, state).await?;
+            self.search_index(reader, shard, &head, index_offset + from, state).await?;
             let outcome = if known_tree.is_some() { LogScanOutcome::Searched } else { LogScanOutcome::Begun };
             return Ok(to_report(head.size, outcome));
         }
 
         let mut tree = start;
         loop {
-            let save_interval = if reader.is_v2() { SAVE_AFTER_ENTRIES_V2 } else { SAVE_AFTER_ENTRIES_V1 };
-            let next_signed_size =
-                known_head.map(|(size, _)| size).filter(|size| tree.size() < *size).unwrap_or(head.size);
-            let to = next_signed_size.min(head.size).min(tree.size() + save_interval);
-
+            let to = find_batch_end(reader, tree.size(), known_head.map(|(size, _)| size), head.size);
             let read = async {
                 let (grown, found) = self.read_entries(reader, shard, tree.clone(), to, head.size).await?;
-                let is_consistent = match known_head {
-                    _ if to == head.size => grown.root() == head.root,
-                    Some((size, root)) if size == to => grown.root() == root,
-                    _ => self.is_prefix_of_tree(reader, shard, &head, &grown).await?,
+                let is_consistent = if to == head.size {
+                    grown.root() == head.root
+                } else if let Some((_, known_root)) = known_head.filter(|(size, _)| *size == to) {
+                    grown.root() == known_root
+                } else {
+                    self.is_prefix_of_tree(reader, shard, &head, &grown).await?
                 };
                 Ok::<_, Error>((grown, found, is_consistent))
             };
@@ -495,18 +496,19 @@ impl TransparencyLogScan<'_> {
                 return report_split_view(state);
             }
 
-            self.add_open_signatures(state, shard.before, found);
+            self.add_open_signatures(state, index_offset, found);
             // Keep the earlier checkpoint until this size is reached: the current tree must contain it.
             let checkpoint = match known_tree.zip(known_head) {
-                Some((before, (size, _))) if to < size => &before.checkpoint,
+                Some((known, (size, _))) if to < size => &known.checkpoint,
                 _ => &shard.checkpoint,
             };
             self.save_position(state, &head, grown.clone(), checkpoint);
             tree = grown;
 
             if to == head.size {
-                let is_read = known_tree.is_some() || is_new;
-                return Ok(to_report(to, if is_read { LogScanOutcome::Read } else { LogScanOutcome::Begun }));
+                let starts_watching = known_tree.is_none() && !began_after_last_run;
+                let outcome = if starts_watching { LogScanOutcome::Begun } else { LogScanOutcome::Read };
+                return Ok(to_report(to, outcome));
             }
             if let Some(file) = &self.request.progress {
                 // If the file cannot be written, the end of the run reports it.
@@ -722,6 +724,17 @@ fn report_partial_read(
     let error =
         error.hint("run the command again to read the remaining entries, or use a longer `--timeout`");
     to_report(tree.size(), LogScanOutcome::Unread(Box::new(error)))
+}
+
+/// The size at which the next batch ends. No batch crosses the known checkpoint, whose root must be compared.
+fn find_batch_end(reader: &RekorReader, start: u64, known_size: Option<u64>, head_size: u64) -> u64 {
+    let save_interval = if reader.is_v2() { SAVE_AFTER_ENTRIES_V2 } else { SAVE_AFTER_ENTRIES_V1 };
+    let full_batch_end = head_size.min(start + save_interval);
+
+    match known_size {
+        Some(known_size) if start < known_size => full_batch_end.min(known_size),
+        _ => full_batch_end,
+    }
 }
 
 fn scan_entries(first_index: u64, entries: &[Vec<u8>], from: u64, watch: &BuilderWatchList) -> ScannedBatch {

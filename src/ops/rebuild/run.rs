@@ -148,6 +148,7 @@ impl RebuildRun<'_> {
     ) -> Result<Option<BuildResult>, Error> {
         let folder = self.build_folder(job, build_number);
         let Some(machine) = &self.machine else {
+            // The signing half has no build machine. It reads what the building half has handed over.
             if folder.is_complete() {
                 return folder.read_result(&self.step_registry(), job.system).await.map(Some);
             }
@@ -193,15 +194,16 @@ impl RebuildRun<'_> {
         };
 
         let built = async {
-            let missing =
+            let missing_submodules =
                 if must_build { Some(machine.build(&order, &folder, self.progress).await?) } else { None };
             let result = folder.read_result(&self.step_registry(), job.system).await?;
 
-            // Such a result is neither stored nor handed over, so it never becomes a dissent.
+            // A missing submodule may explain a differing image. The build then fails, so it causes no dissent.
             let is_expected =
                 matches!(result, BuildResult::Image(content) if job.is_expected_result(content));
             if !is_expected
-                && let Some(error) = missing.and_then(|missing| missing.explain("the image differs"))
+                && let Some(error) =
+                    missing_submodules.and_then(|missing| missing.explain("the image differs"))
             {
                 return Err(error);
             }
@@ -216,10 +218,10 @@ impl RebuildRun<'_> {
         if must_build {
             record.failure = None;
         }
-        // The building half must hand over the image itself, in every run.
-        if self.sign.is_some()
-            && let BuildResult::Image(content) = &result
-        {
+
+        // The building half records no result: it must hand over the image itself, in every run.
+        let is_building_half = self.sign.is_none();
+        if !is_building_half && let BuildResult::Image(content) = &result {
             record.add_result(*content);
         }
         Ok(Some(result))

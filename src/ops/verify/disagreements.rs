@@ -95,16 +95,16 @@ fn collect_differing_results<'a>(
 
         let their_config = statement.build.content.config_digest;
         let approved_manifest = (statement.claim == StatementClaim::Build).then_some(statement.subject);
-        let manifest = approved_manifest.filter(|manifest| Some(*manifest) != row.digest);
+        let differing_manifest = approved_manifest.filter(|manifest| Some(*manifest) != row.digest);
         let counted_cell =
             row.cells.iter().find(|cell| cell.status == quorate_verify::policy::VoteStatus::Counted);
         let has_other_nar_hash = counted_cell
             .and_then(|cell| cell.content)
             .is_some_and(|content| content.nar_hash != statement.build.content.nar_hash);
 
-        if their_config != config || manifest.is_some() || has_other_nar_hash {
+        if their_config != config || differing_manifest.is_some() || has_other_nar_hash {
             results
-                .entry(DifferingBuildResult { config: their_config, manifest })
+                .entry(DifferingBuildResult { config: their_config, manifest: differing_manifest })
                 .or_default()
                 .insert(&builder.name);
         }

@@ -213,9 +213,10 @@ impl RawImageRule {
                     table_error(table, format!("{field}: {name:?} is not one of its environments"))
                 }),
         };
-        let verify_quorum = quorum_for("verify", self.verify)?;
+        let quorum_to_run = quorum_for("verify", self.verify)?;
 
-        let mut fewest_possible_votes = usize::MAX;
+        // The voices of a platform are the distinct operators that can vote for it.
+        let mut fewest_voices = usize::MAX;
         for (platform, system) in required.iter().chain(&optional) {
             let possible = count_possible_votes(
                 table,
@@ -226,7 +227,7 @@ impl RawImageRule {
                 builders,
             )?;
             if required.contains_key(platform) {
-                fewest_possible_votes = fewest_possible_votes.min(possible);
+                fewest_voices = fewest_voices.min(possible);
             }
         }
 
@@ -257,12 +258,12 @@ impl RawImageRule {
             optional,
             since,
             single: self.single,
-            run: verify_quorum,
+            run: quorum_to_run,
             environments,
             distinct_by: self.distinct_by,
             agree: self.agree,
             hear_all: self.hear_all,
-            voices: fewest_possible_votes,
+            voices: fewest_voices,
             sources: self.sources.iter().map(|named| normalize_source(named).into_owned()).collect(),
             targets: self.targets.into_iter().collect(),
             refs: refs.into_iter().collect(),
