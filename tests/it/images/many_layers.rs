@@ -71,7 +71,7 @@ fn assert_concurrent(env: &TestEnv, arguments: &[&str], registry: &Registry, met
 }
 
 #[test]
-fn sixteen_small_blobs_are_uploaded_at_a_time() {
+fn twenty_four_small_blobs_are_uploaded_at_a_time() {
     for more in [&[][..], &["--compress", "zstd"], &["--compress", "none"]] {
         let env = start_with_two_builds();
         let target = env.reference("old");
@@ -80,20 +80,20 @@ fn sixteen_small_blobs_are_uploaded_at_a_time() {
             &[&["push", "old.tar", &target], more].concat(),
             &env.bed.registry,
             "POST",
-            16,
+            24,
         );
     }
 }
 
 #[test]
-fn sixteen_small_blobs_are_copied_or_mounted_at_a_time() {
+fn twenty_four_small_blobs_are_copied_or_mounted_at_a_time() {
     let (env, other) = (start_with_two_builds(), Registry::start(RegistryOptions::default()));
     let source = env.reference("old");
     env.quorate(&["push", "old.tar", &source]).exits(0);
     for registry in [&other, &env.bed.registry] {
         let target = format!("{}/copy:old", registry.host());
         let copy = ["assemble", &target, &source, "--platforms", "linux/amd64"];
-        assert_concurrent(&env, &copy, registry, "POST", 16);
+        assert_concurrent(&env, &copy, registry, "POST", 24);
     }
 }
 

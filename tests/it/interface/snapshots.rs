@@ -27,6 +27,15 @@ fn format_run(env: &TestEnv, command: &str, run: &ProgramOutput) -> String {
     parts.fold(start, |text, part| text + "DIGEST" + part.trim_start_matches(|c: char| c.is_ascii_hexdigit()))
 }
 
+/// Replaces the digits of dates and times by zeros.
+fn hide_times(text: &str) -> String {
+    let hide = |word: &str| {
+        let is_time = word.starts_with(char::is_numeric) && word.contains(['-', ':']);
+        if is_time { word.replace(char::is_numeric, "0") } else { word.to_owned() }
+    };
+    text.split_inclusive([' ', '\n']).map(hide).collect()
+}
+
 /// Runs commands in which `IMAGE` stands for the repository.
 fn record(env: &TestEnv, commands: &[&str]) -> String {
     let run = |command: &&str| {
@@ -127,5 +136,5 @@ fn the_reports_about_votes() {
     env.quorate(&["promote", &release.reference, "--tag", "1.4.2,latest"]).exits(0);
     text += &record(&env, &["status"]);
     text += &format_run(&env, "monitor", &env.quorate(&monitor));
-    assert_snapshot("votes", &text.replace(&three_days_ago, "TIME").replace(env.bed.log.origin(), "LOG"));
+    assert_snapshot("votes", &hide_times(&text.replace(env.bed.log.origin(), "LOG")));
 }

@@ -165,7 +165,7 @@ impl CiJobReader<'_> {
             ("source", &url),
             ("version", SAMPLE_VERSION),
             ("revision", "$GITHUB_SHA"),
-            ("created", "$(date)"),
+            ("created", "$(date -Iseconds)"),
             ("description", UNKNOWN_TEXT),
             ("licenses", UNKNOWN_TEXT),
         ];
