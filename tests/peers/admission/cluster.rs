@@ -223,9 +223,11 @@ fn assert_first_monitor_job_asks_for_repositories(cluster: &Cluster, install: &s
         "kubectl apply --filename=volume.json; sed '/^repository/s,/app,/*,' quorate.toml >wide.toml",
     );
 
-    cluster.run_script(
-        &(install.replace("policy=quorate.toml", "policy=wide.toml") + " --set monitor.enabled=true"),
-    );
+    // Helm fails only if the Job ends before the webhook is ready.
+    let upgrade = install.replace("policy=quorate.toml", "policy=wide.toml");
+    cluster.run_script(&format!("{upgrade} --set monitor.enabled=true || true"));
+    cluster.wait_for_rollout("quorate", "quorate");
+
     let logs = "kubectl logs --namespace=quorate --selector=app.kubernetes.io/name=quorate-monitor || true";
     poll_until("the hint of the first run", || cluster.run_script(logs).contains("--repository"));
 }
