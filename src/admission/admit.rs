@@ -3,6 +3,8 @@
 //! Votes are cached, not verdicts: each request is decided by the current rules and the current time.
 
 #[cfg(feature = "anchor-evm")]
+use std::collections::BTreeSet;
+#[cfg(feature = "anchor-evm")]
 use std::sync::Mutex;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
@@ -27,8 +29,6 @@ use crate::clock;
 use crate::ops::answer::{answer_from_error, describe_verdict};
 use crate::ops::log_check::check_release_logs;
 use crate::registry::Registry;
-#[cfg(feature = "anchor-evm")]
-use crate::sync::lock_for_reading;
 use crate::sync::{lock_for_reading, lock_for_writing};
 
 /// The size limit of a page of cached votes for another replica, in bytes.
