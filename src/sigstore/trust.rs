@@ -263,7 +263,7 @@ impl TrustedRootLoader {
 
         let is_online = !self.offline;
         let (root, signing_config) = match (filled_cache, source) {
-            (Some(cache), _) if is_online && self.cache_lifetime.is_some() => {
+            (Some(cache), _) if is_online && self.cache_lifetime.is_some() && !wants_signing_config => {
                 self.read_cache_or_fetch(&url, &initial_root, cache).await?
             }
             _ if is_online => {
