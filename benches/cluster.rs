@@ -41,6 +41,8 @@ const PODS: usize = 500;
 const IMAGES: u32 = 10_000;
 /// Images in the Kubernetes API when a replica starts.
 const KEPT_IMAGES: u32 = 10_000;
+/// Images that one client releases.
+const BATCH: usize = 100;
 
 fn main() {
     // `cargo test --all-targets` runs benchmarks too, without this.
@@ -240,7 +242,9 @@ fn measure_start(peers: [&Path; 3]) {
     };
     let first = start("first", "listens, with an empty store");
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let images: Vec<String> = runtime.block_on(async {
+    // A client limits what it reads in total, and the registry gets slower with each recorded request.
+    let admit_batch = async |first_number: u32| -> Vec<String> {
+        env.bed.registry.clear_requests();
         let registry = Registry::new(RegistryClientOptions {
             deadline: Duration::from_secs(3_600),
             ..RegistryClientOptions::default()
@@ -255,8 +259,10 @@ fn measure_start(peers: [&Path; 3]) {
             );
             image
         };
-        stream::iter(0..KEPT_IMAGES).map(admit).buffer_unordered(8).collect().await
-    });
+        stream::iter(first_number..KEPT_IMAGES).take(BATCH).map(admit).buffer_unordered(8).collect().await
+    };
+    let images: Vec<String> =
+        (0..KEPT_IMAGES).step_by(BATCH).flat_map(|number| runtime.block_on(admit_batch(number))).collect();
     let count_entries =
         || cluster.kubectl(&["get", "cacheentries", "--namespace=quorate", "--no-headers"]).lines().count();
     let deadline = Instant::now() + Duration::from_secs(1_200);
