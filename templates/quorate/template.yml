@@ -667,6 +667,7 @@ quorate:wait:
     - if: $[[ inputs.promote-if ]]
       when: on_success
   resource_group: quorate-wait-$CI_PIPELINE_ID
+  # These are repeated for tools that do not resolve `extends`.
   variables:
     QUORATE_JOB_SOURCE: { value: "$[[ inputs.compile-from ]]", expand: false }
     QUORATE_JOB_REPOSITORY: $[[ inputs.repository ]]
@@ -677,7 +678,6 @@ quorate:wait:
     QUORATE_JOB_POLICY_DIGEST: { value: "$[[ inputs.policy-digest ]]", expand: false }
     QUORATE_JOB_WAIT: { value: "$[[ inputs.wait ]]", expand: false }
     QUORATE_JOB_ADOPT: { value: "$[[ inputs.adopt ]]", expand: false }
-
   script:
     - *install
     - *registry
@@ -686,7 +686,6 @@ quorate:wait:
       # With all votes, the next job only has to outlast an outage.
             echo 5m >quorate-wait
       invalid='' judged=''
-
       for index in quorate-indexes/*; do
         if [ ! -f "$index" ]; then continue; fi
         repository="$QUORATE_JOB_REPOSITORY"
@@ -700,7 +699,6 @@ quorate:wait:
       done
       # An invalid request for one image must not stop the other images.
       if [ -n "$invalid" ] && [ -z "$judged" ]; then exit 2; fi
-
   after_script: []
   artifacts:
     paths: [quorate-wait]
