@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use quorate_types::error::{Error, ErrorKind};
+use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Tag};
 use quorate_verify::anchor::ReleaseLog;
 #[cfg(feature = "anchor-evm")]
@@ -88,9 +88,7 @@ impl ReleaseLogCache {
 
         match (&*problem, old_copy) {
             (ReleaseLogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
-            (ReleaseLogProblem::Unavailable(error), _) => {
-                Err(ReleaseLogProblem::Unavailable(error.duplicate()))
-            }
+            (ReleaseLogProblem::Unavailable(error), _) => Err(ReleaseLogProblem::Unavailable(error.clone())),
             (ReleaseLogProblem::Refused(refusal), _) => Err(ReleaseLogProblem::Refused(refusal.clone())),
         }
     }
@@ -183,9 +181,8 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             .await
         {
             Ok(found) => Ok(Some(found.image.judge_as_leaving(&self.generation.rules, tag))),
-            // The registry has no such image.
-            Err(error) if error.kind() == ErrorKind::Request => Ok(None),
-            Err(error) => Err(error.duplicate()),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) => Err(Error::clone(&error)),
         }
     }
 

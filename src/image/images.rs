@@ -51,7 +51,7 @@ pub async fn find_manifest_at(
 
 /// The error for an image that does not exist.
 pub fn missing_image_error(reference: &impl std::fmt::Display) -> Error {
-    Error::invalid_request(format!("there is no image `{reference}`"))
+    Error::not_found(format!("there is no image `{reference}`"))
         .hint("check the reference; nothing was changed")
 }
 

@@ -106,7 +106,7 @@ pub(crate) async fn write_candidate_tags(
             CandidateTagWrites { results, new_versions }
         }
         Err(error) => {
-            let results = tags.iter().map(|_| Err(error.duplicate())).collect();
+            let results = tags.iter().map(|_| Err(error.clone())).collect();
             CandidateTagWrites { results, new_versions: Vec::new() }
         }
     }

@@ -92,7 +92,7 @@ pub enum LogInconsistency {
 impl LogScanReport {
     /// A log that could not be read.
     pub fn from_read_error(name: &str, error: &Error) -> Self {
-        let progress = LogScanOutcome::Unread(Box::new(error.duplicate()));
+        let progress = LogScanOutcome::Unread(Box::new(error.clone()));
         Self { log: name.to_owned(), origin: None, from: 0, to: 0, checkpoint: String::new(), progress }
     }
 

@@ -2,16 +2,25 @@
 
 use std::error::Error as StdError;
 use std::fmt;
+use std::sync::Arc;
 
 /// An error with its causes and a hint. A refusal is an error too, next to its report.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Error {
     kind: ErrorKind,
     message: String,
-    source: Option<Box<dyn StdError + Send + Sync>>,
+    /// Clones share the cause, so it keeps its type.
+    source: Option<Arc<dyn StdError + Send + Sync>>,
     hint: Option<String>,
-    is_outage: bool,
+    condition: Option<ErrorCondition>,
     is_awaitable: bool,
+}
+
+/// A situation that callers handle differently from other errors of its kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ErrorCondition {
+    Outage,
+    NotFound,
 }
 
 /// The kind of an error, from which the exit code follows.
@@ -30,14 +39,7 @@ pub enum ErrorKind {
 impl Error {
     /// An error of the given kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self {
-            kind,
-            message: message.into(),
-            source: None,
-            hint: None,
-            is_outage: false,
-            is_awaitable: false,
-        }
+        Self { kind, message: message.into(), source: None, hint: None, condition: None, is_awaitable: false }
     }
 
     /// A refusal.
@@ -58,7 +60,13 @@ impl Error {
     /// A service is down: no connection, a timeout, 429 or 5xx. Only then do cached votes decide.
     #[doc(hidden)]
     pub fn outage(message: impl Into<String>) -> Self {
-        Self { is_outage: true, ..Self::undecided(message) }
+        Self { condition: Some(ErrorCondition::Outage), ..Self::undecided(message) }
+    }
+
+    /// A request for an object that is known not to exist.
+    #[doc(hidden)]
+    pub fn not_found(message: impl Into<String>) -> Self {
+        Self { condition: Some(ErrorCondition::NotFound), ..Self::invalid_request(message) }
     }
 
     /// An interrupted run.
@@ -69,7 +77,7 @@ impl Error {
     /// Adds the cause.
     #[must_use]
     pub fn caused_by(mut self, source: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
-        self.source = Some(source.into());
+        self.source = Some(Arc::from(source.into()));
         self
     }
 
@@ -93,24 +101,22 @@ impl Error {
         self.is_awaitable || self.is_outage()
     }
 
-    /// A copy of the error, for another object that it affects.
-    #[must_use]
-    pub fn duplicate(&self) -> Self {
-        let mut copy = Self::new(self.kind, &*self.message);
-        let causes = self.causes().join(": ");
-        if !causes.is_empty() {
-            copy.source = Some(causes.into());
-        }
-        copy.hint.clone_from(&self.hint);
-        copy.is_outage = self.is_outage();
-        copy
-    }
-
     /// Whether this error, or one of its causes, is an [outage](Self::outage).
     #[doc(hidden)]
     pub fn is_outage(&self) -> bool {
-        let cause = self.source().and_then(|cause| cause.downcast_ref::<Self>());
-        self.is_outage || cause.is_some_and(Self::is_outage)
+        self.condition == Some(ErrorCondition::Outage) || self.find_cause().is_some_and(Self::is_outage)
+    }
+
+    /// Whether the requested object [does not exist](Self::not_found). Causes do not count: they are about other objects.
+    #[doc(hidden)]
+    pub fn is_not_found(&self) -> bool {
+        self.condition == Some(ErrorCondition::NotFound)
+    }
+
+    /// The outermost cause of the type `T`.
+    #[doc(hidden)]
+    pub fn find_cause<T: StdError + 'static>(&self) -> Option<&T> {
+        self.iter_causes().find_map(|cause| cause.downcast_ref())
     }
 
     /// The kind, from which the exit code follows.
@@ -132,36 +138,20 @@ impl Error {
     /// The causes, outermost first.
     pub fn causes(&self) -> Vec<String> {
         let mut causes = Vec::new();
-        let mut next = self.source.as_deref().map(|source| source as &(dyn StdError + 'static));
-        while let Some(cause) = next {
+        for cause in self.iter_causes() {
             // Some causes end with a line end.
             let text = cause.to_string().trim_end().to_owned();
             // Many errors repeat the text of their source.
             if !causes.last().is_some_and(|last: &String| last.ends_with(&text)) {
                 causes.push(text);
             }
-            next = cause.source();
         }
 
         causes
     }
-}
 
-impl Clone for Error {
-    /// The copy has the text of each cause, but not its type.
-    fn clone(&self) -> Self {
-        let source = self.causes().into_iter().rev().fold(None, |source, message| {
-            Some(Box::new(Self { source, ..Self::new(self.kind, message) }) as _)
-        });
-
-        Self {
-            kind: self.kind,
-            message: self.message.clone(),
-            source,
-            hint: self.hint.clone(),
-            is_outage: self.is_outage(),
-            is_awaitable: self.is_awaitable,
-        }
+    fn iter_causes(&self) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+        std::iter::successors(self.source(), |&cause| cause.source())
     }
 }
 
@@ -193,5 +183,25 @@ mod tests {
         );
         assert_eq!(clone.to_string(), error.to_string());
         assert_eq!(clone.causes(), ["middle", "inner"]);
+    }
+
+    #[test]
+    fn a_clone_keeps_the_type_of_each_cause() {
+        let error = Error::undecided("outer").caused_by(Error::undecided("middle").caused_by(fmt::Error));
+
+        let clone = error.into_awaitable().clone();
+
+        assert_eq!(clone.find_cause(), Some(&fmt::Error));
+        assert!(clone.find_cause::<std::io::Error>().is_none());
+        assert!(clone.is_awaitable());
+    }
+
+    #[test]
+    fn only_a_missing_object_is_not_found() {
+        let missing = Error::not_found("no such image");
+
+        assert_eq!((missing.is_not_found(), missing.kind()), (true, ErrorKind::Request));
+        assert!(!Error::invalid_request("no such option").is_not_found());
+        assert!(!Error::undecided("the log cannot be read").caused_by(missing).is_not_found());
     }
 }

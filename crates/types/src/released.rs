@@ -33,10 +33,16 @@ impl Error {
         self.caused_by(source)
     }
 
-    /// The released name of [`Self::duplicate`].
+    /// A released name of [`Clone::clone`].
+    #[must_use]
+    pub fn duplicate(&self) -> Self {
+        self.clone()
+    }
+
+    /// A released name of [`Clone::clone`].
     #[must_use]
     pub fn repeated(&self) -> Self {
-        self.duplicate()
+        self.clone()
     }
 
     /// The released name of [`Self::hint_text`].

@@ -189,8 +189,7 @@ async fn write_index_with_fallback(
 
 /// Whether the registry refused the request.
 fn is_refused_by_registry(error: &Error) -> bool {
-    let source = std::error::Error::source(error).and_then(|source| source.downcast_ref());
-    matches!(source, Some(registry::RegistryError::Refused { .. }))
+    matches!(error.find_cause(), Some(registry::RegistryError::Refused { .. }))
 }
 
 /// Checks the layers of an image against its configuration and platform.

@@ -225,7 +225,7 @@ impl PromotionRun<'_> {
             let listed = match list {
                 RepositoryTagList::Read(listed) => listed,
                 RepositoryTagList::Unsupported => continue,
-                RepositoryTagList::Failed(error) => return Err(error.duplicate()),
+                RepositoryTagList::Failed(error) => return Err(error.clone()),
             };
 
             let mut higher =

@@ -111,7 +111,7 @@ impl NewerReleaseSearch<'_> {
             }
             RepositoryTagList::Unsupported if self.scope == TagSearchScope::HigherVersions => Ok(None),
             RepositoryTagList::Unsupported => Err(unlisted_error()),
-            RepositoryTagList::Failed(error) => Err(unlisted_error().caused_by(error.duplicate())),
+            RepositoryTagList::Failed(error) => Err(unlisted_error().caused_by(error.clone())),
         }
     }
 

@@ -66,7 +66,7 @@ impl<'a> PushDestination<'a> {
 
         let read_all =
             async || Ok(try_join_all(self.tags.iter().map(read_tag)).await?.into_iter().flatten().collect());
-        self.tagged_manifests.get_or_init(read_all).await.as_deref().map_err(Error::duplicate)
+        self.tagged_manifests.get_or_init(read_all).await.as_deref().map_err(Error::clone)
     }
 
     /// Sends the image, and returns the version tags that are new. Blobs are mounted from the `mount_sources` repositories.
@@ -77,7 +77,7 @@ impl<'a> PushDestination<'a> {
         mount_sources: &[Repository],
     ) -> Result<Vec<Tag>, Error> {
         if let Some(error) = self.failure.get() {
-            return Err(error.duplicate());
+            return Err(error.clone());
         }
 
         let repository = self.repository;
@@ -125,7 +125,7 @@ impl<'a> PushDestination<'a> {
                 let to = ImageStore::Repository(self.repository.clone());
                 images::copy_images(registry, &[(from, manifest)], &to).await
             }
-            ImageToPush::Unreadable(_, error) => Err(error.duplicate()),
+            ImageToPush::Unreadable(_, error) => Err(error.clone()),
         }
     }
 
