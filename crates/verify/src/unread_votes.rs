@@ -16,7 +16,14 @@ impl UnreadVotes {
     /// The error of a run that needs these votes.
     pub fn into_error(self) -> Error {
         let Self { repository, failure } = self;
-        let hint = failure.hint_text().unwrap_or("run the same command again").to_owned();
+        let mut hint = failure.hint_text().unwrap_or("run the same command again").to_owned();
+        if !failure.is_outage() {
+            hint.push_str(
+                "; if the repository is closed for good, remove it from `names`, and let the builders vote again: \
+                 `quorate rebuild --since any`",
+            );
+        }
+
         Error::undecided(format!(
             "the votes in `{repository}`, which the policy lists in `names`, cannot be read"
         ))

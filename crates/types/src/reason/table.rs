@@ -621,7 +621,7 @@ codes! {
                 fix: "check `--ca-file`, `SSL_CERT_FILE` and the folder `certs.d`",
                 see: "registries.md#logins";
             Unreachable = "registry-unreachable",
-                meaning: "There was no connection, or it broke each time.",
+                meaning: "There was no connection, it broke each time, or a 404 came from another server than a registry.",
                 fix: "check host and network; add `--plain-http HOST` for a server without TLS, or `--ca-file FILE` for \
                     your own certificate authority",
                 see: "registries.md#logins";
@@ -636,7 +636,7 @@ codes! {
                     limit).",
                 fix: "try again later";
             ServerError = "registry-server-error",
-                meaning: "The registry answered each time with status 408 or 5xx.",
+                meaning: "The registry answered each time with status 408 or 5xx, or does not return a tag that it lists.",
                 fix: "try again later";
             Refused = "registry-refused",
                 meaning: "The registry refused the request.",
