@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use facts::{Facts, lost_facts};
 
 /// The commits of the releases.
-const RELEASES: [&str; 4] = ["af3bda1", "eafd272", "680d4ad", "f11bfe7"];
+const RELEASES: [&str; 5] = ["af3bda1", "eafd272", "680d4ad", "f11bfe7", "2bfd921"];
 /// The commit of the last release.
 const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
