@@ -143,7 +143,7 @@ impl CliCommand for AuditArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.approval.rules.read_given_policy()?;
+        let policy = self.approval.rules.read_given_policy(session)?;
         let cluster =
             self.cluster.as_deref().map(|path| files::read_cluster_config(path, &policy)).transpose()?;
 

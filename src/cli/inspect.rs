@@ -43,7 +43,7 @@ impl CliCommand for InspectArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.policy.as_deref().map(files::read_policy).transpose()?;
+        let policy = self.policy.as_deref().map(|path| session.read_policy(path)).transpose()?;
         let is_verified = policy.is_some();
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let trusts = match &policy {

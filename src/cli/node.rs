@@ -129,9 +129,9 @@ impl CliCommand for NodeArgs {
 }
 
 impl NodeSettingsArgs {
-    fn read_policy(&self) -> Result<Policy, Error> {
+    fn read_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
         let path = self.rules.policy.clone().unwrap_or_else(|| self.folder.join("quorate.toml"));
-        self.rules.read_pinned_policy(&path)
+        self.rules.read_pinned_policy(&path, session)
     }
 
     fn find_cluster_file(&self) -> Option<PathBuf> {
@@ -163,7 +163,7 @@ impl NodeSettingsArgs {
 
 impl NodeCheckArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.settings.read_policy()?;
+        let policy = self.settings.read_policy(session)?;
         let cluster = self
             .settings
             .find_cluster_file()
@@ -276,7 +276,7 @@ impl NodeVerifyArgs {
         session: &CommandSession,
     ) -> Result<(Arc<AdmissionGuard>, ImagePull), Error> {
         let pulled = self.parse_pulled_image()?;
-        let policy = self.settings.read_policy()?;
+        let policy = self.settings.read_policy(session)?;
         let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
 
         let registry = self.settings.registry_client(session)?;

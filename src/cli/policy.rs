@@ -8,6 +8,7 @@ use quorate_init::first_policy::FirstPolicy;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
+use quorate_verify::policy::advice::warn_of_unconfirmed_versions;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{Policy, TransparencyLevel};
 
@@ -185,7 +186,7 @@ impl CliCommand for PolicyArgs {
         match &self.action {
             PolicySubcommand::New(options) => options.create_policy(),
             PolicySubcommand::Check { file, image, cluster, strict } => {
-                check_policy(file, image.as_ref(), cluster.as_deref(), *strict)
+                check_policy(file, image.as_ref(), cluster.as_deref(), *strict, session)
             }
             PolicySubcommand::Withdraw { image, reason } => {
                 let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
@@ -267,8 +268,9 @@ fn check_policy(
     image: Option<&Repository>,
     cluster: Option<&Path>,
     strict: bool,
+    session: &CommandSession,
 ) -> Result<CommandOutput, Error> {
-    let policy = files::read_policy(file)?;
+    let policy = session.read_policy(file)?;
     if let Some(image) = image.filter(|image| policy.rules_for_repository(image).is_empty()) {
         return Err(Error::refusal(format!(
             "the policy `{}` has no rule for `{image}` ({})",
@@ -283,6 +285,9 @@ fn check_policy(
         (cluster, spots)
     });
     let report = PolicyCheckReport { policy, image: image.cloned(), cluster };
+    for warning in report.shown_rules().into_iter().filter_map(warn_of_unconfirmed_versions) {
+        session.warn(&warning);
+    }
 
     let weak_spot_count = report.count_weak_spots();
     if strict && weak_spot_count > 0 {

@@ -83,26 +83,26 @@ pub(super) fn find_policy_path(given: Option<&Path>, session: &CommandSession) -
 impl PolicySourceArgs {
     /// The given policy. `verify` and `audit` never use the policy in the current folder, because the author of a
     /// checkout must not decide which images run.
-    pub(super) fn read_given_policy(&self) -> Result<Policy, Error> {
+    pub(super) fn read_given_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
         let Some(path) = &self.policy else {
             return Err(Error::invalid_request("`--policy FILE` must be given").hint(
                 "add `--policy quorate.toml`, or set QUORATE_POLICY; this command does not use a policy from the current folder",
             ));
         };
-        self.read_pinned_policy(path)
+        self.read_pinned_policy(path, session)
     }
 
     /// The given policy, or the policy in the current folder.
     pub(super) fn read_given_or_local_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
         match find_policy_path(self.policy.as_deref(), session) {
-            Some(path) => self.read_pinned_policy(&path),
+            Some(path) => self.read_pinned_policy(&path, session),
             None => Err(Error::invalid_request("there is no policy")
                 .hint(format!("add `--policy FILE`, or run the command in the folder of `quorate.toml`. To create a policy:\n{NEW_POLICY_COMMAND}"))),
         }
     }
 
-    pub(super) fn read_pinned_policy(&self, path: &Path) -> Result<Policy, Error> {
-        let policy = files::read_policy(path)?;
+    pub(super) fn read_pinned_policy(&self, path: &Path, session: &CommandSession) -> Result<Policy, Error> {
+        let policy = session.read_policy(path)?;
         if let ValueOrAny(Some(pinned)) = self.policy_digest
             && pinned != policy.digest()
         {

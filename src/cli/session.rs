@@ -1,21 +1,24 @@
 //! The options of every command, and the session that a command runs in.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum, value_parser};
 use quorate_types::error::Error;
+use quorate_types::text::to_printable_line;
+use quorate_verify::policy::Policy;
+use quorate_verify::policy::advice::list_load_warnings;
 
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser};
-use crate::ci;
 use crate::credentials::{CredentialSource, Credentials};
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::interrupt::Interrupt;
 use crate::registry::{Access, Registry};
 use crate::report::style::TextStyle;
 use crate::terminal::{ColorChoice, Printer};
+use crate::{ci, files};
 
 /// The highest value of `--timeout`, in seconds.
 pub(super) const MAX_TIMEOUT_SECONDS: u64 = 24 * 60 * 60;
@@ -93,6 +96,15 @@ impl CommandSession {
 
     pub(super) fn warn(&self, text: &str) {
         self.printer.print_message(&format!("warning: {text}"));
+    }
+
+    /// Reads a policy, and prints its warnings.
+    pub(super) fn read_policy(&self, path: &Path) -> Result<Policy, Error> {
+        let policy = files::read_policy(path)?;
+        for warning in list_load_warnings(&policy) {
+            self.warn(&to_printable_line(&warning));
+        }
+        Ok(policy)
     }
 
     /// The hosts of `--plain-http`.

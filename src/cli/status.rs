@@ -60,7 +60,7 @@ impl CliCommand for StatusArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.rules.read_given_or_local_policy(session)?;
-        let new_policy = self.new_policy.as_deref().map(files::read_policy).transpose()?;
+        let new_policy = self.new_policy.as_deref().map(|path| session.read_policy(path)).transpose()?;
         let policies: Vec<&Policy> = std::iter::once(&policy).chain(&new_policy).collect();
         let repositories = self.select_repositories(&policies, session)?;
 

@@ -100,7 +100,7 @@ impl CliCommand for VerifyArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.approval.rules.read_given_policy()?;
+        let policy = self.approval.rules.read_given_policy(session)?;
         let source = self.select_source()?;
         let bundles = files::read_bundle_files(&flatten_lists(&self.bundle))?;
 

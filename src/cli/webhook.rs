@@ -305,7 +305,7 @@ impl WebhookServeArgs {
     }
 
     fn read_settings(&self, session: &CommandSession) -> Result<WebhookSettings, Error> {
-        let policy = self.rules.read_given_policy()?;
+        let policy = self.rules.read_given_policy(session)?;
         let cluster =
             self.cluster.as_deref().map(|path| files::read_cluster_config(path, &policy)).transpose()?;
         let trust_sources = self.rules.trust.list_trust_sources(&policy, session)?;

@@ -17,6 +17,7 @@
 //! work_list          the jobs that the signing half passes to the building half
 //! ```
 
+pub(crate) mod branch_pattern;
 mod build_log;
 mod checkout;
 pub(crate) mod committed_files;

@@ -1,8 +1,8 @@
 //! `--signed-by` and `--on-branch`: the checks of a release's source, before it is built or signed.
 
 use quorate_types::error::Error;
-use quorate_verify::policy::Glob;
 
+use super::branch_pattern::{BranchPattern, StarReach};
 use super::job::RebuildJob;
 use super::mirror::GitMirror;
 use super::programs::{run_for_messages, run_for_text};
@@ -14,8 +14,8 @@ const GOOD_SIGNATURE_PREFIXES: [&str; 2] = ["[GNUPG:] GOODSIG ", "Good \"git\" s
 /// What the owner of this builder requires of each source.
 pub(crate) struct SourceRequirements {
     pub(crate) signers: Option<SignerKeys>,
-    /// Patterns for the names of branches, without `refs/heads/`. If it is empty, no branch is required.
-    pub(crate) branches: Vec<Glob>,
+    /// If it is empty, no branch is required.
+    pub(crate) branches: Vec<BranchPattern>,
 }
 
 /// A requirement that a source does not meet, with its description.
@@ -30,6 +30,7 @@ impl SourceRequirements {
         &self,
         mirror: &GitMirror,
         job: &RebuildJob,
+        source_uri: Option<&str>,
     ) -> Result<Option<SourceFault>, Error> {
         if self.signers.is_none() && self.branches.is_empty() {
             return Ok(None);
@@ -44,21 +45,37 @@ impl SourceRequirements {
         {
             return Ok(Some(SourceFault::Unsigned(problem)));
         }
-        if !self.branches.is_empty() && !self.is_on_branch(mirror, job).await? {
-            let names: Vec<&str> = self.branches.iter().map(Glob::as_str).collect();
-            return Ok(Some(SourceFault::OffBranch(format!(
-                "the commit is not on the branch {}",
-                names.join(" or ")
-            ))));
+        if self.branches.is_empty() {
+            return Ok(None);
         }
-        Ok(None)
+        Ok(self.find_branch_problem(mirror, job, source_uri).await?.map(SourceFault::OffBranch))
     }
 
-    async fn is_on_branch(&self, mirror: &GitMirror, job: &RebuildJob) -> Result<bool, Error> {
+    async fn find_branch_problem(
+        &self,
+        mirror: &GitMirror,
+        job: &RebuildJob,
+        source_uri: Option<&str>,
+    ) -> Result<Option<String>, Error> {
         let list =
             ["for-each-ref", "--format=%(refname:lstrip=2)", "--contains", job.commit.as_str(), "refs/heads"];
         let branches = run_for_text(mirror.git_command().args(list)).await?;
-        Ok(branches.lines().any(|name| self.branches.iter().any(|pattern| pattern.matches(name))))
+        let find_branch = |reach| {
+            branches.lines().find(|name| self.branches.iter().any(|pattern| pattern.matches(name, reach)))
+        };
+        if find_branch(StarReach::of_source(source_uri)).is_some() {
+            return Ok(None);
+        }
+
+        let patterns: Vec<String> = self.branches.iter().map(ToString::to_string).collect();
+        let advice = find_branch(StarReach::AcrossSlashes).map(|deeper| {
+            format!("; `*` does not match the slash in {deeper:.100}: if the forge protects such branches, write `**`")
+        });
+        Ok(Some(format!(
+            "the commit is not on the branch {}{}",
+            patterns.join(" or "),
+            advice.unwrap_or_default()
+        )))
     }
 }
 

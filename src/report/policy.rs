@@ -11,7 +11,9 @@ use quorate_types::oci::{Digest, Platform, Repository, Tag};
 use quorate_types::reason::WeakSpotCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
+use quorate_verify::policy::forge_patterns::ProtectedRefs;
 use quorate_verify::policy::model::builder::{BuilderCredential, Revocation};
+use quorate_verify::policy::model::git_refs::expand_short_ref;
 use quorate_verify::policy::model::version::GitTagTemplate;
 use quorate_verify::policy::{
     AgreementLevel, Builder, ImageRule, IndependenceDomain, Policy, TagKind, TrustRule, TrustedRootSource,
@@ -208,6 +210,8 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
         ("sources", join_set(&rule.sources)),
         ("targets", targets),
         ("refs", refs),
+        ("short refs", describe_short_refs(rule)),
+        ("protect", describe_refs_to_protect(rule)),
         ("must state", join(rule.required_fields.iter().map(|field| field.as_str().to_owned()).collect())),
         ("types", join(rule.types.iter().map(|kind| format!("{kind} (without build result)")).collect())),
         ("tags", describe_tag_rules(rule)),
@@ -217,6 +221,27 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
         ("sequence from", if rule.min_sequence == 0 { String::new() } else { rule.min_sequence.to_string() }),
     ];
     lines.into_iter().filter(|(_, value)| !value.is_empty()).collect()
+}
+
+/// The full name of each short form in `refs`.
+fn describe_short_refs(rule: &ImageRule) -> String {
+    let mut meanings = Vec::new();
+    for short in rule.list_ref_patterns() {
+        match expand_short_ref(short, &rule.git_tags) {
+            Ok(full) if full == short => {}
+            Ok(full) => meanings.push(format!("`{short}` means `{full}`")),
+            Err(unclear) => meanings.push(unclear.to_string()),
+        }
+    }
+    meanings.join("; ")
+}
+
+fn describe_refs_to_protect(rule: &ImageRule) -> String {
+    let mut refs = to_strings(ProtectedRefs::of_rule(rule));
+    if rule.refs.iter().any(|pattern| Glob::new(pattern).matches("refs/pull/1/merge")) {
+        refs.push("`refs` also accepts pull requests, which no forge can protect".to_owned());
+    }
+    refs.join("; ")
 }
 
 /// A duration in the form of a policy, with the largest unit that gives a whole number: `36h`, `4w`.

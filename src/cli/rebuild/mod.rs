@@ -234,7 +234,7 @@ impl RebuildArgs {
         known_manifests: Option<&KnownManifests>,
         session: &CommandSession,
     ) -> Result<(CommandOutput, String), Error> {
-        let policy = if self.needs_policy() { Some(self.rules.read_given_policy()?) } else { None };
+        let policy = if self.needs_policy() { Some(self.rules.read_given_policy(session)?) } else { None };
         let policy = policy.as_ref();
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let registry = &known_manifests.map(|known| registry.with_known_manifests(known)).unwrap_or(registry);
@@ -248,6 +248,10 @@ impl RebuildArgs {
 
         let builder = policy.map(|policy| self.find_own_builder(policy, key.as_ref())).transpose()?;
         let scope = self.scope.resolve_scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
+        self.source_checks.require_one_source(&scope.projects, policy)?;
+        for warning in self.scope.list_ref_warnings(policy, &scope.projects) {
+            session.warn(&warning);
+        }
         let machine = self.create_machine(&scope.projects, folder.path(), registry, session).await?;
 
         let trusts = match policy {

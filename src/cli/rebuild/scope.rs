@@ -10,7 +10,7 @@ use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::source::to_source_uri;
-use quorate_verify::policy::model::git_refs::expand_short_ref;
+use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::{Builder, Glob, Policy};
 
 use crate::cli::value_parsers::{
@@ -145,6 +145,24 @@ impl RebuildScopeArgs {
             commit_prefix: self.commit_prefix.clone(),
             commit_length: self.commit_length.unwrap_or(ALL_DIGITS).into(),
         })
+    }
+
+    /// A warning for each value of `--ref` that meant branches in an earlier version.
+    pub(super) fn list_ref_warnings(
+        &self,
+        policy: Option<&Policy>,
+        projects: &[RebuildProject],
+    ) -> BTreeSet<String> {
+        let mut warnings = BTreeSet::new();
+        for project in projects {
+            let git_tags = policy.map(|policy| policy.git_tags_for(&project.repository)).unwrap_or_default();
+            for name in flatten_lists(&self.refs) {
+                warnings.extend(
+                    explain_former_branch(&name, &git_tags).map(|warning| format!("in `--ref`, {warning}")),
+                );
+            }
+        }
+        warnings
     }
 
     fn expand_ref_patterns(

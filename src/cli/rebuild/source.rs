@@ -4,9 +4,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_types::error::Error;
-use quorate_verify::policy::Glob;
+use quorate_verify::policy::Policy;
 
 use crate::cli::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_path};
+use crate::ops::rebuild::RebuildProject;
+use crate::rebuild::branch_pattern::BranchPattern;
 use crate::rebuild::signer_keys::SignerKeys;
 use crate::rebuild::source_check::SourceRequirements;
 
@@ -22,6 +24,8 @@ pub(super) struct SourceCheckArgs {
     signed_by: Vec<SeparatedList<PathBuf>>,
 
     /// Build only commits that this branch contains, such as `main` or `release/*`. May be repeated
+    ///
+    /// `*` matches no slash, except for sources on gitlab.com. `**` matches any text.
     #[arg(long, value_name = "PATTERN", env = "QUORATE_ON_BRANCH")]
     on_branch: Vec<SeparatedList<String>>,
 }
@@ -39,8 +43,36 @@ impl SourceCheckArgs {
             );
         }
 
-        let branches =
-            names.iter().map(|name| Glob::new(name.strip_prefix("refs/heads/").unwrap_or(name))).collect();
+        let branches = names.iter().map(|name| BranchPattern::new(name)).collect();
         Ok(SourceRequirements { signers, branches })
+    }
+
+    /// A policy keeps the former name of a git repository in `sources`, and a stranger may own that name now. So the
+    /// branches of only one source count.
+    pub(super) fn require_one_source(
+        &self,
+        projects: &[RebuildProject],
+        policy: Option<&Policy>,
+    ) -> Result<(), Error> {
+        let Some(policy) = policy.filter(|_| !self.on_branch.is_empty()) else { return Ok(()) };
+
+        for RebuildProject { repository, .. } in projects {
+            let is_fetched = |source: &&str| {
+                projects.iter().any(|other| {
+                    other.repository == *repository && other.source_uri.as_deref() == Some(source)
+                })
+            };
+            for rule in policy.rules_for_repository(repository) {
+                let sources: Vec<&str> = rule.sources.iter().map(String::as_str).filter(is_fetched).collect();
+                if sources.len() > 1 {
+                    return Err(Error::invalid_request(format!(
+                        "`--on-branch` needs one git repository, but `{repository}` has several sources: {}",
+                        sources.join(", ")
+                    ))
+                    .hint(format!("name the image and its current source: `{repository} --source URL`")));
+                }
+            }
+        }
+        Ok(())
     }
 }

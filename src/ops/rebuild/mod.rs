@@ -195,7 +195,7 @@ impl RebuildRun<'_> {
 
         for task in &mut tasks {
             if let RebuildTask::Run(job) = task
-                && let Some(refusal) = self.refuse_source(job, mirror).await
+                && let Some(refusal) = self.refuse_source(job, project, mirror).await
             {
                 *task = RebuildTask::Report(refusal);
             }
@@ -204,9 +204,14 @@ impl RebuildRun<'_> {
     }
 
     /// The row of a job whose source fails the owner's checks, or cannot be checked.
-    async fn refuse_source(&self, job: &RebuildJob, mirror: &GitMirror) -> Option<RebuildRow> {
+    async fn refuse_source(
+        &self,
+        job: &RebuildJob,
+        project: &RebuildProject,
+        mirror: &GitMirror,
+    ) -> Option<RebuildRow> {
         let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
-        match self.source_requirements.find_fault(mirror, job).await {
+        match self.source_requirements.find_fault(mirror, job, project.source_uri.as_deref()).await {
             Ok(None) => None,
             Ok(Some(SourceFault::Unsigned(detail))) => Some(row.with_status(RebuildStatus::Unsigned, detail)),
             Ok(Some(SourceFault::OffBranch(detail))) => {

@@ -9,6 +9,7 @@ use quorate_init::{
     PushingLineKind, SIGNING_RUNNER_LABEL, SettingSource, SubmodulesAndLfsFiles, list_required_secrets,
 };
 use quorate_types::text::to_printable_line;
+use quorate_verify::policy::forge_patterns::ProtectedRefs;
 
 use super::shorten_copy_path;
 use crate::report::style::push_line_wrapped_at;
@@ -397,8 +398,13 @@ impl InitAdvice<'_> {
             Forge::Forgejo | Forge::Gitea => "settings/tags",
         };
 
+        let git_tags = ProtectedRefs::covering(&project.git_tags().refs_pattern());
+        let deeper_tags = (git_tags.iter().find_map(ProtectedRefs::deeper_pattern_on_github))
+            .filter(|_| project.forge() == Forge::GitHub && project.releases_git_tags())
+            .map(|pattern| format!(" and `{pattern}`"))
+            .unwrap_or_default();
         Some(AdviceParagraph::new(format!(
-            "protect {}: {}/{page}",
+            "protect {}{deeper_tags}: {}/{page}",
             project.describe_release_refs(),
             project.repository().url()
         )))

@@ -231,6 +231,16 @@ fn an_empty_check_of_the_source_is_a_usage_error() {
 }
 
 #[test]
+fn the_check_of_a_branch_needs_one_source() {
+    let project = new_project();
+    project.commit_and_tag("v1.0.0");
+    project.edit_policy("sources = [", "sources = [\"git+https://git.example/former/app\", ");
+
+    project.rebuild(&["--on-branch", "main"]).exits(2).fails_with("needs one git repository");
+    project.rebuild(&["--on-branch", "main", "--source", quorate_support::SOURCE]).exits(0);
+}
+
+#[test]
 fn a_check_refuses_a_login_that_can_push_votes() {
     let project = new_project();
     let own = private_registry("token");

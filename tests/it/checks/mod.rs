@@ -2,6 +2,7 @@
 
 pub(crate) mod example_policies;
 pub(crate) mod explain_split;
+mod git_refs;
 pub(crate) mod html_report;
 pub(crate) mod inspect;
 pub(crate) mod packs;

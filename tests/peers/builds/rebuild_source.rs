@@ -121,6 +121,11 @@ fn check_branch() {
     assert!(project.env.bed.registry.writes().is_empty());
     assert!(project.read("notification").contains("source-off-branch"));
 
+    project.git(&["branch", "release/x/y", "side"]);
+    let run = sign(&project, &on_branch).exits(1);
+    assert_eq!(list_build_statuses(&run), refused);
+    assert!(run.stdout.contains("write `**`"), "{}", run.stdout);
+
     project.git(&["branch", "release/1.0", "side"]);
     assert_eq!(list_build_statuses(&sign(&project, &on_branch).exits(0)), ["v1.0.0 voted"]);
 }

@@ -25,8 +25,10 @@
 //!
 //! The files from `collected_votes` to `approval` are in the folder `decision`.
 
+pub mod advice;
 pub mod consent;
 pub mod decision;
+pub mod forge_patterns;
 pub mod model;
 pub mod parser;
 pub mod plan;

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_types::glob::Glob;
 use quorate_types::reason::WeakSpotCode;
 use sigstore_crypto::KeyAlgorithm;
 use unicode_security::skeleton;
@@ -229,8 +228,7 @@ fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
         }
     }
 
-    let tag_refs = filters().flat_map(|feed| &feed.refs).map(Glob::as_str);
-    for name in rule.refs.iter().map(String::as_str).chain(tag_refs) {
+    for name in rule.list_ref_patterns() {
         if let Some(why) = explain_unmatchable_ref(rule, name) {
             report("refs", name, why);
         }

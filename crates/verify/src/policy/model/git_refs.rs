@@ -21,7 +21,7 @@ pub fn expand_short_ref(name: &str, git_tags: &GitTagTemplate) -> Result<String,
         ""
     } else if name.starts_with("heads/") || name.starts_with("tags/") {
         "refs/"
-    } else if is_version_pattern(name) || git_tags.is_meant_by(name) {
+    } else if begins_like_version(name) || is_version_pattern(name) || git_tags.is_meant_by(name) {
         "refs/tags/"
     } else if may_contain_version(name) {
         return Err(UnclearRef(name.to_owned()));
@@ -33,6 +33,27 @@ pub fn expand_short_ref(name: &str, git_tags: &GitTagTemplate) -> Result<String,
     };
 
     Ok(format!("{prefix}{name}"))
+}
+
+/// A warning if a short name means git tags, but meant branches in 0.3.0, as `1.x` did.
+pub fn explain_former_branch(name: &str, git_tags: &GitTagTemplate) -> Option<String> {
+    let was_branch = begins_like_version(name)
+        && !is_version_pattern(name)
+        && !git_tags.is_meant_by(name)
+        && !may_contain_version(name);
+    was_branch.then(|| format!("`{name}` means `refs/tags/{name}`; for a branch, write `refs/heads/{name}`"))
+}
+
+/// Advice for a refusal, if one of these patterns may not mean the refs that its author expects.
+pub(crate) fn advise_on_short_refs<'a>(
+    patterns: impl IntoIterator<Item = &'a str>,
+    git_tags: &GitTagTemplate,
+) -> String {
+    let advice = patterns.into_iter().filter_map(|pattern| match expand_short_ref(pattern, git_tags) {
+        Ok(_) => explain_former_branch(pattern, git_tags),
+        Err(unclear) => Some(unclear.to_string()),
+    });
+    advice.flat_map(|advice| ["; ".to_owned(), advice]).collect()
 }
 
 /// Whether a pattern of a policy accepts the git ref of a vote.
@@ -56,7 +77,14 @@ pub(crate) fn add_full_ref_names(patterns: &[String], git_tags: &GitTagTemplate)
     patterns.iter().cloned().chain(full_names.filter(|full| !patterns.contains(full))).collect()
 }
 
-/// Whether a name is a version, or a pattern for versions. `v2`, `1.4` and `1.4-stable` are also usual names of branches.
+/// Whether a digit begins the name, or follows its `v`. A `*` after the `v` counts as a digit.
+fn begins_like_version(name: &str) -> bool {
+    !name.starts_with('*')
+        && name.strip_prefix('v').unwrap_or(name).starts_with(|c: char| c.is_ascii_digit() || c == '*')
+}
+
+/// Whether a name can only be a version, or a pattern for versions, as `*.*.*` and `v1.4` are. `v2` and `1.4` are also
+/// usual names of branches.
 fn is_version_pattern(name: &str) -> bool {
     let version = name.strip_prefix('v').unwrap_or(name);
     let numbers = version.split(['-', '+']).next().unwrap_or_default();
@@ -71,7 +99,7 @@ fn is_version_pattern(name: &str) -> bool {
     is_clear && ReleaseVersion::parse(&version.replace('*', "1")).is_some()
 }
 
-/// Whether a name could be a git tag with a version, as `web-v*`, `web-1.4.2` and `pkg@*` are. `1.x` is a branch.
+/// Whether a name could be a git tag with a version, as `web-v*`, `web-1.4.2` and `pkg@*` are.
 fn may_contain_version(name: &str) -> bool {
     let is_number =
         |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit() || matches!(b, b'.' | b'*'));
@@ -91,7 +119,8 @@ mod tests {
     #[test]
     fn only_a_clear_short_form_is_expanded() {
         for (git_tags, prefix, names) in [
-            ("", Some("refs/heads/"), "main vendor-update vendor/* release/* release-1.4 1.x v1.4.x"),
+            ("", Some("refs/heads/"), "main vendor-update vendor/* release/* release-1.4 v"),
+            ("", Some("refs/tags/"), "v*rc* v*.Final v1.x 1.x 2026-* v2 1.4 1.4-stable"),
             (
                 "",
                 Some("refs/tags/"),
@@ -100,11 +129,11 @@ mod tests {
             ("", Some("refs/"), "tags/web-* heads/v2"),
             ("", Some("refs/heads"), "*/main *-stable"),
             ("", Some(""), "refs/tags/v* * */tags/*"),
-            ("", None, "web-v* web/v1.4.2 *-v* *v* web-*.*.* pkg@* v2 1.4 1.4-stable"),
+            ("", None, "web-v* web/v1.4.2 *-v* *v* web-*.*.* pkg@* release/v*"),
             ("web-v{version}", Some("refs/tags/"), "web-v* web-* *-v* web-v2.* web-v1.4.2"),
             ("web-v{version}", Some("refs/heads/"), "main web-vite release/* web-vite*"),
             ("release/{version}", Some("refs/tags/"), "release/*"),
-            ("{version}", Some("refs/heads/"), "main release/* 1.x"),
+            ("{version}", Some("refs/heads/"), "main release/*"),
         ] {
             let git_tags = GitTagTemplate::parse(git_tags).unwrap_or_default();
             for name in names.split(' ') {
@@ -115,10 +144,21 @@ mod tests {
     }
 
     #[test]
+    fn only_a_name_that_was_a_branch_gets_a_warning() {
+        let is_warned = |name: &&str| explain_former_branch(name, &GitTagTemplate::default()).is_some();
+        assert_eq!("v*rc* v*.Final v1.x 1.x 1.4.0rc1".split(' ').find(|name| !is_warned(name)), None);
+        assert_eq!(
+            "v* 1.4.* v2 2026-* main *-stable refs/tags/1.x heads/1.x".split(' ').find(is_warned),
+            None
+        );
+    }
+
+    #[test]
     fn a_pattern_only_matches_refs_of_its_kind() {
         for (pattern, matching, other) in [
             ("v*", "refs/tags/v1.0.0 v1.0.0 v2", "refs/heads/v1.0.0 refs/heads/vendor-update vendor-update"),
-            ("1.x", "refs/heads/1.x 1.x", "refs/tags/1.x"),
+            ("1.x", "refs/tags/1.x 1.x", "refs/heads/1.x"),
+            ("v*rc*", "refs/tags/v1.4.0rc1 v1.4.0rc1", "refs/heads/vendor-src vendor-src"),
             ("re*", "refs/heads/release release", "refs/heads/main refs/tags/release"),
             ("web-v*", "web-v1.0.0", "refs/heads/web-vite web-vite refs/tags/web-v1.0.0"),
             ("refs/tags/v*", "refs/tags/v1.0.0", "v1.0.0 refs/heads/refs/tags/v1.0.0"),

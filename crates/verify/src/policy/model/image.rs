@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_types::glob::Glob;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, ImageConfig, NixSystem, Platform, Repository, Tag};
@@ -236,6 +237,13 @@ impl ImageRule {
         let is_listed =
             |git_ref: &str| self.refs.iter().any(|known| matches_ref(known, git_ref, &self.git_tags));
         self.refs.is_empty() || git_ref.is_some_and(is_listed)
+    }
+
+    /// The patterns in `refs` of the rule and of its tag rules. A short form comes with its full name.
+    #[doc(hidden)]
+    pub fn list_ref_patterns(&self) -> BTreeSet<&str> {
+        let of_tags = self.tag_rules.iter().flat_map(|rule| &rule.feed.refs).map(Glob::as_str);
+        self.refs.iter().map(String::as_str).chain(of_tags).collect()
     }
 
     /// Whether a vote may name this sequence.

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::error::{PolicyError, check_name, check_vote_values, table_error};
 use crate::attestation::CommitHash;
 use crate::policy::model::Withdrawal;
-use crate::policy::model::git_refs::add_full_ref_names;
+use crate::policy::model::git_refs::{add_full_ref_names, explain_former_branch};
 use crate::policy::model::tag::{BuildFilter, Glob, RequiredQuorum, TagKind, TagPattern, TagRule};
 use crate::policy::model::version::{GitTagTemplate, TagTemplate};
 
@@ -109,7 +109,9 @@ fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[Stri
             if allowed_ref.is_exact() { feed.accepts_ref(Some(git_ref)) } else { has_overlap }
         };
         let is_reachable = refs.is_empty() || feed.accepts_any_ref() || refs.iter().any(can_match_ref);
-        if !is_reachable {
+        // A policy that 0.3.0 accepted still loads, and gets a warning.
+        let mut patterns = refs.iter().map(String::as_str).chain(feed.refs.iter().map(Glob::as_str));
+        if !is_reachable && !patterns.any(|name| explain_former_branch(name, &feed.git_tags).is_some()) {
             return Some(format!(
                 "`{pattern}` takes releases of {feed}, but `refs` of the image allows none of them"
             ));

@@ -1,0 +1,75 @@
+//! The git refs that a policy accepts, and what `policy check` prints about them.
+
+use quorate_support::{ProgramOutput, describe_cell};
+
+use crate::promotion::former_release::edit_policy;
+use crate::promotion::latest_tag::{start_env, voted_build};
+
+/// The output without the breaks of its lines.
+fn unwrap_lines(output: &ProgramOutput) -> String {
+    Vec::from_iter(output.stdout.split_whitespace()).join(" ")
+}
+
+#[test]
+fn a_short_ref_that_begins_like_a_version_only_means_git_tags() {
+    for (pattern, git_tag, branch) in [
+        ("v*rc*", "v1.4.0rc1", "vendor-src"),
+        ("v*.Final", "v6.4.1.Final", "v6.4.1.Final"),
+        ("2026-*", "2026-03-16", "2026-03-16"),
+        ("v2", "v2", "v2"),
+    ] {
+        let env = start_env("");
+        let builds = [format!("refs/tags/{git_tag}"), git_tag.to_owned(), format!("refs/heads/{branch}")];
+        let [full, short, of_branch] = [0, 1, 2].map(|at| voted_build(&env, &builds[at], &format!("1{at}")));
+        edit_policy(&env, "quorum", &format!("refs = [\"{pattern}\"]\nquorum"));
+
+        env.quorate(&["verify", &full.reference]).exits(0);
+        env.quorate(&["verify", &short.reference]).exits(0);
+        let refused = env.quorate(&["verify", &of_branch.reference, "-o", "json"]).exits(1).json();
+        assert!(describe_cell(&refused, "linux/amd64", "github").contains("ref-not-allowed"), "{refused}");
+    }
+}
+
+#[test]
+fn a_short_ref_that_was_a_branch_gets_its_full_name_in_a_warning() {
+    let env = start_env("");
+    let build = voted_build(&env, "refs/heads/1.x", "10");
+    let rules = "tag = [{ name = \"latest\", rule = \"newest\", refs = [\"refs/heads/1.x\"] }]";
+    edit_policy(&env, "quorum", &format!("refs = [\"1.x\"]\n{rules}\nquorum"));
+
+    let warning = "`1.x` means `refs/tags/1.x`; for a branch, write `refs/heads/1.x`";
+    env.quorate(&["policy", "check", "quorate.toml"]).exits(0).notes(warning);
+    env.quorate(&["promote", &build.reference]).exits(1).notes(warning);
+    env.quorate(&["verify", &build.reference]).exits(1).notes(warning);
+
+    edit_policy(&env, "[\"1.x\"]", "[\"refs/heads/1.x\"]");
+    let promoted = env.quorate(&["promote", &build.reference]).exits(0);
+    assert!(!promoted.stderr.contains("warning"), "{}", promoted.stderr);
+}
+
+#[test]
+fn policy_check_prints_full_names_and_the_patterns_of_forges() {
+    let env = start_env("refs = [\"v*\", \"main\", \"refs/heads/lts/*\", \"release/v*\"]");
+    let report = unwrap_lines(&env.quorate(&["policy", "check", "quorate.toml"]).exits(0));
+
+    for text in [
+        "`main` means `refs/heads/main`",
+        "`v*` means `refs/tags/v*`",
+        "write `refs/heads/release/v*` or `refs/tags/release/v*`",
+        "protect branches `lts/*` (on GitHub also `lts/*/**/*`, on Gitea and Forgejo `lts/**`); branches `main`; \
+         git tags `v*` (on GitHub also `v*/**/*`)",
+    ] {
+        assert!(report.contains(text), "{text}: {report}");
+    }
+}
+
+#[test]
+fn policy_check_warns_until_a_tag_rule_compares_versions() {
+    let env = start_env("sources = [\"github.com/acme/app\"]");
+    edit_policy(&env, "quorum = 1", "quorum = 2");
+    let check = || env.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(0);
+
+    let warned = check().notes("has no tag rule with `{version}`");
+    edit_policy(&env, "quorum", &format!("{}\nquorum", warned.stderr.lines().last().unwrap()));
+    assert_eq!(check().stderr, "");
+}
