@@ -6,6 +6,8 @@ use quorate_types::oci::{Platform, Repository};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 
+use crate::tag_rules::{format_latest_rule, format_version_rules};
+
 /// A policy without a forge. It is displayed as TOML.
 pub struct FirstPolicy<'a> {
     pub repository: &'a Repository,
@@ -27,6 +29,8 @@ impl fmt::Display for FirstPolicy<'_> {
             "[[image]]\nrepository = \"{repository}\"\nplatforms = {platforms:?}\nquorum = {quorum}"
         )?;
         writeln!(f, "agree = \"image\" # builders must agree on the image; their archives may differ")?;
+        // Without a checkout, the form of the git tags is not known.
+        write!(f, "\n{}{}", format_version_rules("v1.4.2", ""), format_latest_rule("refs/tags/*"))?;
 
         for (name, key) in &self.builders {
             writeln!(f, "\n[[builder]]\nname = {name:?}\noperator = {name:?}")?;

@@ -21,6 +21,7 @@ mod release_tags;
 mod released;
 mod secrets;
 mod system_packages;
+mod tag_rules;
 mod template;
 mod workflow;
 

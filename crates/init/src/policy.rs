@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use crate::tag_rules::{format_latest_rule, format_version_rules};
 use crate::workflow::{COPIED_IMAGES_WORKFLOW_PATH, IMAGES_WORKFLOW_PATH};
 use crate::{Forge, POLICY_PATH, ProjectSettings};
 
@@ -70,24 +71,15 @@ refs = {refs:?} # votes that name another branch or git tag do not count
     }
 
     fn generate_tag_rules(&self) -> String {
-        let mut rules = String::new();
-        if self.releases_git_tags() {
-            let prefix = &self.image_tag_prefix;
-            let example = self.git_tags.format_tag("1.4.2");
-            let _ = writeln!(
-                rules,
-                "# The git tag `{example}` creates `{prefix}1.4.2`, which never moves. The other tags follow the newest release."
-            );
-            for (name, rule) in
-                [("{version}", "immutable"), ("{major}.{minor}", "newest"), ("{major}", "newest")]
-            {
-                let _ = writeln!(rules, "[[image.tag]]\nname = \"{prefix}{name}\"\nrule = \"{rule}\"\n");
-            }
-        }
+        let version_rules = if self.releases_git_tags() {
+            format_version_rules(&self.git_tags.format_tag("1.4.2"), &self.image_tag_prefix)
+        } else {
+            String::new()
+        };
 
         let followed =
             self.branch.as_ref().map_or_else(|| self.git_tags.refs_pattern(), crate::ReleaseBranch::git_ref);
-        format!("{rules}[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\nrefs = [\"{followed}\"]\n")
+        version_rules + &format_latest_rule(&followed)
     }
 
     /// The operator of the builder.
