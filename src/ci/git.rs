@@ -63,6 +63,14 @@ pub(crate) async fn find_head_commit() -> Option<CommitHash> {
     read_git_line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
 }
 
+/// The commit that a full ref names in the current checkout, if it has this ref.
+pub(crate) async fn find_commit_of_ref(git_ref: &str) -> Option<CommitHash> {
+    if !git_ref.starts_with("refs/") {
+        return None;
+    }
+    read_git_line(&["rev-parse", "--verify", &format!("{git_ref}^{{commit}}")]).await.ok()?.parse().ok()
+}
+
 /// The full names of the git tags of `commit`, if it is checked out.
 pub(crate) async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
     if find_head_commit().await.as_ref() != Some(commit) {

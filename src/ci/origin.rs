@@ -59,9 +59,8 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
         && given.source_uri.is_some()
         && given.git_ref.as_ref().is_some_and(|git_ref| git_ref.starts_with("refs/"));
     let needs_lookup = infer && !is_complete;
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
 
-    let job = if needs_lookup { detect_ci_job(variable) } else { None };
+    let job = if needs_lookup { detect_ci_job(read_variable) } else { None };
     let checkout = if needs_lookup { git::find_current_checkout().await } else { Ok(None) };
     let mut notes = Vec::new();
 
@@ -132,6 +131,15 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
     let git_ref = if needs_full_ref { derive_field("ref", job_ref, checkout_ref) } else { given.git_ref };
 
     Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
+}
+
+/// Whether this process is a CI job for a git ref.
+pub(crate) fn has_job_ref() -> bool {
+    detect_ci_job(read_variable).is_some_and(|job| job.git_ref.is_some())
+}
+
+fn read_variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 async fn derive_sequence(commit: &CommitHash, may_use_git: bool) -> Result<u64, Error> {

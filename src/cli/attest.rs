@@ -6,7 +6,7 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_types::oci::{Reference, Repository, Slot, TagOrDigest};
 use quorate_types::reason::{BuildMismatchCode, Reason};
 use quorate_verify::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
 use quorate_verify::policy::decision::vote::predict_vote_rejection;
@@ -262,6 +262,9 @@ impl AttestArgs {
     fn build_under(&self, policy: Option<&Policy>) -> BuildArgs {
         let repository = &self.image.repository;
         let mut build = self.build.clone();
+        if let TagOrDigest::Tag(tag) = &self.image.target {
+            build.candidate_tag = Some(tag.clone());
+        }
 
         if let Some(policy) = policy {
             let names =
@@ -275,7 +278,7 @@ impl AttestArgs {
 
     /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.
     fn read_policy_or_warn(&self, session: &CommandSession) -> Option<Policy> {
-        let read = files::read_policy(&find_policy_path(self.policy.as_deref(), session)?);
+        let read = session.read_policy(&find_policy_path(self.policy.as_deref(), session)?);
         read.map_err(|error| session.warn(&format!("the vote is not checked with a policy: {error}"))).ok()
     }
 
@@ -310,7 +313,7 @@ impl AttestArgs {
             Error::invalid_request("the signers of the offline bundle are not known")
                 .hint("add `--policy FILE`")
         })?;
-        let policy = files::read_policy(&path)?;
+        let policy = session.read_policy(&path)?;
         let trusts = self.trust.load_policy_trusts(&policy, registry, session).await?;
 
         self.announce_access(registry, vote_repository)?;
@@ -327,7 +330,7 @@ impl AttestArgs {
         session: &CommandSession,
     ) -> Result<AttestOutcome, Error> {
         let key = self.public_key.as_deref().map(read_public_key).transpose()?;
-        let policy = self.policy.as_deref().map(files::read_policy).transpose()?;
+        let policy = self.policy.as_deref().map(|path| session.read_policy(path)).transpose()?;
         if key.is_none() && policy.is_none() {
             return Err(Error::invalid_request("the signer of `--bundle` is not known")
                 .hint("add `--public-key` or `--policy`"));

@@ -8,14 +8,12 @@ use clap::builder::BoolishValueParser;
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
-use quorate_types::oci::{Digest, ImageConfig, NixSystem, Repository};
-use quorate_types::text::to_printable_line;
+use quorate_types::oci::{Digest, ImageConfig, NixSystem, Repository, Tag};
 use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
-use quorate_verify::policy::model::git_refs::expand_short_ref;
 use quorate_verify::policy::model::version::GitTagTemplate;
 
 use super::option_files::format_path;
-use crate::ci::git;
+use super::vote_ref::VoteRefFinder;
 use crate::ci::origin::{self, BuildOrigin, GivenBuildOrigin};
 use crate::files;
 use crate::image::build_output::BuildOutput;
@@ -98,6 +96,9 @@ pub(super) struct BuildArgs {
     /// The form of git tags in the policy, by which a short `--ref` is read.
     #[arg(skip)]
     pub(super) git_tags: GitTagTemplate,
+    /// The tag by which the request names the image.
+    #[arg(skip)]
+    pub(super) candidate_tag: Option<Tag>,
     /// Configuration digests of images that were read to find their system.
     #[arg(skip)]
     known_config_digests: Vec<PerSystem<Digest>>,
@@ -218,11 +219,7 @@ impl BuildArgs {
             printer.print_message(&format!("note: {note}"));
         }
 
-        let git_ref = match git_ref {
-            Some(name) => Some(self.expand_ref(name, printer)),
-            None if self.no_infer => None,
-            None => self.find_version_tag(&commit, printer).await,
-        };
+        let git_ref = self.resolve_ref(git_ref, &commit, printer).await;
 
         let mut builds = Vec::new();
         for system in self.list_systems() {
@@ -286,38 +283,38 @@ impl BuildArgs {
         Err(Error::invalid_request(problems.join("; ")).hint(hints.join("; ")))
     }
 
-    /// The only version tag of a checkout that is on no branch, as after `git checkout v1.4.2`.
-    async fn find_version_tag(&self, commit: &CommitHash, printer: Printer) -> Option<String> {
-        let mut tags = git::list_tags_of_head(commit).await;
-        tags.retain(|tag| self.git_tags.parse_version_name(tag).is_some());
-        if tags.len() > 1 {
-            let choices = to_printable_line(&tags.join(", "));
-            printer.print_message(&format!(
-                "warning: the vote names no version; choose one with `--ref`: {choices}"
-            ));
-            return None;
+    /// The git ref of the vote. `found` is the value of `--ref`, or else the ref of the CI job or of the checkout.
+    async fn resolve_ref(
+        &self,
+        found: Option<String>,
+        commit: &CommitHash,
+        printer: Printer,
+    ) -> Option<String> {
+        let finder = VoteRefFinder { commit, git_tags: &self.git_tags, printer };
+        let git_ref = found.map(|name| finder.expand_ref(name));
+        if self.no_infer {
+            return git_ref;
+        }
+        if self.git_ref.is_some() {
+            finder.warn_of_other_commit(git_ref.as_deref()?).await;
+            return git_ref;
+        }
+        // The certificate of a CI job names the ref of the job.
+        if git_ref.is_some() && origin::has_job_ref() {
+            return git_ref;
         }
 
-        let tag = tags.pop()?;
-        printer.print_message(&format!("note: ref {tag}, from the checkout"));
-        Some(tag)
-    }
-
-    /// The full name of a git ref. An unclear name stays as it is, so that it passes neither as a branch nor as a tag.
-    fn expand_ref(&self, name: String, printer: Printer) -> String {
-        match expand_short_ref(&name, &self.git_tags) {
-            Ok(full) if full == name || name.is_empty() => name,
-            Ok(full) => {
-                printer.print_message(&format!("note: ref {full}, from `--ref {name}`"));
-                full
-            }
-            Err(unclear) => {
-                printer.print_message(&format!(
-                    "warning: the vote names no branch and no version, because {unclear}"
-                ));
-                name
-            }
+        if let Some(candidate) = &self.candidate_tag
+            && let Some(tag) = finder.find_tag_of_candidate(candidate).await
+        {
+            let instead = git_ref.map(|branch| format!(" instead of {branch}")).unwrap_or_default();
+            printer.print_message(&format!("note: ref {tag}{instead}, from the checkout and `{candidate}`"));
+            return Some(tag);
         }
+
+        let Some(branch) = git_ref else { return finder.find_only_version_tag().await };
+        finder.warn_of_unnamed_version(&branch).await;
+        Some(branch)
     }
 
     /// Every system in the options, each once.

@@ -36,6 +36,7 @@ pub(crate) mod timeouts;
 mod trust;
 mod value_parsers;
 mod verify;
+mod vote_ref;
 mod vote_signer;
 mod webhook;
 

@@ -271,19 +271,15 @@ impl CliCommand for AssembleArgs {
                 .hint("leave one option out; `-o json` lists every image of the index"));
         }
 
-        // Without images, the policy determines them, also the policy in the current folder.
-        let local_policy =
-            if self.policy.is_none() && self.has_no_sources() { files::find_default_policy() } else { None };
-        let policy = self
-            .policy
-            .as_ref()
-            .or(local_policy.as_ref())
-            .map(|path| files::read_policy(path))
-            .transpose()?;
+        let policy_path = self.policy.clone().or_else(files::find_default_policy);
+        let policy = policy_path.map(|path| session.read_policy(&path)).transpose()?;
         let rules = match (&policy, self.target.repository()) {
             (Some(policy), Ok(repository)) => policy.rules_for_repository(repository),
             _ => Vec::new(),
         };
+        if self.policy.is_none() && !rules.is_empty() && !self.has_no_sources() {
+            session.print_note("using the policy `quorate.toml`");
+        }
 
         let (mut request, mut notes) = match self.build_request(&rules) {
             Ok(built) => built,

@@ -82,6 +82,61 @@ fn a_detached_head_has_the_ref_of_its_only_version_tag() {
 }
 
 #[test]
+fn a_checkout_on_a_branch_votes_for_the_version_of_the_candidate() {
+    let env = TestEnv::start();
+    for command in ["init -q -b main", "commit -q --allow-empty -m first", "tag v2.0.0-rc.1", "tag v2.0.0"] {
+        run_git(env.folder(), &command.split(' ').collect::<Vec<_>>());
+    }
+    let commit = run_git(env.folder(), &["rev-parse", "HEAD"]);
+    let vote = |release: &quorate_support::Release, more: &[&str]| {
+        let more = [&["--commit", commit.trim()], more].concat();
+        let mut votes = ["github", "garnix"].map(|builder| {
+            [AMD64, ARM64].map(|(_, system)| env.attest(release, builder, system, &more).exits(0))
+        });
+        std::mem::take(&mut votes[0][0].stderr)
+    };
+
+    let of_branch = env.assemble_candidate("git-1", "branch");
+    assert!(vote(&of_branch, &[]).contains("the vote names refs/heads/main, and no version"));
+
+    let of_version = env.assemble_candidate("git-v2.0.0", "version");
+    assert!(vote(&of_version, &[]).contains("ref refs/tags/v2.0.0 instead of refs/heads/main"));
+    env.quorate(&["promote", &of_version.reference]).exits(0);
+    assert_eq!(env.tag_digest("2.0.0"), Some(of_version.digest));
+}
+
+#[test]
+fn a_ref_that_names_another_commit_in_the_checkout_gets_a_warning() {
+    let env = TestEnv::start();
+    env.write("image.tar", build_image("amd64", "hello").docker_archive());
+    for command in ["init -q", "commit -q --allow-empty -m first", "tag -m one v1.1.0"] {
+        run_git(env.folder(), &command.split(' ').collect::<Vec<_>>());
+    }
+    let predicate = "quorate predicate --builder github --result image.tar --ref v1.1.0";
+    assert!(!run_line(&env, predicate).exits(0).stderr.contains("warning"));
+
+    run_git(env.folder(), &["commit", "-q", "--allow-empty", "-m", "second"]);
+    run_line(&env, predicate).exits(0).notes("warning: in the checkout, refs/tags/v1.1.0 names the commit");
+}
+
+#[test]
+fn assemble_with_sources_follows_the_policy_of_the_folder() {
+    let env = TestEnv::start();
+    env.push("1.4.2-amd64", "amd64", "hello");
+    env.push("1.4.2-arm64", "arm64", "hello");
+    let assemble = |target: &str, sources: &[&str]| {
+        let mut command = env.command(&["assemble", &env.reference(target)]);
+        command.args(sources.iter().map(|tag| env.reference(tag))).env_remove("QUORATE_POLICY");
+        quorate_support::ProgramOutput::from_command(&mut command)
+    };
+
+    assemble("1.4.2", &["1.4.2-amd64"]).exits(2).notes("git-v1.4.2");
+    assert_eq!(env.tag_digest("1.4.2"), None);
+    assemble("git-v1.4.2", &["1.4.2-amd64"]).exits(1).notes("platform-missing");
+    assemble("git-v1.4.2", &["1.4.2-amd64", "1.4.2-arm64"]).exits(0);
+}
+
+#[test]
 fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");

@@ -199,6 +199,16 @@ pub(crate) fn list_versions_in_tag(tag: &Tag) -> Vec<ReleaseVersion> {
     versions
 }
 
+/// The ways to read the version in a tag such as `git-v1.4.2` or `git-v1.4.2-amd64`, the longest first.
+pub fn list_versions_in_candidate_tag(tag: &Tag) -> Vec<ReleaseVersion> {
+    let name = tag.as_str();
+    let from_version = ReleaseVersion::find_in_name(name).and_then(|(at, _)| name[at..].parse().ok());
+    let mut versions = from_version.map(|tag| list_versions_in_tag(&tag)).unwrap_or_default();
+    // The digits in a commit hash or a build number are no version.
+    versions.retain(|version| version.numbers.len() > 1);
+    versions
+}
+
 fn find_end_of_numbers(name: &str) -> usize {
     name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len())
 }
