@@ -23,6 +23,7 @@ use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
+use crate::ci;
 use crate::http::service::ServiceClient;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
@@ -33,7 +34,6 @@ use crate::ops::sign::{SigningSetup, slot_for_builder};
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, AttestOutcome};
 use crate::sigstore::signer::KeySource;
-use crate::{ci, files};
 
 /// Vote for an image: sign the result of your own build
 ///

@@ -12,7 +12,6 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
-use crate::files;
 use crate::ops::inspect::{InspectRequest, inspect_image};
 use crate::registry::Access;
 use crate::report::inspect as report;

@@ -7,7 +7,7 @@ use crate::promotion::latest_tag::{start_env, voted_build};
 
 /// The output without the breaks of its lines.
 fn unwrap_lines(output: &ProgramOutput) -> String {
-    Vec::from_iter(output.stdout.split_whitespace()).join(" ")
+    output.stdout.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]

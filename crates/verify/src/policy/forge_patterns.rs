@@ -141,8 +141,10 @@ mod tests {
                         let mut on_github =
                             refs.deeper_pattern_on_github().into_iter().chain([refs.pattern.clone()]);
                         assert!(
-                            on_github
-                                .any(|pattern| matches_on_github(&Vec::from_iter(pattern.split('/')), &name)),
+                            on_github.any(|pattern| matches_on_github(
+                                &pattern.split('/').collect::<Vec<_>>(),
+                                &name
+                            )),
                             "{accepted:?} {name:?}"
                         );
                     }
@@ -162,7 +164,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                Vec::from_iter(ProtectedRefs::covering(pattern).iter().map(ToString::to_string)),
+                ProtectedRefs::covering(pattern).iter().map(ToString::to_string).collect::<Vec<_>>(),
                 [text]
             );
         }
