@@ -148,10 +148,7 @@ impl CommandSession {
 
     /// The registry client of a command that writes. It waits for a busy or late registry.
     pub(super) fn patient_registry_client(&self, default_timeout: u64) -> Result<Registry, Error> {
-        let printer = self.printer;
-        Ok(self
-            .registry_client(default_timeout)?
-            .with_patience(move |reason| printer.print_message(&format!("note: {reason}"))))
+        Ok(self.registry_client(default_timeout)?.with_patience())
     }
 
     /// The registry client for a command that only writes with some options.
@@ -185,6 +182,8 @@ impl CommandSession {
         }
 
         let http = self.http_client_with(default_timeout, ca_file)?;
-        Ok(Registry::with_client(http, credentials, flatten_lists(&self.options.token_realm)))
+        let registry = Registry::with_client(http, credentials, flatten_lists(&self.options.token_realm));
+        let printer = self.printer;
+        Ok(registry.with_notes(move |note| printer.print_message(&format!("note: {note}"))))
     }
 }

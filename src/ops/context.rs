@@ -22,7 +22,7 @@ use super::image_parts::{
     read_manifest_and_config, verify_image_parts,
 };
 use crate::clock;
-use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest};
+use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest, is_denied};
 
 /// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -167,8 +167,9 @@ impl<'a> JudgingContext<'a> {
         let repositories = self.vote_repositories(location.stored_in);
 
         let found = try_join_all(children.iter().map(|child| {
-            let votes =
-                repositories.iter().map(|repository| self.collect_votes(location, repository, child.digest));
+            let votes = repositories
+                .iter()
+                .map(|repository| self.collect_required_votes(location, repository, child.digest));
             try_join(read_manifest_and_config(&self.registry, &store, &parts, child), try_join_all(votes))
         }))
         .await?;
@@ -293,6 +294,36 @@ impl<'a> JudgingContext<'a> {
         let repositories = self.vote_repositories(location.stored_in);
         let has_more = self.add_unlisted_votes(location, &repositories, &judged.verdict, parts).await?;
         Ok(if has_more { self.verify_and_decide(location, parts, skipped, expected) } else { judged })
+    }
+
+    /// The bundles in the image's own repository, or in one of `--evidence-from`. A builder's repository only exists after
+    /// its first vote, and its name may be mistyped.
+    async fn collect_required_votes(
+        &self,
+        location: ImageRepositories<'_>,
+        repository: &Repository,
+        image: Digest,
+    ) -> Result<CollectedBundles, Error> {
+        let collected = self.collect_votes(location, repository, image).await;
+        if repository == location.stored_in || repository == location.judged_as {
+            return collected;
+        }
+
+        match collected {
+            Ok(collected) if collected.bundles.is_empty() => {
+                Box::pin(self.registry.note_absent_vote_repository(repository)).await;
+                Ok(collected)
+            }
+            // GHCR denies anonymous reads of an absent repository (bytecodealliance/wasm-pkg-tools#40).
+            Err(error) if is_denied(&error) => {
+                let login = error.hint_text().unwrap_or_default();
+                let hint = format!(
+                    "`{repository}` is private, or its builder has not voted yet; to read a private repository: {login}"
+                );
+                Err(error.hint(hint))
+            }
+            collected => collected,
+        }
     }
 
     /// The bundles that one repository has for the image of one platform.

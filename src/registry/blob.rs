@@ -1,15 +1,16 @@
 //! Reads blobs (distribution-spec, "Pulling blobs").
 
 use quorate_types::oci::{Digest, Repository};
-use reqwest::{Method, StatusCode};
+use reqwest::Method;
 
 use super::Registry;
+use super::absence::Presence;
 use super::error::RegistryError;
 use super::host::Access;
 use super::transport::{BodyReceiver, BodySink, FollowRedirects, RegistryRequest};
 
 impl Registry {
-    /// Fetches a blob into memory. `Ok(None)` only if the registry returns 404.
+    /// Fetches a blob into memory. `Ok(None)` only if it is known to be absent.
     ///
     /// # Errors
     /// - [`RegistryError::TooLarge`] when `size` or the response exceeds `limit` bytes
@@ -41,10 +42,10 @@ impl Registry {
         let request =
             RegistryRequest { max_response_bytes: limit, redirects: FollowRedirects::Anywhere, ..request };
         let response = self.send(&host, request).await?;
-        match response.status {
-            StatusCode::OK => {}
+        match response.presence {
+            Presence::Found => {}
             // A 404 of another server, after a redirect, does not prove that the blob is absent.
-            StatusCode::NOT_FOUND if !response.is_from_other_host => return Ok(None),
+            Presence::Absent(_) if !response.is_from_other_host => return Ok(None),
             _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
 
@@ -63,7 +64,7 @@ impl Registry {
         Ok(Some(response.body))
     }
 
-    /// Streams a blob of `size` bytes. `Ok(false)` only if the registry returns 404.
+    /// Streams a blob of `size` bytes. `Ok(false)` only if it is known to be absent.
     ///
     /// `sink` gets `None` at the beginning of each attempt, then every piece. The caller must check the
     /// digest at the end.
@@ -89,9 +90,9 @@ impl Registry {
         };
 
         let response = self.send(&host, request).await?;
-        match response.status {
-            StatusCode::OK => Ok(true),
-            StatusCode::NOT_FOUND if !response.is_from_other_host => Ok(false),
+        match response.presence {
+            Presence::Found => Ok(true),
+            Presence::Absent(_) if !response.is_from_other_host => Ok(false),
             _ => Err(self.error_for_response(&host, path, request_line, &response).await),
         }
     }

@@ -252,7 +252,7 @@ impl Registry {
         slots: &[Slot],
         predicate_types: &[&str],
     ) -> Result<CollectedBundles, RegistryError> {
-        if self.host_for(repository)?.lacks_referrers_api(repository.path()) {
+        if self.host_for(repository)?.lacks_referrers_api(repository.path(), subject) {
             return Ok(CollectedBundles::default());
         }
 

@@ -66,8 +66,8 @@ impl fmt::Display for ErrorResponse {
 
 /// Why a request to a registry failed.
 ///
-/// No variant means that something is absent. Functions return `Ok(None)` for that, and only if the registry
-/// returns 404.
+/// No variant means that something is absent. Functions return `Ok(None)` for that, and only if a registry has
+/// answered.
 #[derive(Debug, thiserror::Error)]
 pub enum RegistryError {
     /// The client could not be created, because of the CA file or the TLS roots.
@@ -85,6 +85,22 @@ pub enum RegistryError {
         /// The error of the connection.
         #[source]
         source: Box<dyn StdError + Send + Sync>,
+    },
+    /// A server returned 404, and it is not a working registry.
+    #[error("{asked}: no registry answers at {server}: it returns {reply}, and `/v2/` does not work")]
+    NoRegistry {
+        /// The request.
+        asked: RequestLine,
+        /// The scheme and host of the server. After a redirect, they differ from the request.
+        server: String,
+        /// The last response.
+        reply: ErrorResponse,
+    },
+    /// The registry lists a tag, but returns 404 for it.
+    #[error("the registry lists the tag `{tag}`, but does not return it")]
+    UnreadableTag {
+        /// The tag, with its repository.
+        tag: String,
     },
     /// A request, or the whole run, took longer than its limit.
     #[error("{asked}: {}", if *.whole_run { "the time limit of the whole run was reached" } else { "no complete answer within the time limit of a request" })]
@@ -211,11 +227,11 @@ impl RegistryError {
     pub fn reason(&self) -> &'static str {
         let reason = match self {
             Self::Setup(_) => RegistryCode::Setup,
-            Self::Unreachable { .. } => RegistryCode::Unreachable,
+            Self::Unreachable { .. } | Self::NoRegistry { .. } => RegistryCode::Unreachable,
             Self::Timeout { .. } => RegistryCode::Timeout,
             Self::Denied { .. } => RegistryCode::Denied,
             Self::Throttled { .. } => RegistryCode::Throttled,
-            Self::Server { .. } => RegistryCode::ServerError,
+            Self::Server { .. } | Self::UnreadableTag { .. } => RegistryCode::ServerError,
             Self::Refused { .. } => RegistryCode::Refused,
             Self::Malformed { .. } => RegistryCode::Malformed,
             Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => RegistryCode::DigestMismatch,
@@ -243,8 +259,18 @@ impl RegistryError {
     pub fn is_outage(&self) -> bool {
         matches!(
             self,
-            Self::Unreachable { .. } | Self::Timeout { .. } | Self::Throttled { .. } | Self::Server { .. }
+            Self::Unreachable { .. }
+                | Self::NoRegistry { .. }
+                | Self::UnreadableTag { .. }
+                | Self::Timeout { .. }
+                | Self::Throttled { .. }
+                | Self::Server { .. }
         )
+    }
+
+    /// Whether the registry does not implement the request.
+    pub(crate) fn is_unsupported(&self) -> bool {
+        matches!(self, Self::Refused { reply, .. } | Self::Server { reply, .. } if matches!(reply.status, 405 | 501))
     }
 
     /// Replaces the end of the time limit by the failure that made the command try again.
@@ -303,6 +329,12 @@ impl RegistryError {
             Self::Unreachable { tls: Some(TlsProblem::UnknownIssuer), .. } => PRIVATE_CA_HINT.to_owned(),
             Self::Unreachable { asked, .. } => {
                 format!("check the name `{}` and the network, then run the same command again", asked.host)
+            }
+            Self::NoRegistry { asked, .. } => {
+                format!("check the name `{}`; if the registry is stopped behind its proxy, try again later", asked.host)
+            }
+            Self::UnreadableTag { .. } => {
+                "try again later; if the image of this tag was deleted, delete the tag too".to_owned()
             }
             // The message of servers written in Go for a request over plain http.
             Self::Refused { asked, reply }

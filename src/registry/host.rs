@@ -12,6 +12,7 @@ use url::Url;
 use super::challenge::AuthChallenge;
 use super::concurrency::RequestQueue;
 use super::error::RegistryError;
+use super::tag_list::CheckedTagList;
 use crate::credentials::{FoundLogin, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
 use crate::sync::lock;
@@ -78,7 +79,10 @@ pub(super) struct RegistryHost {
     pub(super) tokens: tokio::sync::Mutex<Vec<BearerToken>>,
     needed_access: Mutex<BTreeMap<String, Access>>,
     pub(super) logins: tokio::sync::Mutex<HashMap<String, Arc<FoundLogin>>>,
-    paths_without_referrers: Mutex<BTreeSet<String>>,
+    /// The repositories that list no referrers: for one subject, or with `None` for any.
+    paths_without_referrers: Mutex<BTreeSet<(String, Option<Digest>)>>,
+    /// The last list of tags that checked a 404. It is locked during the request, so that concurrent checks share it.
+    pub(super) checked_tags: tokio::sync::Mutex<Option<CheckedTagList>>,
     /// For each slot of an image, a lock that is held while a vote gets its tag.
     slot_locks: Mutex<HashMap<String, SlotLock>>,
     /// The most bytes in one request of an upload, after a larger request was refused.
@@ -107,6 +111,7 @@ impl RegistryHost {
             needed_access: Mutex::default(),
             logins: tokio::sync::Mutex::default(),
             paths_without_referrers: Mutex::default(),
+            checked_tags: tokio::sync::Mutex::default(),
             slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),
@@ -128,6 +133,7 @@ impl RegistryHost {
             needed_access: Mutex::new(self.needed_access()),
             logins: tokio::sync::Mutex::default(),
             paths_without_referrers: Mutex::default(),
+            checked_tags: tokio::sync::Mutex::default(),
             slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),
@@ -171,12 +177,17 @@ impl RegistryHost {
         lock(&self.needed_access).get(path).is_some_and(|access| *access >= Access::Push)
     }
 
-    pub(super) fn lacks_referrers_api(&self, path: &str) -> bool {
-        lock(&self.paths_without_referrers).contains(path)
+    pub(super) fn lacks_referrers_api(&self, path: &str, subject: Digest) -> bool {
+        let known = lock(&self.paths_without_referrers);
+        [None, Some(subject)].into_iter().any(|subject| known.contains(&(path.to_owned(), subject)))
     }
 
-    pub(super) fn remember_no_referrers_api(&self, path: &str) {
-        lock(&self.paths_without_referrers).insert(path.to_owned());
+    pub(super) fn remember_no_referrers_api(&self, path: &str, only_for: Option<Digest>) {
+        lock(&self.paths_without_referrers).insert((path.to_owned(), only_for));
+    }
+
+    pub(super) fn forget_missing_referrers_api(&self) {
+        lock(&self.paths_without_referrers).clear();
     }
 
     /// Waits until no other task of this run writes a tag of the slot. `first_tag` is the reference of its first tag.

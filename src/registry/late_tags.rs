@@ -55,7 +55,11 @@ impl Registry {
         written: Digest,
     ) -> Result<Option<Digest>, RegistryError> {
         let read_tag = async || {
-            Ok(self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?.map(|found| found.digest))
+            match self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await {
+                // The list may show a new tag first.
+                Err(RegistryError::UnreadableTag { .. }) => Ok(None),
+                found => Ok(found?.map(|found| found.digest)),
+            }
         };
 
         let mut found: Result<_, RegistryError> = read_tag().await;

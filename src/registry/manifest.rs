@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Instant;
 
 use bytes::Bytes;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
-use reqwest::{Method, StatusCode};
+use reqwest::Method;
 
 use super::Registry;
+use super::absence::{AbsenceProof, Presence};
 use super::error::{ErrorResponse, RegistryError, RequestLine};
 use super::host::{Access, RegistryHost};
 use super::transport::{
@@ -84,7 +86,7 @@ pub(super) struct TagPutRequest<'a> {
 }
 
 impl Registry {
-    /// Fetches a manifest or index of at most 4 MiB. `Ok(None)` only if the registry returns 404.
+    /// Fetches a manifest or index of at most 4 MiB. `Ok(None)` only if it is known to be absent.
     ///
     /// The digest is computed, and compared with the requested digest and with the `Docker-Content-Digest`
     /// header.
@@ -182,19 +184,26 @@ impl Registry {
             ..request
         };
 
+        let asked_at = Instant::now();
         let response = self.send(&host, request).await?;
-        match response.status {
-            StatusCode::OK => {}
-            StatusCode::NOT_FOUND if !response.is_for_other_resource => return Ok(None),
+        match response.presence {
+            Presence::Found => {}
+            Presence::Absent(AbsenceProof::Direct) => return Ok(None),
+            Presence::Absent(AbsenceProof::Indirect) => {
+                Box::pin(self.require_unlisted(reference, asked_at)).await?;
+                return Ok(None);
+            }
             // The other host has not got the login, so another login would not help.
-            _ if response.is_from_other_host => {
+            Presence::Unknown if response.is_from_other_host => {
                 return Err(RegistryError::Redirect {
                     asked: request_line,
                     to: format_origin(&response.url),
                     why: LEADS_TO_ANOTHER_HOST,
                 });
             }
-            _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
+            Presence::Unknown => {
+                return Err(self.error_for_response(&host, path, request_line, &response).await);
+            }
         }
 
         let found = Digest::of(&response.body);
@@ -315,6 +324,7 @@ impl Registry {
                 Ok(_) => return Ok(()),
                 Err(
                     error @ (RegistryError::Unreachable { .. }
+                    | RegistryError::NoRegistry { .. }
                     | RegistryError::Throttled { .. }
                     | RegistryError::Server { .. }
                     | RegistryError::Timeout { whole_run: false, .. }),
@@ -384,7 +394,7 @@ impl Registry {
         }
     }
 
-    /// The error for a response that is neither a success nor a 404.
+    /// The error for a response that is neither a success nor a proof of absence.
     pub(super) async fn error_for_response(
         &self,
         host: &RegistryHost,

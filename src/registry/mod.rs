@@ -1,21 +1,24 @@
 //! The registry client. All requests to registries go through this module.
 //!
 //! ```text
-//! manifest, blob, presence, upload, tags, referrers   requests of the distribution specification
+//! manifest, blob, presence, upload,    requests of the distribution specification
+//! tag_list, tags, referrers
 //! bundles, relay                       bundles, attached and collected; blobs, copied between registries
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
 //! downloads, known_manifests           content that a run, or a service, downloads once
 //! retention                            manifests that outlive their tags
 //!        │ RegistryRequest
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
+//!   ├─ absence                            whether a response means found, absent or unknown
 //!   ├─ patience ─ write_record           how long a busy or late registry is waited for
 //!   ├─ concurrency                        how many requests run at a time
 //!   └─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
 //! ```
 //!
-//! Functions return `Ok(Some)` for content that exists, and `Ok(None)` if the registry itself reports that it
-//! is absent. All other failures are an `Err`, and never count as absent.
+//! Each read is found (`Ok(Some)`), absent (`Ok(None)`) or unknown (`Err`). Absence needs proof that a registry has
+//! answered.
 
+mod absence;
 mod attachments;
 mod auth;
 mod blob;
@@ -28,6 +31,7 @@ mod host;
 mod known_manifests;
 mod late_tags;
 mod manifest;
+mod notes;
 mod pages;
 mod patience;
 mod payload;
@@ -40,6 +44,7 @@ mod relay;
 mod relayed_blob;
 mod retention;
 mod run_error;
+mod tag_list;
 pub(crate) mod tag_writer;
 mod tagged_artifacts;
 mod tags;
@@ -123,7 +128,8 @@ pub struct Registry {
     downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
     known_manifests: Option<KnownManifests>,
     /// Set for commands that write.
-    patience: Option<Arc<patience::WaitNotices>>,
+    is_patient: bool,
+    notes: Option<Arc<notes::NotePrinter>>,
 }
 
 /// Counts the bytes that were returned to the caller, who may hold all of them.
@@ -186,7 +192,8 @@ impl Registry {
             held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
             downloads: None,
             known_manifests: None,
-            patience: None,
+            is_patient: false,
+            notes: None,
         }
     }
 

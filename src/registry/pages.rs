@@ -60,20 +60,29 @@ impl Pagination {
         self.requested_urls.len() == 1
     }
 
-    /// Finds the next page in a response.
+    /// Finds the next page in a response, and returns whether there is one.
     pub(super) fn follow_next_link(
         &mut self,
         response: &RegistryResponse,
         request_line: &RequestLine,
-    ) -> Result<(), RegistryError> {
-        self.next_url = find_next_page(&self.first_request.url, response, request_line)?;
-        match &self.next_url {
-            Some(url) if self.requested_urls.contains(url) => Err(RegistryError::Malformed {
+    ) -> Result<bool, RegistryError> {
+        let next_url = find_next_page(&self.first_request.url, response, request_line)?;
+        if next_url.as_ref().is_some_and(|url| self.requested_urls.contains(url)) {
+            return Err(RegistryError::Malformed {
                 asked: request_line.clone(),
                 why: "the link to the next page leads back to an earlier page".to_owned(),
-            }),
-            _ => Ok(()),
+            });
         }
+
+        self.next_url = next_url;
+        Ok(self.next_url.is_some())
+    }
+
+    /// Makes the entries after `last` the next page.
+    pub(super) fn continue_after(&mut self, last: &str) {
+        let mut url = self.first_request.url.clone();
+        url.query_pairs_mut().append_pair("last", last);
+        self.next_url = Some(url);
     }
 }
 

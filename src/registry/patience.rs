@@ -1,8 +1,6 @@
 //! The waiting rule: a command that writes waits for a busy or late registry within its time limit, and prints why. Other
 //! clients only make a few quick retries.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_types::limits::MAX_MANIFEST_BYTES;
@@ -15,26 +13,15 @@ use super::host::{Access, RegistryHost};
 use super::manifest::FetchedManifest;
 use super::write_record::WriteRecord;
 use crate::http::retry::{self, Backoff, RetryPolicy};
-use crate::sync::lock;
-
-/// Prints why a command waits, once for each reason.
-pub(super) struct WaitNotices {
-    print: Box<dyn Fn(&str) + Send + Sync>,
-    printed: Mutex<BTreeSet<String>>,
-}
 
 impl Registry {
-    /// A client for a command that writes. `print` gets the reason for each wait.
-    pub(crate) fn with_patience(self, print: impl Fn(&str) + Send + Sync + 'static) -> Self {
-        let notices = WaitNotices { print: Box::new(print), printed: Mutex::default() };
-        Self { patience: Some(Arc::new(notices)), ..self }
+    /// A client for a command that writes. It prints the reason for each wait as a [note](Self::with_notes).
+    pub(crate) fn with_patience(self) -> Self {
+        Self { is_patient: true, ..self }
     }
 
     pub(super) fn retry_policy(&self) -> RetryPolicy {
-        match self.patience {
-            Some(_) => RetryPolicy::patient_registry(self.time_left()),
-            None => RetryPolicy::REGISTRY,
-        }
+        if self.is_patient { RetryPolicy::patient_registry(self.time_left()) } else { RetryPolicy::REGISTRY }
     }
 
     /// The pauses between the attempts of a write that takes several requests.
@@ -53,16 +40,16 @@ impl Registry {
     }
 
     fn announce_wait(&self, reason: &str, limit: Duration) {
-        if let Some(notices) = &self.patience
-            && lock(&notices.printed).insert(reason.to_owned())
+        if self.is_patient
+            && let Some(notes) = self.claim_note(reason)
         {
-            (notices.print)(&format!("{reason}; trying again for up to {} s", limit.as_secs()));
+            notes.print(&format!("{reason}; trying again for up to {} s", limit.as_secs()));
         }
     }
 
     /// Lets the next command on this machine wait for an image, if the registry returns it late.
     pub(crate) fn record_new_image(&self, reference: &Reference, digest: Digest) {
-        if self.patience.is_some() {
+        if self.is_patient {
             WriteRecord::for_image(reference).try_store(digest);
         }
     }
@@ -73,7 +60,7 @@ impl Registry {
         reference: &Reference,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
         let mut found = self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, false).await?;
-        if self.patience.is_none() {
+        if !self.is_patient {
             return Ok(found);
         }
 

@@ -6,6 +6,7 @@ use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
+use super::absence::{AbsenceProof, Presence};
 use super::error::RegistryError;
 use super::host::Access;
 use super::manifest::{ACCEPTED_MANIFEST_TYPES, parse_digest_header};
@@ -60,9 +61,9 @@ impl Registry {
         let request_line = request.request_line(&host);
 
         let response = self.send(&host, request).await?;
-        let digest = match response.status {
-            StatusCode::OK => parse_digest_header(&response, &request_line).ok().flatten(),
-            _ => None,
+        let digest = match response.presence {
+            Presence::Found => parse_digest_header(&response, &request_line).ok().flatten(),
+            Presence::Absent(_) | Presence::Unknown => None,
         };
         Ok((response, digest))
     }
@@ -70,9 +71,9 @@ impl Registry {
     /// Whether the reference exists.
     pub async fn has_manifest(&self, reference: &Reference) -> Result<bool, RegistryError> {
         let (response, _) = self.send_manifest_head(reference).await?;
-        match response.status.as_u16() {
-            200 if !response.is_for_other_resource => Ok(true),
-            404 if !response.is_for_other_resource => Ok(false),
+        match response.presence {
+            Presence::Found if !response.is_for_other_resource => Ok(true),
+            Presence::Absent(AbsenceProof::Direct) => Ok(false),
             // Only the response to a GET request contains the reason.
             _ => match self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await {
                 Ok(found) => Ok(found.is_some()),
@@ -119,6 +120,7 @@ impl Registry {
         match response.status.as_u16() {
             // A redirect to a storage server means that the blob exists.
             200 | 301 | 302 | 303 | 307 | 308 => Ok(true),
+            // This needs no proof: the transfer that follows fails if no registry answers.
             404 => Ok(false),
             _ => Err(self.error_for_response(&host, path, request_line, &response).await),
         }

@@ -3,14 +3,16 @@
 use quorate_types::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
 use quorate_types::oci::json::{JsonShape, parse_strict};
 use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
-use reqwest::{Method, StatusCode};
+use reqwest::Method;
 use serde_json::Value;
 
 use super::Registry;
+use super::absence::Presence;
 use super::error::RegistryError;
 use super::host::{Access, RegistryHost};
 use super::pages::Pagination;
 use super::transport::{FollowRedirects, RegistryRequest, RegistryResponse};
+use crate::sync::lock;
 
 /// The response of the referrers API.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,8 +26,8 @@ pub enum Referrers {
 impl Registry {
     /// Lists the manifests whose `subject` is `digest`.
     ///
-    /// The status codes 303, 400, 404, 405, 406 and 501, or an HTML page, mean that the registry does not have the
-    /// API. Any other failure is an error, never an empty list.
+    /// A registry without the API returns 303, 400, 404, 405, 406, 501 or an HTML page. Any other failure is an error,
+    /// never an empty list.
     pub async fn fetch_referrers(
         &self,
         repository: &Repository,
@@ -33,7 +35,7 @@ impl Registry {
     ) -> Result<Referrers, RegistryError> {
         let host = self.host_for(repository)?;
         let path = repository.path();
-        if host.lacks_referrers_api(path) {
+        if host.lacks_referrers_api(path, digest) {
             return Ok(Referrers::Unsupported);
         }
 
@@ -45,10 +47,10 @@ impl Registry {
             let request_line = request.request_line(&host);
             let response = self.send(&host, request).await?;
             if pages.is_first_page() && means_no_referrers_api(&response) {
-                host.remember_no_referrers_api(path);
+                host.remember_no_referrers_api(path, is_about_subject(&response).then_some(digest));
                 return Ok(Referrers::Unsupported);
             }
-            if response.status != StatusCode::OK {
+            if response.presence != Presence::Found {
                 return Err(self.error_for_response(&host, path, request_line, &response).await);
             }
 
@@ -65,6 +67,13 @@ impl Registry {
         Ok(Referrers::Listed(listed))
     }
 
+    /// Lets the next reads ask for the referrers API again. A repository may have been created since, or a registry upgraded.
+    pub(crate) fn forget_missing_referrers_apis(&self) {
+        for host in lock(&self.shared.hosts).values() {
+            host.forget_missing_referrers_api();
+        }
+    }
+
     /// Whether the referrers API exists and lists nothing, for a subject that may not exist yet. Any other answer tells
     /// nothing: a new repository also returns 404.
     pub(crate) async fn lists_no_referrers(&self, repository: &Repository, digest: Digest) -> bool {
@@ -74,7 +83,7 @@ impl Registry {
             return false;
         };
 
-        response.status == StatusCode::OK
+        response.presence == Presence::Found
             && parse_index_entries(&response.body).is_ok_and(|entries| entries.is_empty())
     }
 }
@@ -89,20 +98,23 @@ fn new_referrers_request(
         max_response_bytes: MAX_MANIFEST_BYTES,
         redirects: FollowRedirects::SameList,
         bypass_caches: true,
+        is_optional_api: true,
         ..host.new_request(Method::GET, path, &format!("referrers/{digest}"), Access::Pull)?
     })
 }
 
 fn means_no_referrers_api(response: &RegistryResponse) -> bool {
-    match response.status.as_u16() {
+    match response.presence {
+        Presence::Absent(_) => true,
+        Presence::Found => response.content_type().as_deref() == Some("text/html") || response.is_html(),
         // Older versions of Artifactory return 406.
-        303 | 400 | 404 | 405 | 406 | 501 => true,
-        200 => {
-            response.content_type().as_deref() == Some("text/html")
-                || response.body.trim_ascii_start().starts_with(b"<")
-        }
-        _ => false,
+        Presence::Unknown => matches!(response.status.as_u16(), 303 | 400 | 405 | 406 | 501),
     }
+}
+
+/// Whether the registry has only reported that the subject or its repository is absent. It may list other subjects.
+fn is_about_subject(response: &RegistryResponse) -> bool {
+    response.error_codes().iter().any(|code| matches!(code.as_str(), "NAME_UNKNOWN" | "MANIFEST_UNKNOWN"))
 }
 
 /// The entries of an index.

@@ -11,8 +11,7 @@ use super::host::Access;
 use crate::http::retry::RetryPolicy;
 
 impl Registry {
-    /// The offline bundle that is attached to an image, unchanged. `Ok(None)` only if the registry returns
-    /// 404.
+    /// The offline bundle that is attached to an image, unchanged. `Ok(None)` only if it is known to be absent.
     pub async fn fetch_pack(
         &self,
         repository: &Repository,

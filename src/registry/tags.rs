@@ -1,25 +1,17 @@
-//! Lists and removes tags (distribution-spec, "Listing Tags", "Deleting Tags").
+//! Removes tags (distribution-spec, "Deleting Tags").
 
-use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use futures_util::future::{try_join, try_join_all};
-use quorate_types::limits::{MAX_LISTED_TAGS, MAX_MANIFEST_BYTES};
+use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::{Digest, Repository, Tag};
-use reqwest::{Method, StatusCode};
-use serde::Deserialize;
+use reqwest::Method;
 
 use super::Registry;
 use super::error::{ErrorResponse, RegistryError};
 use super::host::Access;
-use super::pages::Pagination;
 use super::referrers::Referrers;
-use super::transport::{FollowRedirects, RegistryRequest, parse_error_response};
-
-/// The number of tags to request in one page.
-const TAGS_PER_PAGE: usize = 1000;
-/// The most pages of a tag list. Some registries return 100 tags in a page, whatever number is requested.
-const MAX_TAG_PAGES: usize = 1000;
+use super::transport::parse_error_response;
 
 /// The result of removing a tag.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,62 +26,7 @@ pub enum UntagResult {
     Cannot(ErrorResponse),
 }
 
-/// A page of tags. Some registries return `null` for an empty list.
-#[derive(Deserialize)]
-#[serde(expecting = "an object with `tags`")]
-struct RawTagPage {
-    tags: Option<Vec<String>>,
-}
-
 impl Registry {
-    /// Lists the tags of a repository. `Ok(None)` only if the registry returns 404 for the repository.
-    ///
-    /// # Errors
-    /// [`RegistryError::TooMany`] after 1,000 pages or 100,000 tags.
-    pub async fn list_tags(&self, repository: &Repository) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
-        let host = self.host_for(repository)?;
-        let path = repository.path();
-        let list_name = format!("tags of {repository}");
-        let first_request = RegistryRequest {
-            accept: Some("application/json"),
-            max_response_bytes: MAX_MANIFEST_BYTES,
-            redirects: FollowRedirects::SameList,
-            bypass_caches: true,
-            ..host.new_request(Method::GET, path, &format!("tags/list?n={TAGS_PER_PAGE}"), Access::Pull)?
-        };
-
-        let mut pages = Pagination::new(first_request, list_name.clone()).with_max_pages(MAX_TAG_PAGES);
-        let mut listed = BTreeSet::new();
-        while let Some(request) = pages.next_request()? {
-            let request_line = request.request_line(&host);
-            let response = self.send(&host, request).await?;
-            match response.status {
-                StatusCode::OK => {}
-                StatusCode::NOT_FOUND if pages.is_first_page() => return Ok(None),
-                _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
-            }
-
-            pages.follow_next_link(&response, &request_line)?;
-            let malformed = |why: String| RegistryError::Malformed { asked: request_line.clone(), why };
-            let page: RawTagPage = serde_json::from_slice(&response.body)
-                .map_err(|error| malformed(format!("not a list of tags: {error}")))?;
-
-            let count_before = listed.len();
-            // Names that are not valid tags are skipped, because they cannot be requested.
-            listed.extend(page.tags.into_iter().flatten().filter_map(|tag| tag.parse::<Tag>().ok()));
-            if listed.len() > MAX_LISTED_TAGS {
-                return Err(RegistryError::TooMany { what: list_name, limit: MAX_LISTED_TAGS });
-            }
-
-            // Some registries link to a next page after the last one. It is empty, or repeats the first.
-            if listed.len() == count_before {
-                break;
-            }
-        }
-
-        Ok(Some(listed))
-    }
-
     /// Removes a tag if it names `digest`. The manifest stays.
     ///
     /// Manifests are never deleted by digest. Some registries delete the manifest together with its tag. In

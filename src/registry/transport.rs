@@ -16,6 +16,7 @@ use tokio::sync::mpsc;
 use url::Url;
 
 use super::Registry;
+use super::absence::{Presence, judge_presence, needs_confirmation};
 use super::error::{ErrorResponse, RegistryError, RequestLine, sanitize_server_text};
 use super::host::{Access, RegistryHost};
 pub(super) use super::payload::RequestPayload;
@@ -91,6 +92,8 @@ pub(super) struct RegistryRequest {
     pub(super) bypass_caches: bool,
     /// Whether the registry named the host of this URL.
     pub(super) is_named_by_registry: bool,
+    /// Whether a registry may lack this endpoint. Its 404 then has no error document.
+    pub(super) is_optional_api: bool,
     /// The part of a blob in this request, if it is a chunk (distribution-spec, "Pushing a blob in chunks").
     pub(super) range: Option<Range<u64>>,
 }
@@ -108,6 +111,7 @@ impl RegistryRequest {
             authorization,
             bypass_caches: false,
             is_named_by_registry: false,
+            is_optional_api: false,
             range: None,
             method,
             url,
@@ -117,6 +121,11 @@ impl RegistryRequest {
     /// Whether this is a HEAD request, or the download of a layer. A command may have one for each layer.
     fn is_limited_read(&self) -> bool {
         self.method == Method::HEAD || matches!(self.receiver, Some(BodyReceiver::Sink(_)))
+    }
+
+    /// Whether the body of the request is still there after it was sent.
+    pub(super) fn can_be_sent_twice(&self) -> bool {
+        !matches!(self.body, Some((_, RequestPayload::Relay(..))))
     }
 
     /// Whether `status` is a redirect that this request follows.
@@ -163,6 +172,8 @@ impl RegistryHost {
 /// A response with its complete body.
 pub(super) struct RegistryResponse {
     pub(super) status: StatusCode,
+    /// Whether the requested object exists. Reads use this instead of the status.
+    pub(super) presence: Presence,
     pub(super) headers: HeaderMap,
     pub(super) body: Vec<u8>,
     /// Whether the response came from another server than the registry.
@@ -187,6 +198,17 @@ impl RegistryResponse {
         Some(media_type.to_ascii_lowercase())
     }
 
+    /// Whether the body is a web page.
+    pub(super) fn is_html(&self) -> bool {
+        self.body.trim_ascii_start().starts_with(b"<")
+    }
+
+    /// The codes in the error document, if the body is one (distribution-spec, "Error Codes").
+    pub(super) fn error_codes(&self) -> Vec<String> {
+        let errors = serde_json::from_slice::<RawErrorList>(&self.body).map(|list| list.errors);
+        errors.unwrap_or_default().into_iter().map(|error| error.code).collect()
+    }
+
     /// Whether the response reports a rate limit. GitHub's registry uses 403 for its secondary rate limit.
     fn is_rate_limit(&self) -> bool {
         const GITHUB_MESSAGE: &[u8] = b"secondary rate limit";
@@ -198,11 +220,13 @@ impl RegistryResponse {
 }
 
 /// Why an attempt failed.
-enum AttemptError {
+pub(super) enum AttemptError {
     /// A retry does not help.
     Final(RegistryError),
     /// The connection broke.
     ConnectionBroken { source: reqwest::Error },
+    /// Another server than a registry has returned this 404.
+    NoRegistry(Box<RegistryResponse>),
 }
 
 impl From<RegistryError> for AttemptError {
@@ -214,7 +238,8 @@ impl From<RegistryError> for AttemptError {
 impl Registry {
     /// Sends a request, with retries where they are safe and may help.
     ///
-    /// Every status is returned, except 408, 5xx and rate limits. 401 is returned if credentials did not help.
+    /// Every status is returned, except 408, 5xx, rate limits, and a 404 while no registry answers. 401 is returned if
+    /// credentials did not help.
     pub(super) async fn send(
         &self,
         host: &RegistryHost,
@@ -233,14 +258,13 @@ impl Registry {
         request: &RegistryRequest,
         attempts: u32,
     ) -> Result<RegistryResponse, FailedAttempt<RegistryError>> {
-        let outcome = match &request.authorization {
-            RequestAuthorization::Header(header) => {
-                self.send_following_redirects(host, request, header.as_ref()).await
+        let outcome = match self.send_once(host, request).await {
+            Ok(response) if needs_confirmation(request, &response) => {
+                // Boxed because it is large, and rarely needed.
+                let confirmed = Box::pin(self.confirm_absence(host, request, &response)).await;
+                confirmed.and_then(|confirmed| confirmed.ok_or(AttemptError::NoRegistry(response.into())))
             }
-            // Boxed because it is large, and every caller would reserve space for it.
-            RequestAuthorization::Registry { path, access } => {
-                Box::pin(self.send_authorized(host, request, path, *access)).await
-            }
+            outcome => outcome,
         };
 
         let (retry, error) = match outcome {
@@ -263,6 +287,12 @@ impl Registry {
             }
             Ok(response) => return Ok(response),
             Err(AttemptError::Final(error)) => (RetryAdvice::Never, error),
+            Err(AttemptError::NoRegistry(response)) => {
+                let server = format_origin(&response.url);
+                let reply = parse_error_response(host, &response);
+                let asked = request.request_line(host);
+                (RetryAdvice::Soon, RegistryError::NoRegistry { asked, server, reply })
+            }
             Err(AttemptError::ConnectionBroken { source }) => {
                 let retry = if is_permanent_error(&source) { RetryAdvice::Never } else { RetryAdvice::Soon };
                 let tls = tls::find_tls_problem(&source);
@@ -274,6 +304,23 @@ impl Registry {
             }
         };
         Err(FailedAttempt { error, retry })
+    }
+
+    /// Sends a request without retries, and returns any response.
+    pub(super) async fn send_once(
+        &self,
+        host: &RegistryHost,
+        request: &RegistryRequest,
+    ) -> Result<RegistryResponse, AttemptError> {
+        match &request.authorization {
+            RequestAuthorization::Header(header) => {
+                self.send_following_redirects(host, request, header.as_ref()).await
+            }
+            // Boxed because it is large, and every caller would reserve space for it.
+            RequestAuthorization::Registry { path, access } => {
+                Box::pin(self.send_authorized(host, request, path, *access)).await
+            }
+        }
     }
 
     /// Sends a request with the required credentials. A rejected token is renewed once.
@@ -361,6 +408,7 @@ impl Registry {
             }
 
             if !request.follows_redirect(response.status) {
+                response.presence = judge_presence(request, &response);
                 return Ok(response);
             }
 
@@ -537,6 +585,7 @@ impl Registry {
 
         Ok(RegistryResponse {
             status,
+            presence: Presence::Unknown,
             headers,
             body,
             is_from_other_host: false,
@@ -651,7 +700,7 @@ pub(super) fn parse_error_response(host: &RegistryHost, response: &RegistryRespo
     let text = match serde_json::from_slice::<RawErrorList>(&response.body) {
         Ok(list) => list.errors.iter().take(3).map(RawErrorEntry::describe).collect::<Vec<_>>().join("; "),
         // An HTML page is not shown.
-        Err(_) if response.body.trim_ascii_start().starts_with(b"<") => String::new(),
+        Err(_) if response.is_html() => String::new(),
         Err(_) => String::from_utf8_lossy(&response.body).into_owned(),
     };
     ErrorResponse { status: response.status.as_u16(), text: sanitize_server_text(&host.redact_secrets(text)) }

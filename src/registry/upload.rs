@@ -106,7 +106,8 @@ impl Registry {
                 Err(
                     error @ (RegistryError::Server { .. }
                     | RegistryError::Throttled { .. }
-                    | RegistryError::Unreachable { .. }),
+                    | RegistryError::Unreachable { .. }
+                    | RegistryError::NoRegistry { .. }),
                 ) => error,
                 Err(error @ RegistryError::Refused { reply: ErrorResponse { status: 413, .. }, .. }) => {
                     let smaller = CHUNK_SIZES_AFTER_REFUSAL.into_iter().find(|size| *size < largest_request);

@@ -19,7 +19,7 @@ use super::{ApprovedImage, PromotionRun};
 use crate::clock;
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
-use crate::registry::{HeldManifests, RawManifest};
+use crate::registry::{HeldManifests, RawManifest, RegistryError};
 
 /// A tag, and the image that it names before the promotion.
 pub(super) struct ImageUnderTag {
@@ -125,8 +125,19 @@ impl PromotionRun<'_> {
         let may_search =
             !self.request.allow_rollback && tags.iter().any(|(_, kind)| *kind == TagKind::Newest);
         let list = async { if may_search { Some(self.list_tags().await) } else { None } };
-        let (tags, tag_list) = join(self.read_tagged_images(image, tags), list).await;
-        Ok(CurrentTags { tags: tags?, tag_list, searches: BTreeMap::new() })
+        let (images, tag_list) = join(self.read_tagged_images(image.clone(), tags), list).await;
+        let mut images = images?;
+
+        // Another job may have created a tag between the two reads.
+        if find_unreadable_immutable_tag(&images, tag_list.as_ref()).is_some() {
+            images = Box::pin(self.read_tagged_images(image, tags)).await?;
+        }
+        if let Some(tag) = find_unreadable_immutable_tag(&images, tag_list.as_ref()) {
+            let tag = self.request.destination().at_tag(tag.clone()).to_string();
+            return Err(RegistryError::UnreadableTag { tag }.into());
+        }
+
+        Ok(CurrentTags { tags: images, tag_list, searches: BTreeMap::new() })
     }
 
     /// Reads the images that these tags name. An image with several tags is fetched once.
@@ -271,6 +282,19 @@ impl PromotionRun<'_> {
             tags.searches.insert(tag.clone(), search.run(list).await);
         }
     }
+}
+
+/// An immutable tag that the registry lists, but does not return. Its image may appear late, so the tag is not free.
+fn find_unreadable_immutable_tag<'a>(
+    images: &'a [ImageUnderTag],
+    list: Option<&RepositoryTagList>,
+) -> Option<&'a Tag> {
+    let RepositoryTagList::Read(listed) = list? else { return None };
+    let absent = images.iter().filter(|image| image.manifest.is_none()).map(|image| &image.current);
+    absent
+        .filter(|current| current.kind == TagKind::Immutable)
+        .map(|current| &current.tag)
+        .find(|tag| listed.contains(tag))
 }
 
 impl ApprovedImage {

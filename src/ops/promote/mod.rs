@@ -147,6 +147,7 @@ impl PromotionRun<'_> {
     ) -> Result<PromoteReport, Error> {
         let mut earlier: Option<PromoteReport> = None;
         loop {
+            self.context.registry.forget_missing_referrers_apis();
             match Box::pin(self.attempt_promotion(image, journal)).await.map(Box::new) {
                 Ok(report) | Err(PromotionEarlyEnd::Reported(report)) => {
                     let report = report.merge_earlier_attempt(earlier.take());

@@ -18,8 +18,8 @@ use crate::clock;
 use crate::ops::context::{JudgedImage, JudgingContext};
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
+use crate::registry::is_registry_limit_error;
 use crate::registry::tag_writer::is_attachment_tag;
-use crate::registry::{self, is_registry_limit_error};
 use crate::report::verdict::describe_refusal;
 
 /// The search is given up after this many tags. Tags of withdrawn releases do not count.
@@ -72,13 +72,10 @@ struct RivalRelease {
 
 impl PromotionRun<'_> {
     pub(super) async fn list_tags(&self) -> RepositoryTagList {
-        use registry::RegistryError::{Refused, Server};
         match self.step_context().registry.list_tags(self.request.destination()).await {
             // The first release of `--to` is planned before its repository exists.
             Ok(tags) => RepositoryTagList::Read(tags.unwrap_or_default()),
-            Err(Refused { reply, .. } | Server { reply, .. }) if matches!(reply.status, 405 | 501) => {
-                RepositoryTagList::Unsupported
-            }
+            Err(error) if error.is_unsupported() => RepositoryTagList::Unsupported,
             Err(error) => RepositoryTagList::Failed(error.into()),
         }
     }
@@ -180,7 +177,7 @@ impl NewerReleaseSearch<'_> {
         let context = &context.with_own_memory();
 
         let read = async {
-            // Some registries still list a tag whose image was deleted.
+            // Some registries still list a tag whose image was deleted. Only their own error shows that.
             let Some(image) = context.registry.fetch_manifest(&repository.at_tag(rival.clone())).await?
             else {
                 return Ok::<_, Error>(RivalImage::Irrelevant);

@@ -4,7 +4,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::sync::watch;
+
+/// The header that distribution adds to every response.
+pub(crate) const API_VERSION: (&str, &str) = ("docker-distribution-api-version", "registry/2.0");
 
 /// A rule that makes matching requests to a server fail.
 ///
@@ -100,6 +104,19 @@ impl CannedResponse {
         CannedResponse { code, headers: Vec::new(), body: Vec::new(), content_type: None }
     }
 
+    /// An error as distribution returns it, with its document and headers.
+    pub fn registry_error(status: u16, code: &str) -> CannedResponse {
+        let body = json!({"errors": [{"code": code, "message": code.to_lowercase().replace('_', " ")}]});
+        CannedResponse::status(status)
+            .header(API_VERSION.0, API_VERSION.1)
+            .body("application/json", body.to_string())
+    }
+
+    /// The response of Traefik to every request while the server behind it is stopped.
+    pub fn proxy_not_found() -> CannedResponse {
+        CannedResponse::status(404).body("text/plain; charset=utf-8", "404 page not found\n")
+    }
+
     /// Adds a header.
     pub fn header(mut self, name: &str, value: &str) -> CannedResponse {
         self.headers.push((name.to_owned(), value.to_owned()));
@@ -123,6 +140,16 @@ impl Fault {
     /// Returns this status without a body for all requests.
     pub fn status(code: u16) -> Fault {
         Fault::new(FaultAction::Status(CannedResponse::status(code)))
+    }
+
+    /// Returns a registry's error for a missing manifest.
+    pub fn manifest_unknown() -> Fault {
+        Fault::new(FaultAction::Status(CannedResponse::registry_error(404, "MANIFEST_UNKNOWN")))
+    }
+
+    /// Returns [a proxy's 404](CannedResponse::proxy_not_found).
+    pub fn proxy_not_found() -> Fault {
+        Fault::new(FaultAction::Status(CannedResponse::proxy_not_found()))
     }
 
     /// Limits the rule to requests with this method.

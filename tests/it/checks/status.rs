@@ -163,7 +163,7 @@ fn old_releases_are_left_out_except_for_a_new_policy() {
 #[test]
 fn a_failed_read_is_shown_and_is_no_success() {
     let env = start_with_quorum_of_two();
-    env.bed.registry.add_fault(Fault::status(404).path("tags/list").times(1));
+    env.bed.registry.add_fault(Fault::manifest_unknown().path("tags/list").times(1));
     assert_eq!(run_status(&env, 0, &[])["complete"], false);
 
     release(&env, "1.0.0", "10");

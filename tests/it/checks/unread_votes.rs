@@ -82,6 +82,9 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
         mirrored.judge("which the policy lists in `names`, cannot be read");
     assert_eq!([verify, pack, promote], [(3, true); 3]);
     assert_ne!(node, 0);
+    mirrored
+        .run(&["verify", &format!("{}:1.0.0", mirrored.repository())])
+        .fails_with("remove it from `names`");
 }
 
 #[test]

@@ -190,7 +190,7 @@ impl Injector {
             }
             Some(Fault::LateTags { reads }) if self.is_late(request, store, reads) => {
                 self.count_failure(request);
-                return Some(CannedResponse::status(404));
+                return Some(CannedResponse::registry_error(404, "MANIFEST_UNKNOWN"));
             }
             Some(Fault::LateListing) if store.has_referrers_api() => self.hide_from_list(request, store),
             _ => {}

@@ -424,7 +424,7 @@ fn an_old_log_and_a_wrong_log_are_refused() {
         .env
         .bed
         .registry
-        .add_fault(Fault { path_contains: format!("/manifests/{log}"), ..Fault::status(404) });
+        .add_fault(Fault { path_contains: format!("/manifests/{log}"), ..Fault::manifest_unknown() });
     assert_eq!(log_env.refusal_reason("latest"), "anchor-missing");
 }
 

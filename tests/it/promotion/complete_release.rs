@@ -243,7 +243,9 @@ fn promote_waits_for_a_registry_that_answers_from_a_cache() {
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     // The first read is before the write; the second and third come from a cache.
-    env.bed.registry.add_fault(Fault::status(404).method("GET").path("/manifests/latest").skip(1).times(2));
+    env.bed
+        .registry
+        .add_fault(Fault::manifest_unknown().method("GET").path("/manifests/latest").skip(1).times(2));
     let moved =
         env.quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"]).exits(0).json();
     assert_eq!(moved["tags"][0]["action"], "created");

@@ -51,6 +51,21 @@ fn the_wait_outlasts_outages_in_every_step() {
 }
 
 #[test]
+fn the_pause_that_a_list_of_tags_requires_is_kept() {
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    let pause = CannedResponse::status(429).header("Retry-After", "3600");
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(pause)).path("/tags/list"));
+
+    env.quorate(&["promote", &release.reference, "--wait", "6s"]).exits(3).notes("registry-throttled");
+
+    // The second attempt is at the end of the wait.
+    let lists =
+        env.bed.registry.requests().into_iter().filter(|request| request.path.ends_with("/tags/list"));
+    assert!(lists.count() <= 2);
+}
+
+#[test]
 fn a_wait_that_ends_during_an_outage_is_undecided() {
     let env = TestEnv::start();
     let release = env.approved_release("git-1", "1");

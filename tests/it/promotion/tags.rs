@@ -356,15 +356,20 @@ fn a_version_tag_without_an_image_blocks_no_release() {
 
     // The list has the tag, but its image is missing, or is larger than any index.
     let promoted = ["1 skipped tag-not-newest", "latest skipped tag-not-newest"];
-    for answer in [CannedResponse::status(404), CannedResponse::status(200).body(kind, vec![b' '; 5 << 20])] {
+    for answer in [
+        CannedResponse::registry_error(404, "MANIFEST_UNKNOWN"),
+        CannedResponse::status(200).body(kind, vec![b' '; 5 << 20]),
+    ] {
         answers(answer);
         let report = promote(&env, &old, &["--tag", "1,latest"]).exits(1).json();
         assert_eq!(tag_results(&report), promoted);
         assert!(report["tags"][1]["detail"].as_str().unwrap().starts_with("`1.5.0` is"), "{report}");
     }
     // An image that cannot be read may be a newer release.
-    answers(CannedResponse::status(503));
-    promote(&env, &old, &["--tag", "1,latest"]).exits(3).fails_with("registry-server-error");
+    for answer in [CannedResponse::status(503), CannedResponse::proxy_not_found()] {
+        answers(answer);
+        promote(&env, &old, &["--tag", "1,latest"]).exits(3).fails_with("registry-server-error");
+    }
     assert_eq!(env.tag_digest("latest"), None);
 }
 

@@ -1,5 +1,6 @@
 //! The client for registries: logins, faults, quirks and costs.
 
+pub(crate) mod absence;
 pub(crate) mod client;
 pub(crate) mod credentials;
 pub(crate) mod faults;

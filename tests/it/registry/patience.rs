@@ -53,7 +53,7 @@ fn only_an_image_that_was_just_pushed_is_waited_for() {
     };
     env.quorate(&["push", "image.tar", &env.reference("git-1-amd64")]).exits(0);
 
-    env.bed.registry.add_fault(Fault::status(404).path("/manifests/git-1-amd64").times(3));
+    env.bed.registry.add_fault(Fault::manifest_unknown().path("/manifests/git-1-amd64").times(3));
     let late = assemble("git-1-amd64").exits(0);
     assert!(late.stderr.contains("does not return it yet"), "{}", late.stderr);
 

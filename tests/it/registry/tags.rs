@@ -188,6 +188,45 @@ async fn a_list_may_have_a_link_after_its_end() {
     assert_eq!(list_tag_names(&host).await.unwrap().unwrap(), ["a", "b"]);
 }
 
+/// Starts a registry with these sorted tags, and at most `page_size` of them in a page. Each page has these `headers`.
+fn start_paging_server(
+    names: Vec<String>,
+    page_size: usize,
+    headers: &'static str,
+    knows_last: bool,
+) -> String {
+    let (host, _) = start_raw_server_by_path(move |target, out| {
+        let last = target.split_once("last=").filter(|_| knows_last).map_or("", |(_, last)| last);
+        let page: Vec<_> = names.iter().filter(|name| name.as_str() > last).take(page_size).collect();
+        let body = serde_json::json!({"tags": page}).to_string();
+        write!(
+            out,
+            "HTTP/1.1 200 OK\r\nConnection: close\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+            body.len()
+        )
+    });
+    host
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_page_without_a_usable_link_is_continued() {
+    let names = |count: usize| (0..count).map(|number| format!("t{number:04}")).collect::<Vec<_>>();
+    let other_path = "Link: </artifactory/api/docker/v2/app/tags/list?last=x>; rel=\"next\"\r\n";
+
+    for (count, page_size, headers) in
+        [(2005, 1000, ""), (1000, 1000, ""), (230, 100, ""), (20, 7, other_path)]
+    {
+        let host = start_paging_server(names(count), page_size, headers, true);
+        assert_eq!(list_tag_names(&host).await.unwrap(), Some(names(count)), "{count} {page_size}");
+    }
+
+    // Without `last`, only a list that is not cut off is whole.
+    let unpaged = start_paging_server(names(1100), usize::MAX, "", false);
+    assert_eq!(list_tag_names(&unpaged).await.unwrap(), Some(names(1100)));
+    let cut_off = start_paging_server(names(1100), 1000, "", false);
+    assert_eq!(error_reason(list_tag_names(&cut_off).await), "registry-malformed");
+}
+
 #[tokio::test]
 async fn malformed_lists_of_tags_are_refused() {
     let bed = start_registry(true);
@@ -199,7 +238,8 @@ async fn malformed_lists_of_tags_are_refused() {
     for (answer, expected) in [
         (list(r#"{"name":"acme/app","tags":["a","b"]}"#), Ok(Some(vec!["a", "b"]))),
         (list(r#"{"name":"acme/app","tags":null}"#), Ok(Some(vec![]))),
-        (CannedResponse::status(404), Ok(None)),
+        (CannedResponse::registry_error(404, "NAME_UNKNOWN"), Ok(None)),
+        (CannedResponse::proxy_not_found(), Err("registry-unreachable")),
         (list(r#"{"tags":["a","a","../a",""],"next":null}"#), Ok(Some(vec!["a"]))),
         (list("{}"), Ok(Some(vec![]))),
         (list(r#"{"tags":"a"}"#), Err("registry-malformed")),
@@ -303,8 +343,9 @@ async fn a_registry_may_not_support_the_removal_of_tags() {
             (Err(error), Some(reason)) => assert!(error.to_string().contains(reason), "{error}"),
             other => panic!("{code}: {other:?}"),
         }
-        // One request, with the name of the tag and never with its digest.
-        assert_eq!(list_writes(&bed)[1..], ["DELETE /v2/acme/app/manifests/v1"]);
+        // The request has the name of the tag, and never its digest. It is only repeated to confirm a 404.
+        let deletions = vec!["DELETE /v2/acme/app/manifests/v1"; if code == 404 { 2 } else { 1 }];
+        assert_eq!(list_writes(&bed)[1..], deletions);
         bed.clear_faults();
     }
     assert_eq!(tag_digest(&bed, "v1"), Some(subject.digest.to_string()));
@@ -314,7 +355,7 @@ async fn a_registry_may_not_support_the_removal_of_tags() {
 async fn the_result_of_a_removal_is_checked() {
     // The registry confirms and does nothing. Or it removes the manifest, too, and refuses it afterwards.
     let gone = [
-        Fault::new(respond_with(404)).method("HEAD").path("/manifests/sha256:"),
+        Fault::manifest_unknown().method("HEAD").path("/manifests/sha256:"),
         Fault::new(respond_with(403)).method("PUT").path("/manifests/sha256:").skip(1),
     ];
     for (faults, says) in [
@@ -366,7 +407,7 @@ async fn a_token_service_may_have_no_tokens_for_removal() {
         CannedResponse::status(400).body("application/json", r#"{"error":"Unable to decode actions"}"#);
     bed.add_fault(Fault::new(FaultAction::Status(unknown)).path("delete"));
     bed.add_fault(Fault::new(respond_with(202)).method("DELETE"));
-    bed.add_fault(Fault::new(respond_with(404)).method("HEAD").path("/manifests/v1"));
+    bed.add_fault(Fault::manifest_unknown().method("HEAD").path("/manifests/v1"));
     let found = remove_candidate_tag(
         &logged_in_client(&bed),
         &repository(&bed),

@@ -19,7 +19,7 @@ fn vote_tag(release: &Release, slot: &str, number: usize) -> String {
 
 /// Makes the registry return 404 for all tags of attestations, as if they were new.
 fn hide_tags(env: &TestEnv) {
-    env.bed.registry.add_fault(Fault::status(404).method("GET").path("/manifests/sha256-"));
+    env.bed.registry.add_fault(Fault::manifest_unknown().method("GET").path("/manifests/sha256-"));
 }
 
 /// The paths of the writes to tags that contain `part`, sorted.
@@ -49,7 +49,7 @@ fn attest_waits_for_a_tag_that_appears_late() {
     let release = env.assemble_candidate("git-1", "hello");
     let tag = vote_tag(&release, "github", 0);
     // Two reads come before the write.
-    env.bed.registry.add_fault(Fault::status(404).method("GET").path(&tag).times(2 + 5));
+    env.bed.registry.add_fault(Fault::manifest_unknown().method("GET").path(&tag).times(2 + 5));
     let run = env.attest(&release, "github", AMD64.1, &[]).exits(0);
     assert_eq!(written_tags(&env, ".q-"), [tag], "{}", run.stderr);
 }

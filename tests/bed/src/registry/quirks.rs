@@ -6,6 +6,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::{Value, json};
 
 use super::RegistryOptions;
+use crate::fault::API_VERSION;
 use crate::server::typed_response;
 
 const OCI_INDEX: &str = "application/vnd.oci.image.index.v1+json";
@@ -21,7 +22,11 @@ pub(super) fn intercept_request(
     }
     (!options.referrers && is_referrers(request)).then(|| {
         // Plain text instead of a JSON error, because distribution 2.8.2 has no such route.
-        typed_response(StatusCode::NOT_FOUND, "text/plain; charset=utf-8", "404 page not found\n")
+        add_api_version(typed_response(
+            StatusCode::NOT_FOUND,
+            "text/plain; charset=utf-8",
+            "404 page not found\n",
+        ))
     })
 }
 
@@ -51,6 +56,11 @@ pub(super) fn adjust_response(
     {
         return paginate_referrers(request, response, size);
     }
+    add_api_version(response)
+}
+
+fn add_api_version(mut response: Response<Bytes>) -> Response<Bytes> {
+    response.headers_mut().insert(API_VERSION.0, HeaderValue::from_static(API_VERSION.1));
     response
 }
 

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{Store, StoredManifest};
-use crate::fault::CannedResponse;
+use super::{Store, StoreKind, StoredManifest};
+use crate::fault::{API_VERSION, CannedResponse};
 use crate::image::digest;
 use crate::manual_server::Exchange;
 
@@ -45,19 +45,25 @@ impl<'a> Resource<'a> {
 impl Store {
     /// Processes a request, and returns the response.
     pub fn serve(&mut self, request: &Exchange) -> CannedResponse {
+        if request.path == "/v2/" {
+            return CannedResponse::status(200).body("application/json", "{}");
+        }
+
         let found = Resource::parse(&request.path).filter(|(name, _)| self.repositories.contains_key(*name));
-        let Some((name, resource)) = found else { return error_response(404, "NAME_UNKNOWN") };
+        let Some((name, resource)) = found else {
+            return CannedResponse::registry_error(404, "NAME_UNKNOWN");
+        };
         let repository = self.repository(name);
         match (request.method.as_str(), resource) {
             ("GET" | "HEAD", Resource::Tag(reference) | Resource::Manifest(reference)) => {
                 match repository.find(reference) {
                     Some(found) => content_response(&found.digest, &found.media_type, &found.bytes),
-                    None => error_response(404, "MANIFEST_UNKNOWN"),
+                    None => CannedResponse::registry_error(404, "MANIFEST_UNKNOWN"),
                 }
             }
             ("GET" | "HEAD", Resource::Blob(digest)) => match repository.blobs.get(digest) {
                 Some(bytes) => content_response(digest, "application/octet-stream", bytes),
-                None => error_response(404, "BLOB_UNKNOWN"),
+                None => CannedResponse::registry_error(404, "BLOB_UNKNOWN"),
             },
             ("GET", Resource::Tags) => {
                 let list = json!({"name": name, "tags": repository.tags.keys().collect::<Vec<_>>()});
@@ -68,13 +74,17 @@ impl Store {
                 self.push_manifest(name, reference, request)
             }
             ("POST" | "PUT", Resource::Upload) => self.push_blob(name, request),
-            _ => error_response(405, "UNSUPPORTED"),
+            _ => CannedResponse::registry_error(405, "UNSUPPORTED"),
         }
     }
 
     fn list_referrers(&self, name: &str, subject: &str) -> CannedResponse {
         if !self.has_referrers_api() {
-            return CannedResponse::status(404).body("text/plain", "404 page not found\n");
+            let response = CannedResponse::status(404).body("text/plain", "404 page not found\n");
+            return match self.kind {
+                StoreKind::Gitea => response,
+                _ => response.header(API_VERSION.0, API_VERSION.1),
+            };
         }
         let manifests = self.repository(name).manifests.values();
         let referrers: Vec<Value> = manifests
@@ -98,13 +108,13 @@ impl Store {
         let repository = self.repository_mut(name);
         let manifest = StoredManifest::new(&request.content_type, request.body.clone());
         if !manifest.json.is_object() || reference.contains(':') && reference != manifest.digest {
-            return error_response(400, "MANIFEST_INVALID");
+            return CannedResponse::registry_error(400, "MANIFEST_INVALID");
         }
         let mut blobs = manifest.config().into_iter().chain(manifest.list_digests("layers"));
         if !blobs.all(|blob| repository.blobs.contains_key(blob))
             || !manifest.children().all(|child| repository.manifests.contains_key(child))
         {
-            return error_response(400, "MANIFEST_BLOB_UNKNOWN");
+            return CannedResponse::registry_error(400, "MANIFEST_BLOB_UNKNOWN");
         }
         repository.put_manifest(reference, manifest.clone());
         let response = created_response(name, "manifests", &manifest.digest);
@@ -120,7 +130,7 @@ impl Store {
         let bytes = match (mounted, request.parameter("digest")) {
             (Some(bytes), _) => bytes,
             (None, Some(stated)) if stated == digest(&request.body) => request.body.clone(),
-            (None, Some(_)) => return error_response(400, "DIGEST_INVALID"),
+            (None, Some(_)) => return CannedResponse::registry_error(400, "DIGEST_INVALID"),
             (None, None) => {
                 return CannedResponse::status(202)
                     .header("location", &format!("/v2/{name}/blobs/uploads/1"));
@@ -140,9 +150,4 @@ fn content_response(digest: &str, media_type: &str, bytes: &[u8]) -> CannedRespo
 fn created_response(name: &str, kind: &str, digest: &str) -> CannedResponse {
     let location = format!("/v2/{name}/{kind}/{digest}");
     CannedResponse::status(201).header("location", &location).header("docker-content-digest", digest)
-}
-
-fn error_response(status: u16, code: &str) -> CannedResponse {
-    let body = json!({"errors": [{"code": code, "message": code.to_lowercase().replace('_', " ")}]});
-    CannedResponse::status(status).body("application/json", body.to_string())
 }
