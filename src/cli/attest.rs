@@ -25,6 +25,7 @@ use super::value_parsers::parse_image_name;
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::ci;
 use crate::http::service::ServiceClient;
+use crate::image::store_origin::describe_downloaded_paths;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
     AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_under_policy, needs_contract_signature,
@@ -197,6 +198,12 @@ impl AttestArgs {
         let repository = &self.image.repository;
         let build = self.build_under(policy.as_ref());
         let builds = build.resolve_builds(builder.as_deref(), registry, session.printer).await?;
+        for path in build.list_result_paths() {
+            if let Some(warning) = describe_downloaded_paths(path).await {
+                session.warn(&warning);
+            }
+        }
+
         // The signer is checked later, together with its certificate.
         if let Some(policy) = &policy {
             for build in &builds {

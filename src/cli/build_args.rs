@@ -1,6 +1,7 @@
 //! The options of `attest` and `predicate` that describe a build.
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use clap::Args;
@@ -163,6 +164,11 @@ impl BuildArgs {
             .await?
             .resolve_each_system(builder, registry, printer)
             .await
+    }
+
+    /// The paths of `--result` and `--built-image`.
+    pub(super) fn list_result_paths(&self) -> BTreeSet<&Path> {
+        self.result.iter().chain(&self.built_image).map(|option| option.value.path()).collect()
     }
 
     /// These options, with the systems of the images.

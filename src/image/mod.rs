@@ -8,7 +8,7 @@
 //! layer_cache                         the layers that this machine has compressed or checked
 //! images                              reading and copying images, in registries and layouts
 //! layers, contents                    layers are compared with the configuration, and with other layers
-//! tree                                the narHash of a path
+//! tree, store_origin                  the narHash of a path; the parts of a Nix result that were downloaded
 //! ```
 
 mod archive;
@@ -27,4 +27,5 @@ pub(crate) mod pushed_config;
 mod scratch_file;
 pub(crate) mod sending;
 mod store_layer;
+pub(crate) mod store_origin;
 pub(crate) mod tree;

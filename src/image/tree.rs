@@ -30,10 +30,8 @@ pub fn resolve_store_path(path: &Path) -> io::Result<PathBuf> {
         };
 
         let folder = fs::canonicalize(folder)?;
-        let name = name.to_owned();
-        path = folder.join(&name);
-        let is_in_store = folder.ends_with("nix/store") && is_store_name(&name);
-        if is_in_store || !fs::symlink_metadata(&path)?.is_symlink() {
+        path = folder.join(name);
+        if is_store_path(&path) || !fs::symlink_metadata(&path)?.is_symlink() {
             return Ok(path);
         }
 
@@ -41,6 +39,12 @@ pub fn resolve_store_path(path: &Path) -> io::Result<PathBuf> {
     }
 
     Err(io::Error::other("too many levels of symbolic links"))
+}
+
+/// Whether a path without links is an entry of a Nix store.
+pub(super) fn is_store_path(path: &Path) -> bool {
+    path.parent().is_some_and(|folder| folder.ends_with("nix/store"))
+        && path.file_name().is_some_and(is_store_name)
 }
 
 /// Whether this is the name of a store path: 32 characters of base32, a dash, and a name.
