@@ -38,8 +38,8 @@ on:
         default: ""
       systems:
         description: >-
-          A JSON list of the Nix systems to build for, each with its runner. If a system has a flake package of its own,
-          `outputs` has its flake output, and `package` its name
+          A JSON list of the Nix systems to build for, each with its runner. To build something else than
+          `packages.<system>.<package-name>`, `outputs` has the installable, and `package` its last part
         type: string
         default: >-
           [{"system": "x86_64-linux", "runs-on": "ubuntu-24.04"},
@@ -132,8 +132,8 @@ on:
         required: false
       PULL_LOGIN:
         description: >-
-          Read-only logins for private base images, submodules and LFS files, each as HOST=USER:PASSWORD. The build can read
-          them
+          Read-only logins for private base images, flake inputs, submodules and LFS files, each as HOST=USER:PASSWORD. The
+          build can read them
         required: false
       PULL_SECRET:
         description: A read-only login for private dependencies, in any format. The build gets it as a variable
@@ -283,7 +283,7 @@ jobs:
       - id: push
         uses: $/.github/actions/push-images
         with:
-          result: ${{ steps.build.outputs.result }}
+          result: ${{ steps.build.outputs.built-image }}
           registry: ${{ inputs.registry }}
           namespace: ${{ inputs.namespace }}
           image-name: ${{ matrix.image || inputs.image-name }}
@@ -299,6 +299,7 @@ jobs:
           image: ${{ steps.push.outputs.image }}
           builder: ${{ inputs.builder }}
           result: ${{ steps.build.outputs.result }}
+          built-image: ${{ steps.build.outputs.built-image }}
           system: ${{ matrix.system }}
           target: ${{ inputs.package-name || matrix.package }}
           key: ${{ inputs.key }}

@@ -129,13 +129,15 @@ quorate:build:
     QUORATE_JOB_SCRIPT:
       value: |
         #!/usr/bin/env bash
-        # Builds an image at RESULT: the result of the command BUILD, or each flake output in the list OUTPUT.
+        # Builds an image at RESULT: the result of the command BUILD, or each installable in the list OUTPUT. In an installable,
+        # the word SYSTEM stands for the variable SYSTEM.
         #
         # If TAKE is set, a flake reuses earlier builds from caches: CACHIX_NAME of Cachix, CACHE_NAME of the Attic at
         # ATTIC_ENDPOINT, and FOLDER. Caches only save time, so a failure of a cache is a warning.
         #
         # If KEEP names a folder, each image is packed there as NAME.tar, for the job that signs it. The archive contains `result`,
-        # and the store paths of a nix2container image. NAME is the last part of OUTPUT.
+        # and the store paths of a nix2container image. If `result` is a program of a flake, `image` is its output. NAME is the last
+        # part of OUTPUT.
         #
         # PULL_LOGIN has read-only logins for registries and git hosts, as a list of HOST=USER:PASSWORD. SOURCE_LOGIN has
         # USER:PASSWORD for the forge at SOURCE_SERVER, and is only used for submodules and LFS files.
@@ -152,14 +154,16 @@ quorate:build:
 
         warn() { echo "${GITHUB_ACTIONS:+::warning title=quorate::}$1, and the build continues without it" >&2; }
 
+        read -rd '' -a pull_logins <<<"${PULL_LOGIN-}" || :
+        print_login='printf "username=%s\npassword=%s\n" "${login%%:*}" "${login#*:}"'
+        pull_login_helper='!f() { set -f; host=$(sed -n s/^host=//p); for entry in ${PULL_LOGIN-}; do
+            login=${entry#*=}; if [ "${entry%%=*}" = "$host" ]; then '"$print_login"'; fi; done; }; f'
+
         # Runs git with the logins of the job. They are in no argument and in no file.
         git_with_logins() {
             local server="${SOURCE_SERVER-}" host settings
-            local print_login='printf "username=%s\npassword=%s\n" "${login%%:*}" "${login#*:}"'
             # A helper of the runner could store the logins where the build reads them.
-            settings=(-c credential.helper=)
-            settings+=(-c 'credential.helper=!f() { set -f; host=$(sed -n s/^host=//p); for entry in ${PULL_LOGIN-}; do
-                login=${entry#*=}; if [ "${entry%%=*}" = "$host" ]; then '"$print_login"'; fi; done; }; f')
+            settings=(-c credential.helper= -c "credential.helper=$pull_login_helper")
             if [ -n "$server" ]; then
                 host="${server#*://}" host="${host%%[:/]*}"
                 settings+=(-c "url.$server/.insteadOf=git@$host:" -c "url.$server/.insteadOf=ssh://git@$host/")
@@ -201,7 +205,14 @@ quorate:build:
             done | xargs -0 chmod u=rwX,go=rX,a-s -- . || warn 'resetting the modes of the checkout failed'
         }
 
-        # Makes the checkout equal to the checkout of `quorate rebuild`.
+        has_flake_with_submodules() { [ -z "$BUILD" ] && [[ $OUTPUT == *[?\&]submodules=1* ]]; }
+
+        fail_without_submodules() {
+            fail 'cannot fetch the submodules' \
+                'add a read-only login to the secret PULL_LOGIN. To leave out a submodule, set `update = none` in .gitmodules'
+        }
+
+        # Makes the checkout equal to the checkout in which `quorate rebuild` runs a command.
         prepare_checkout() {
             local origin repositories repository
             # A GitLab runner leaves the token of the job in this URL.
@@ -215,8 +226,7 @@ quorate:build:
                     repositories+=$'\n'"$(git submodule foreach --quiet --recursive pwd)"
                 elif [[ " $BUILD " =~ [[:space:]](\./|(ba)?sh[[:space:]]+)build-image([[:space:]]|-of-) ]]; then
                     # The script of `quorate init` copies the whole checkout.
-                    fail 'cannot fetch the submodules' \
-                        'add a read-only login to the secret PULL_LOGIN. To leave out a submodule, set `update = none` in .gitmodules'
+                    fail_without_submodules
                 else
                     fetch_available_submodules
                 fi
@@ -230,11 +240,13 @@ quorate:build:
         # so this script restarts without them.
         if [ -z "${QUORATE_BUILD_STARTED-}" ]; then
             umask 022
-            read -rd '' -a pull_logins <<<"${PULL_LOGIN-}" || :
             for login in "${pull_logins[@]}"; do
                 [[ $login =~ ^[A-Za-z0-9.:-]+=[^:]+:. ]] || fail 'PULL_LOGIN has an invalid entry' 'write HOST=USER:PASSWORD for each host'
             done
             if [ -n "$BUILD" ] && [ -e .git ]; then prepare_checkout; fi
+            if has_flake_with_submodules; then
+                GIT_LFS_SKIP_SMUDGE=1 git_with_logins submodule update --init --recursive --depth=1 || fail_without_submodules
+            fi
             logins=(ACTIONS_RUNTIME_TOKEN ACTIONS_ID_TOKEN_REQUEST_TOKEN CI_DEPLOY_PASSWORD DOCKER_AUTH_CONFIG SOURCE_LOGIN)
             if [ -n "${QUORATE_CREDS_ENV-}" ]; then logins+=("${QUORATE_CREDS_ENV##*=}"); fi
             if [ -n "$BUILD" ]; then logins+=(ATTIC_TOKEN CACHIX_AUTH_TOKEN CACHIX_SIGNING_KEY); fi
@@ -249,8 +261,7 @@ quorate:build:
 
         # Prints the logins of PULL_LOGIN in the format of docker's config.json.
         print_docker_config() {
-            local pull_logins login host entries=''
-            read -rd '' -a pull_logins <<<"$PULL_LOGIN" || :
+            local login host entries=''
             for login in "${pull_logins[@]}"; do
                 host="${login%%=*}"
                 if [ "$host" = docker.io ]; then host=https://index.docker.io/v1/; fi
@@ -262,8 +273,6 @@ quorate:build:
         # Runs BUILD as `quorate rebuild` does: its RESULT is an absolute path outside of the checkout.
         run_build_command() {
             local slashes
-            work="$(mktemp -d "${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.XXXXXX")"
-            trap 'rm -rf "$work"' EXIT
             if [ -n "${PULL_LOGIN-}" ]; then
                 export DOCKER_CONFIG="$work/docker" REGISTRY_AUTH_FILE="$work/docker/config.json"
                 mkdir "$DOCKER_CONFIG"
@@ -284,27 +293,86 @@ quorate:build:
             fi
         }
 
-        # Packs the image of an OUTPUT.
+        # Packs a result: pack_image OUTPUT PATH
         pack_image() {
             local name="${1##*[./#]}" root="${QUORATE_STORE_ROOT:-/}" image path paths=()
             if [ -z "$KEEP" ]; then return; fi
-            image="$(realpath -- "$RESULT")" || return
+            image="$(realpath -- "$2")" || return
             if [ -f "$image" ] && [ "$(head --bytes=1 -- "$image")" = '{' ]; then
                 while read -r path; do
                     if [ -e "$root$path" ]; then paths+=(-C "$root" "${path#/}"); fi
                 done < <(grep --only-matching --extended-regexp '/nix/store/[0-9a-z]{32}-[0-9a-zA-Z+._?=-]+' "$image" | sort -u)
+            elif [ -z "$BUILD" ] && [ -f "$image" ] && [ "$(head --bytes=2 -- "$image" | tr -d '\0')" = '#!' ]; then
+                # The result of `streamLayeredImage` needs the Nix store, and the job that signs runs no code of the commit.
+                env -i "PATH=$PATH" "HOME=$work" "TMPDIR=$work" "$image" </dev/null >"$work/image" || return
+                paths=(-C "$work" image)
             fi
             mkdir -p "$KEEP" &&
                 tar --create --file="$KEEP/${name:-image}.tar" --transform='s,^\./[^/]*,result,S' \
                     -C "$(dirname -- "$image")" "./$(basename -- "$image")" "${paths[@]}"
         }
 
+        work="$(mktemp -d "${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.XXXXXX")"
+        trap 'rm -rf "$work"' EXIT
         if [ -n "$KEEP" ]; then rm -rf "$KEEP"; fi
         if [ -n "$BUILD" ]; then
             run_build_command
-            pack_image "$OUTPUT"
+            pack_image "$OUTPUT" "$RESULT"
             exit
         fi
+
+        # The last start of this script gets the exit code of the builds, and then each installable with its result.
+        if (($#)); then
+            failed="$1"
+            shift
+            while (($#)); do
+                pack_image "$1" "$2" || failed=$?
+                shift 2
+            done
+            exit "$failed"
+        fi
+
+        # Prints a setting of Nix.
+        print_nix_setting() {
+            { nix show-config 2>/dev/null || nix config show; } | sed -n "s/^$1 = //p"
+        }
+
+        # Replaces the netrc file of Nix by a copy, to which logins can be added.
+        copy_netrc() {
+            local netrc
+            netrc="$(print_nix_setting netrc-file)" || return
+            if [ -e "$netrc" ]; then cat "$netrc" >"$work/nix/netrc" || return; fi
+            NIX_CONFIG+=$'\nnetrc-file = '"$work/nix/netrc"
+        }
+
+        # Adds a setting for the git that Nix runs: add_git_setting KEY VALUE
+        add_git_setting() {
+            local count="${GIT_CONFIG_COUNT:-0}"
+            export "GIT_CONFIG_KEY_$count=$1" "GIT_CONFIG_VALUE_$count=$2" "GIT_CONFIG_COUNT=$((count + 1))"
+        }
+
+        # Older versions of Nix clone each submodule again. They get the folders that were fetched with the login of the job.
+        add_submodule_folders() {
+            local name folder
+            add_git_setting protocol.file.allow always
+            while IFS= read -rd '' name && IFS= read -rd '' folder; do
+                add_git_setting "submodule.$name.url" "$folder"
+            done < <(git submodule foreach --quiet --recursive 'printf "%s\0%s\0" "$name" "$PWD"')
+        }
+
+        # Lets Nix fetch private inputs with PULL_LOGIN: git repositories, archives, and `github:` and `gitlab:` inputs.
+        add_input_logins() {
+            local entry host login tokens=''
+            add_git_setting credential.helper "$pull_login_helper"
+            for entry in "${pull_logins[@]}"; do
+                host="${entry%%=*}" login="${entry#*=}"
+                add_git_setting "url.https://$host/.insteadOf" "ssh://git@$host/"
+                printf '\nmachine %s login %s password %s\n' "${host%:*}" "${login%%:*}" "${login#*:}" >>"$work/nix/netrc"
+                if [ "$host" = github.com ]; then tokens+="$host=${login#*:} "; else tokens+="$host=PAT:${login#*:} "; fi
+            done
+            # The first token of a host applies. The action that installs Nix adds the token of the job, which reads one repository.
+            NIX_CONFIG+=$'\naccess-tokens = '"$tokens$(print_nix_setting access-tokens)"
+        }
 
         # Runs the client of a cache, from PATH or else from the nixpkgs of the flake: PACKAGE PROGRAM ARGUMENT...
         run_cache_client() {
@@ -317,18 +385,13 @@ quorate:build:
 
         # Adds the caches to the substituters of the machine.
         add_substituters() {
-            local added="$login/nix/nix.conf" line name value
+            local added="$work/nix/nix.conf" line
             touch "$added"
             # If a cache fails, Nix builds the path.
             NIX_CONFIG+=$'\nfallback = true'
-            # Both clients add their login to a file that replaces the netrc file of the machine.
-            while read -r name _ value; do
-                if [ "$name" = netrc-file ] && { [ ! -e "$value" ] || cat "$value" >"$login/nix/netrc"; }; then
-                    NIX_CONFIG+=$'\nnetrc-file = '"$login/nix/netrc"
-                fi
-            done < <(nix show-config 2>/dev/null || nix config show)
-            if [ -n "$CACHIX_NAME" ]; then run_cache_client cachix cachix use --output-directory "$login/nix" -- "$CACHIX_NAME"; fi
-            if [ -n "${ATTIC_TOKEN-}" ]; then XDG_CONFIG_HOME="$login" run_cache_client attic-client attic use -- "ci:$CACHE_NAME"; fi
+            # Both clients add their login to the copy of the netrc file.
+            if [ -n "$CACHIX_NAME" ]; then run_cache_client cachix cachix use --output-directory "$work/nix" -- "$CACHIX_NAME"; fi
+            if [ -n "${ATTIC_TOKEN-}" ]; then XDG_CONFIG_HOME="$work" run_cache_client attic-client attic use -- "ci:$CACHE_NAME"; fi
             while read -r line || [ -n "$line" ]; do
                 case $line in substituters* | trusted-public-keys*) NIX_CONFIG+=$'\nextra-'"$line" ;; esac
             done <"$added"
@@ -366,7 +429,7 @@ quorate:build:
                 run_cache_client cachix cachix push -- "$CACHIX_NAME" "${paths[@]}"
             fi
             if [ -n "${ATTIC_TOKEN-}" ]; then
-                XDG_CONFIG_HOME="$login" run_cache_client attic-client attic push -- "ci:$CACHE_NAME" "${paths[@]}"
+                XDG_CONFIG_HOME="$work" run_cache_client attic-client attic push -- "ci:$CACHE_NAME" "${paths[@]}"
             fi
             if [ -n "$FOLDER" ]; then
                 drop_if_large
@@ -377,26 +440,33 @@ quorate:build:
 
         export NIX_CONFIG="${NIX_CONFIG-}"$'\nextra-experimental-features = nix-command flakes'
         caches="$CACHIX_NAME$FOLDER${ATTIC_TOKEN-}"
+        mkdir "$work/attic" "$work/nix"
+        if [ -n "${PULL_LOGIN-}" ] || { [ -n "$caches" ] && [ -n "$TAKE" ]; }; then
+            copy_netrc || warn 'the netrc file of Nix cannot be copied'
+        fi
+        if [ -n "${PULL_LOGIN-}" ]; then add_input_logins; fi
+        if has_flake_with_submodules; then add_submodule_folders; fi
         if [ -n "$caches" ]; then
             # A missing secret is an empty variable, which Cachix would use as a key.
             if [ -z "${CACHIX_SIGNING_KEY-}" ]; then unset CACHIX_SIGNING_KEY; fi
             if [ -z "${CACHIX_AUTH_TOKEN-}" ]; then unset CACHIX_AUTH_TOKEN; fi
             # Cachix requires USER.
             export USER="${USER:-$(id -un)}"
-            login="$(mktemp -d)"
-            trap 'rm -rf "$login"' EXIT
-            mkdir "$login/attic" "$login/nix"
             # The token is in a file, because other users of the machine can read arguments.
-            printf "[servers.ci]\nendpoint = '%s'\ntoken = '%s'\n" "$ATTIC_ENDPOINT" "${ATTIC_TOKEN-}" >"$login/attic/config.toml"
+            printf "[servers.ci]\nendpoint = '%s'\ntoken = '%s'\n" "$ATTIC_ENDPOINT" "${ATTIC_TOKEN-}" >"$work/attic/config.toml"
             if [ -n "$TAKE" ]; then add_substituters; fi
         fi
-        read -rd '' -a outputs <<<"$OUTPUT" || :
-        failed=0
+        read -rd '' -a outputs <<<"${OUTPUT//SYSTEM/${SYSTEM:-SYSTEM}}" || :
+        failed=0 results=()
         # A failed output fails the job, after the other outputs are built.
         for OUTPUT in "${outputs[@]:-}"; do
-            { nix build --out-link "$RESULT" -- "$OUTPUT" && upload_to_caches && pack_image "$OUTPUT"; } || failed=$?
+            { nix build --out-link "$RESULT" -- "$OUTPUT" && upload_to_caches && results+=("$OUTPUT" "$(realpath -m -- "$RESULT")"); } ||
+                failed=$?
         done
-        exit "$failed"
+
+        # A result can be a program, which runs outside of the sandbox of Nix. So this script restarts without the tokens of the caches.
+        rm -rf "$work"
+        exec env --unset={ATTIC_TOKEN,CACHIX_AUTH_TOKEN,CACHIX_SIGNING_KEY,NIX_CONFIG} bash "${BASH_SOURCE[0]}" "$failed" "${results[@]}"
       expand: false
   script:
     - |
@@ -414,7 +484,9 @@ quorate:build:
       fi
       export SYSTEM="$QUORATE_JOB_SYSTEM" BUILD="$QUORATE_JOB_BUILD"
       if [ -n "$QUORATE_JOB_PACKAGE" ]; then
-        OUTPUT=".#${QUORATE_JOB_OUTPUT:-packages.$SYSTEM.$QUORATE_JOB_PACKAGE}"
+        # QUORATE_JOB_OUTPUT is an installable, or an attribute of the flake at the top.
+        OUTPUT="${QUORATE_JOB_OUTPUT:-packages.$SYSTEM.$QUORATE_JOB_PACKAGE}"
+        if [[ $OUTPUT != *'#'* ]]; then OUTPUT=".#$OUTPUT"; fi
       elif [ -n "$BUILD" ]; then
         echo "error: build is for one image: give package-name as well" >&2
         exit 2
@@ -529,11 +601,12 @@ quorate:image:
         fi
         built="$(mktemp -d)"
         tar --extract --file="$build" --directory="$built" --preserve-permissions --no-same-owner &&
+          { [ -e "$built/image" ] || ln -s result "$built/image"; } &&
           quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--system=$QUORATE_JOB_SYSTEM" \
             "--policy=$QUORATE_JOB_POLICY" "--store-root=$built" "--descriptor=quorate-images/$name" \
-            --digest-file=quorate-digest -- "$built/result" "$repository" &&
-          quorate attest "--builder=$QUORATE_JOB_BUILDER" "--result=$built/result" "--system=$QUORATE_JOB_SYSTEM" \
-            "--target=${QUORATE_JOB_PACKAGE:-$package}" \
+            --digest-file=quorate-digest -- "$built/image" "$repository" &&
+          quorate attest "--builder=$QUORATE_JOB_BUILDER" "--result=$built/result" "--built-image=$built/image" \
+            "--system=$QUORATE_JOB_SYSTEM" "--target=${QUORATE_JOB_PACKAGE:-$package}" \
             "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
             -- "$repository@$(cat quorate-digest)" ||
           failed=$?

@@ -6,7 +6,7 @@ description: >-
 
 inputs:
   flake-output:
-    description: The flake output, such as `.#app-image`. Not needed with `build`
+    description: The installable, such as `.#app-image` or `./deploy?submodules=1#image`. Not needed with `build`
     default: ""
   build:
     description: >-

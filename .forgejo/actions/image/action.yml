@@ -14,7 +14,7 @@ inputs:
   flake-output:
     description: >-
       If there is no earlier job, the flake output, such as `.#app-image`. Nix builds as another user, so the build does
-      not see the key. Cache clients from the flake can see it
+      not see the key. Cache clients from the flake can see it. `streamLayeredImage` needs the earlier job
     default: ""
   build:
     description: >-
@@ -122,7 +122,7 @@ runs:
     - id: push
       shell: bash
       env:
-        RESULT: ${{ runner.temp }}/${{ inputs.built && 'quorate-build/result' || 'result' }}
+        RESULT: ${{ runner.temp }}/${{ inputs.built && 'quorate-build/image' || 'result' }}
         QUORATE_STORE_ROOT: ${{ inputs.built && format('{0}/quorate-build', runner.temp) || '/' }}
         POLICY: ${{ inputs.policy }}
         REGISTRY: ${{ inputs.registry }}
@@ -143,6 +143,7 @@ runs:
       shell: bash
       env:
         RESULT: ${{ runner.temp }}/${{ inputs.built && 'quorate-build/result' || 'result' }}
+        BUILT_IMAGE: ${{ runner.temp }}/${{ inputs.built && 'quorate-build/image' || 'result' }}
         IMAGE: ${{ steps.push.outputs.image }}
         SYSTEM: ${{ steps.push.outputs.system }}
         BUILDER: ${{ inputs.builder }}
@@ -155,6 +156,7 @@ runs:
         ${KEY:+"--key=$KEY"}
         ${POLICY:+"--policy=$POLICY"}
         "--result=$RESULT"
+        "--built-image=$BUILT_IMAGE"
         "--system=$SYSTEM"
         --creds-env=LOGIN
         -- "$IMAGE"

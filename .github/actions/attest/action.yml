@@ -13,6 +13,9 @@ inputs:
   result:
     description: The path of the built image. For several systems, one line `SYSTEM=PATH` for each system
     default: result
+  built-image:
+    description: If `result` is a program, as with `streamLayeredImage`, the path of the image that it printed
+    default: ""
   build-metadata:
     description: >-
       Replaces `result` if the build pushed the image itself. Either the output `metadata` of docker/build-push-action,
@@ -78,6 +81,7 @@ runs:
         IMAGE: ${{ inputs.image }}
         BUILDER: ${{ inputs.builder }}
         RESULT: ${{ (inputs.build-metadata == '' || inputs.result != 'result') && inputs.result || '' }}
+        BUILT_IMAGE: ${{ inputs.built-image }}
         METADATA: ${{ inputs.build-metadata }}
         METADATA_FILE: ${{ runner.temp }}/quorate-build-metadata.json
         SYSTEM: ${{ inputs.system }}
@@ -103,6 +107,7 @@ runs:
         quorate attest \
           "--builder=$BUILDER" \
           "${results[@]}" \
+          ${BUILT_IMAGE:+"--built-image=$BUILT_IMAGE"} \
           ${METADATA:+"--build-metadata=$METADATA"} \
           ${SYSTEM:+"--system=$SYSTEM"} \
           ${BUILD_TARGET:+"--target=$BUILD_TARGET"} \

@@ -7,8 +7,8 @@ description: >-
 inputs:
   output:
     description: >-
-      The flake outputs, separated by spaces, such as `.#packages.x86_64-linux.app-image`. With `build`, the last part
-      is the name of the image for `take-build`
+      The installables, separated by spaces, such as `.#app-image` or `./deploy?submodules=1#packages.x86_64-linux.image`.
+      Their last part is the name of the image for `take-build`, also with `build`
     default: ""
   build:
     description: >-

@@ -17,8 +17,13 @@ inputs:
 
 outputs:
   result:
-    description: The path of the image, for the input `result` of the `push-images` and `attest` actions
+    description: The path of the build's result, for the input `result` of the `attest` action
     value: ${{ runner.temp }}/quorate-build/result
+  built-image:
+    description: >-
+      The path of the image, for `result` of `push-images` and `built-image` of `attest`. It differs from `result` only if
+      that is a program, as with `streamLayeredImage`
+    value: ${{ runner.temp }}/quorate-build/image
   store-root:
     description: >-
       The folder with the store paths of the image. If nix2container built the image, set QUORATE_STORE_ROOT to this

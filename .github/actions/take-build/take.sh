@@ -19,3 +19,5 @@ fi
 if [ -e "$PLACE" ]; then chmod -R u+w "$PLACE" && rm -rf "$PLACE"; fi
 mkdir -p "$PLACE"
 tar --extract --file="$image" --directory="$PLACE" --preserve-permissions --no-same-owner
+# Unless the result is a program, it is the image.
+if [ ! -e "$PLACE/image" ]; then ln -s result "$PLACE/image"; fi
