@@ -12,6 +12,7 @@ mod derived;
 mod existing;
 pub mod first_policy;
 mod flake;
+mod flake_outputs;
 mod home;
 mod linked_sources;
 mod pieces;
@@ -20,7 +21,6 @@ mod release_branch;
 mod release_tags;
 mod released;
 mod secrets;
-mod system_packages;
 mod tag_rules;
 mod template;
 mod workflow;
@@ -33,16 +33,17 @@ pub use existing::{
     DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, PushingLineKind,
 };
 pub use flake::{FlakeImage, find_flake_images, find_image_package};
+pub use flake_outputs::{FlakeOutputError, FlakeOutputs};
 pub use home::{ForgeRepository, ForgeRepositoryError};
 pub use linked_sources::SubmodulesAndLfsFiles;
 pub use pieces::{FlakePackage, FlakePackageError, WorkflowSource, WorkflowSourceError};
+use quorate_types::nix::Installable;
 use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 pub use release_branch::ReleaseBranch;
 pub use release_tags::GitTagFormat;
 pub use secrets::CiSecret;
-pub use system_packages::SystemPackage;
 pub use workflow::list_required_secrets;
 
 /// The path of the policy, from the top of the checkout.
@@ -90,7 +91,7 @@ pub struct ProjectSettings {
     extras: OptionalProjectSettings,
     git_tags: GitTagFormat,
     branch: Option<ReleaseBranch>,
-    system_packages: Vec<SystemPackage>,
+    flake_outputs: Option<FlakeOutputs>,
     workflow_path: &'static str,
     /// The text before the version in the tags of the image.
     image_tag_prefix: String,
@@ -111,8 +112,8 @@ pub struct RequiredSettings {
     pub systems: Vec<NixSystem>,
     /// The flake package, or the target of a build command.
     pub package: FlakePackage,
-    /// The packages that replace `package`, if the flake has one for each system.
-    pub system_packages: Vec<SystemPackage>,
+    /// The outputs of the flake. Without them, the jobs build `package`, or run the build command.
+    pub flake_outputs: Option<FlakeOutputs>,
 }
 
 /// The optional settings of a project.
@@ -254,14 +255,7 @@ impl ProjectSettings {
         extras: OptionalProjectSettings,
     ) -> Result<Self, ProjectError> {
         Self::from_required_settings(
-            RequiredSettings {
-                forge,
-                home: repository,
-                image,
-                systems,
-                package,
-                system_packages: Vec::new(),
-            },
+            RequiredSettings { forge, home: repository, image, systems, package, flake_outputs: None },
             Some(workflow_source),
             extras,
         )
@@ -270,7 +264,7 @@ impl ProjectSettings {
     /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
     #[doc(hidden)]
     pub fn from_required_settings(
-        RequiredSettings { forge, home, image, systems, package, system_packages }: RequiredSettings,
+        RequiredSettings { forge, home, image, systems, package, flake_outputs }: RequiredSettings,
         pieces: Option<WorkflowSource>,
         extras: OptionalProjectSettings,
     ) -> Result<Self, ProjectError> {
@@ -278,12 +272,12 @@ impl ProjectSettings {
             if home.host() != "github.com" {
                 return Err(ProjectError::OwnGitHub(home.host().to_owned()));
             }
-            // BuildKit emulates other systems, and a package for one system is cross-compiled.
-            let needs_native_runner = extras.build.is_none() && system_packages.is_empty();
-            if needs_native_runner
-                && let Some(system) =
-                    systems.iter().find(|system| !workflow::GITHUB_SYSTEMS.contains(&system.as_str()))
-            {
+            // BuildKit emulates other systems.
+            let lacks_runner = |system: &&NixSystem| {
+                let host = flake_outputs.as_ref().map_or(**system, |outputs| outputs.find_host(**system));
+                extras.build.is_none() && !workflow::GITHUB_SYSTEMS.contains(&host.as_str())
+            };
+            if let Some(system) = systems.iter().find(lacks_runner) {
                 return Err(ProjectError::Runner(system.platform().to_string()));
             }
         }
@@ -319,7 +313,7 @@ impl ProjectSettings {
             extras,
             git_tags: tags,
             branch: None,
-            system_packages,
+            flake_outputs,
             workflow_path: forge.release_workflow_path(),
             image_tag_prefix: String::new(),
             transparency: None,
@@ -378,15 +372,31 @@ impl ProjectSettings {
         self.workflow_path
     }
 
-    /// The package that the flake has only for this system.
     #[doc(hidden)]
-    pub fn find_system_package(&self, system: NixSystem) -> Option<&SystemPackage> {
-        self.system_packages.iter().find(|package| package.system == system)
+    pub fn flake_outputs(&self) -> Option<&FlakeOutputs> {
+        self.flake_outputs.as_ref()
+    }
+
+    /// Whether the builders need more than the target of the votes to find the image in the flake.
+    #[doc(hidden)]
+    pub fn has_own_installables(&self) -> bool {
+        self.flake_outputs().is_some_and(|outputs| outputs.as_package().as_ref() != Some(&self.package))
+    }
+
+    /// The argument of `nix build` for a system, unless it follows from the target.
+    fn find_own_installable(&self, system: NixSystem) -> Option<Installable> {
+        self.flake_outputs().filter(|_| self.has_own_installables())?.for_system(system)
+    }
+
+    /// Whether the images are built on machines of different systems.
+    #[doc(hidden)]
+    pub fn has_several_hosts(&self) -> bool {
+        self.systems.windows(2).any(|pair| self.host_system(pair[0]) != self.host_system(pair[1]))
     }
 
     /// The system of the machine that builds for `system`.
     fn host_system(&self, system: NixSystem) -> &'static str {
-        self.find_system_package(system).map_or(system.as_str(), |package| package.host)
+        self.flake_outputs().map_or(system, |outputs| outputs.find_host(system)).as_str()
     }
 
     #[doc(hidden)]
@@ -489,6 +499,13 @@ impl ProjectSettings {
                 build.split_whitespace().any(|word| ["docker", "podman", "buildah"].contains(&word));
             runs_tool && !build.to_ascii_lowercase().contains("result")
         })
+    }
+
+    /// Whether the build command runs Nix. Scripts are not inspected.
+    #[doc(hidden)]
+    pub fn build_runs_nix(&self) -> bool {
+        let mut words = self.build_command().unwrap_or_default().split([' ', '(', ';', '&', '`']);
+        words.any(|word| ["nix", "nix-build", "nix-shell"].contains(&word))
     }
 
     /// The source repository.

@@ -79,9 +79,9 @@ fn has_external_registry(project: &ProjectSettings) -> bool {
 fn format_github_system(project: &ProjectSettings, system: NixSystem) -> String {
     let runner =
         if project.host_system(system) == "aarch64-linux" { "ubuntu-24.04-arm" } else { "ubuntu-24.04" };
-    let package = project.find_system_package(system).map(|found| {
-        format!(r#", "outputs": ".#{}", "package": "{}""#, found.attribute(), found.package.as_str())
-    });
+    let package = project
+        .find_own_installable(system)
+        .map(|found| format!(r#", "outputs": "{found}", "package": "{}""#, found.name()));
     format!(r#"{{"system": "{system}", "runs-on": "{runner}"{}}}"#, package.unwrap_or_default())
 }
 
@@ -106,6 +106,7 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
         )
         .with_quoted("package", project.package.as_str())
         .with_quoted("build", project.build_command())
+        .with_condition("is_flake", project.build_command().is_none())
         .with_quoted("builder", project.forge.builder_name())
         .with_quoted("adopt", extras.adopt.map(|digest| digest.to_string()).as_deref())
         .with_condition("has_key", project.has_key())
@@ -121,8 +122,8 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
     let (namespace, name) = path.rsplit_once('/').unwrap_or(("", path));
     let registry = Some(project.image.host()).filter(|host| *host != GITHUB_REGISTRY);
 
-    let has_default_systems = project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS)
-        && project.system_packages.is_empty();
+    let has_default_systems =
+        project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS) && !project.has_own_installables();
     let runners = project.systems.iter().map(|system| format_github_system(project, *system));
     let runners = format!("[{}]", runners.collect::<Vec<_>>().join(", "));
 
@@ -142,10 +143,6 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
         .with_quoted("namespace", namespace)
         .with_quoted("registry", registry)
         .with_quoted("runners", (!has_default_systems).then_some(runners.as_str()))
-        .with_condition(
-            "has_secrets",
-            project.has_key() || registry.is_some() || project.build_command().is_some(),
-        )
         .fill_template(GITHUB_TEMPLATE, &[])
 }
 
@@ -175,15 +172,16 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
     }
     let is_release = conditions.join(" || ");
 
-    let packages = project.systems.iter().filter_map(|system| project.find_system_package(*system));
-    let packages: Vec<_> = packages
-        .map(|package| {
-            TemplateValues::default()
-                .with_plain("system", package.system.as_str())
-                .with_plain("host", package.host)
-                .with_plain("attribute", &package.attribute())
-        })
-        .collect();
+    let to_matrix_entry = |system: &NixSystem| {
+        let installable = project.find_own_installable(*system)?.to_string();
+        let values = TemplateValues::default()
+            .with_plain("system", system.as_str())
+            .with_plain("host", project.host_system(*system))
+            // Earlier versions of the component only take an attribute.
+            .with_quoted("output", installable.trim_start_matches(".#"));
+        Some(values)
+    };
+    let packages: Vec<_> = project.systems.iter().filter_map(to_matrix_entry).collect();
 
     collect_common_values(project)
         .with_quoted("is_release", is_release.as_str())
@@ -242,7 +240,7 @@ fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
         .with_plain("suffixes", &suffixes.join(","));
 
     let add_system = |system: &NixSystem| {
-        let output = project.find_system_package(*system).map(|package| format!(".#{}", package.attribute()));
+        let output = project.find_own_installable(*system).map(|found| found.to_string());
         let values = values
             .clone()
             .with_quoted("flake_output", output.as_deref())

@@ -7,9 +7,10 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_init::{
-    FlakePackage, Forge, ForgeRepository, POLICY_PATH, ProjectSettings, ReleaseBranch, WorkflowSource,
+    FlakeOutputs, Forge, ForgeRepository, POLICY_PATH, ProjectSettings, ReleaseBranch, WorkflowSource,
 };
 use quorate_types::error::Error;
+use quorate_types::nix::Installables;
 use quorate_types::oci::{Reference, Repository};
 use quorate_verify::policy::TransparencyLevel;
 
@@ -62,9 +63,12 @@ pub(super) struct InitArgs {
     /// Platforms of each release [default: as the old workflow, or amd64,arm64]
     #[arg(long, value_name = "PLATFORM", env = "QUORATE_INIT_PLATFORM")]
     platform: Vec<SeparatedList<PlatformArg>>,
-    /// Flake package of the image [default: the only image of the flake]
+    /// Flake package of the image, or its installable [default: the only image of the flake]
+    ///
+    /// For example `app-image`, `./deploy?submodules=1#image`, or `amd64=.#images.app,arm64=.#images.app-aarch64`. In an
+    /// attribute, `SYSTEM` stands for the Nix system of the platform. May be repeated, with `PLATFORM=` before each value.
     #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
-    package: Option<FlakePackage>,
+    package: Vec<Installables>,
     /// Without a flake: a Dockerfile, or a command that builds the image as `$RESULT`
     #[arg(long, value_name = "COMMAND", value_parser = parse_one_line_command, env = "QUORATE_INIT_BUILD")]
     build: Option<String>,
@@ -125,6 +129,12 @@ impl CliCommand for InitArgs {
                  out `--build`: `init` then writes a build script",
             );
         }
+        if plan.project.build_runs_nix() {
+            session.warn(
+                "`--build` runs Nix, but the jobs install none for a command, and `rebuild` cannot run it. Put the image into a \
+                 flake, and use `--package` instead",
+            );
+        }
 
         let forge_changes = if self.dry_run {
             let preview = report::render_file_previews(&plan.own_files);
@@ -172,6 +182,16 @@ impl InitArgs {
         Ok(DetectedProject::find(checkout, home, sigstore))
     }
 
+    fn merge_packages(&self) -> Result<Option<FlakeOutputs>, Error> {
+        if self.package.is_empty() {
+            return Ok(None);
+        }
+
+        let merged = Installables::merge(&self.package).map_err(Into::into);
+        let outputs = merged.and_then(|merged| FlakeOutputs::new(&merged));
+        outputs.map(Some).map_err(|why| Error::invalid_request("`--package` cannot be used").caused_by(why))
+    }
+
     /// The forge and the options, with the answers of the user for values that cannot be derived.
     async fn complete_request(
         &self,
@@ -184,7 +204,7 @@ impl InitArgs {
                 .into_iter()
                 .map(|PlatformArg(platform)| platform)
                 .collect(),
-            package: self.package.clone(),
+            package: self.merge_packages()?,
             build: self.build.clone(),
             workflow_source: self.pieces.clone(),
             public_key: self.public_key.as_deref().map(read_public_key).transpose()?,

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use quorate_init::{BUILDKIT_VERSION, Forge};
+use quorate_init::{BUILDKIT_VERSION, FlakeOutputs, Forge};
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
@@ -57,9 +57,11 @@ impl TerminalPrompt {
                 }
                 MissingValue::Build { .. } => {
                     let answer = self.ask(value, parse_one_line_command).await?;
-                    match detected.flake_images.iter().find(|image| image.package.as_str() == answer) {
-                        Some(image) => request.package = Some(image.package.clone()),
-                        None => request.build = Some(answer),
+                    let is_flake = answer.contains('#')
+                        || detected.flake_images.iter().any(|image| image.package.as_str() == answer);
+                    match answer.parse().ok().and_then(|given| FlakeOutputs::new(&given).ok()) {
+                        Some(outputs) if is_flake => request.package = Some(outputs),
+                        _ => request.build = Some(answer),
                     }
                 }
             }

@@ -175,10 +175,14 @@ fn build_project(
 ) -> Result<ProjectSettings, Error> {
     let image = settings.image.value.clone();
     let systems = settings.systems.value.clone();
-    let (package, system_packages) = match &settings.build.value {
-        BuildMethod::Flake(package) => (package.clone(), Vec::new()),
-        BuildMethod::FlakeBySystem { target, packages } => (target.clone(), packages.clone()),
-        _ => (request.package.clone().unwrap_or_else(|| FlakePackage::from_image_name(&image)), Vec::new()),
+    let flake_outputs = settings.build.value.flake_outputs().cloned();
+    let package = match (&flake_outputs, &request.package) {
+        (Some(outputs), _) => outputs.target().clone(),
+        (None, Some(given)) => given.as_package().ok_or_else(|| {
+            Error::invalid_request("with `--build`, `--package` is only a name for the votes, such as `app`")
+                .hint("to build a flake, leave out `--build`")
+        })?,
+        (None, None) => FlakePackage::from_image_name(&image),
     };
 
     let uses_file = |path| {
@@ -197,7 +201,7 @@ fn build_project(
         Some(origin) if !forge.can_use_workflows(home, &origin) => (None, Some(origin)),
         origin => (request.workflow_source.clone().or(origin), None),
     };
-    let required = RequiredSettings { forge, home: home.clone(), image, systems, package, system_packages };
+    let required = RequiredSettings { forge, home: home.clone(), image, systems, package, flake_outputs };
     let project = ProjectSettings::from_required_settings(required, pieces, extras)
         .map_err(|why| settings.explain_refusal(why))?;
 

@@ -1,7 +1,7 @@
 //! The values that the user gives to `init`, and those that are still missing.
 
 use quorate_init::{
-    BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildMethod, DerivedSetting, FlakePackage, Forge, ReleaseBranch,
+    BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildMethod, DerivedSetting, FlakeOutputs, Forge, ReleaseBranch,
     WorkflowSource,
 };
 use quorate_types::error::Error;
@@ -18,7 +18,7 @@ use super::search;
 pub(crate) struct InitRequest {
     pub(crate) image: Option<Repository>,
     pub(crate) platforms: Vec<Platform>,
-    pub(crate) package: Option<FlakePackage>,
+    pub(crate) package: Option<FlakeOutputs>,
     pub(crate) build: Option<String>,
     pub(crate) workflow_source: Option<WorkflowSource>,
     pub(crate) public_key: Option<PublicKey>,
@@ -105,10 +105,11 @@ impl InitRequest {
             (Some(command), _) => {
                 Ok(DerivedSetting::from_option(BuildMethod::Command(command.to_owned()), "--build"))
             }
-            (None, Some(package)) => Ok(DerivedSetting::from_option(
-                jobs.use_package(package, &detected.flake_images),
-                "--package",
-            )),
+            (None, Some(given)) => {
+                let outputs =
+                    jobs.use_outputs(given, &detected.flake_images).map_err(|why| Some(why.to_string()))?;
+                Ok(DerivedSetting::from_option(BuildMethod::Flake(outputs), "--package"))
+            }
             (None, None) if self.earlier.is_some() => {
                 Err(Some("a further image needs its own build".to_owned()))
             }

@@ -1,7 +1,8 @@
 //! The settings of a new project, each with its source.
 
 use quorate_init::{
-    BuildMethod, DerivedSetting, Forge, LatestTagState, ProjectError, ProjectSettings, ReleaseBranch,
+    BuildMethod, DerivedSetting, FlakeOutputs, Forge, LatestTagState, ProjectError, ProjectSettings,
+    ReleaseBranch,
 };
 use quorate_types::error::Error;
 use quorate_types::oci::{ImageIndex, NixSystem, Platform, Repository};
@@ -49,28 +50,23 @@ impl InitSettings {
         };
 
         let jobs = detected.old_jobs.select_release_jobs(Some(&image.value));
-        let systems = if request.platforms.is_empty() {
-            match &build.value {
-                BuildMethod::FlakeBySystem { packages, .. } => DerivedSetting::new(
-                    packages.iter().map(|package| package.system).collect(),
-                    "from the names of the packages",
-                ),
-                _ => jobs.derive_systems(&published_platforms),
-            }
-        } else {
+        let outputs = build.value.flake_outputs();
+        let systems = if !request.platforms.is_empty() {
             let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
             DerivedSetting::from_option(systems, "--platform")
+        } else if let Some(systems) = outputs.and_then(FlakeOutputs::list_named_systems) {
+            DerivedSetting::new(systems, "from the packages")
+        } else {
+            jobs.derive_systems(&published_platforms)
         };
 
-        if let BuildMethod::FlakeBySystem { packages, .. } = &build.value
-            && let Some(system) =
-                systems.value.iter().find(|system| packages.iter().all(|package| package.system != **system))
-        {
-            return Err(Error::invalid_request(format!(
-                "the packages have an architecture in their name, and none is for {}",
-                system.platform()
-            ))
-            .hint("add this package to the flake, or change `--platform`"));
+        if let Some(outputs) = outputs {
+            outputs.check_systems(&systems.value).map_err(|why| {
+                Error::invalid_request(why.to_string()).hint(
+                    "change `--platform`, or name the image of each platform: `--package 'amd64=.#ONE,arm64=.#OTHER'`. In an \
+                     attribute, `SYSTEM` stands for the system of the platform",
+                )
+            })?;
         }
 
         let branch = match &request.branch {
@@ -84,11 +80,7 @@ impl InitSettings {
 
     pub(super) fn to_setting_rows(&self, project: &ProjectSettings) -> [DerivedSettingRow; 5] {
         let (build, build_option) = match &self.build.value {
-            BuildMethod::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
-            BuildMethod::FlakeBySystem { packages, .. } => {
-                let outputs: Vec<&str> = packages.iter().map(|found| found.package.as_str()).collect();
-                (format!("nix build .#{}", outputs.join(" .#")), "`--package`")
-            }
+            BuildMethod::Flake(outputs) => (format_nix_build(outputs, &self.systems.value), "`--package`"),
             _ => (project.build_command().unwrap_or_default().to_owned(), "`--build`"),
         };
 
@@ -133,6 +125,15 @@ impl InitSettings {
             to_printable_line(&choice)
         ))
     }
+}
+
+fn format_nix_build(outputs: &FlakeOutputs, systems: &[NixSystem]) -> String {
+    if let Some(package) = outputs.as_package() {
+        return format!("nix build .#{}", package.as_str());
+    }
+
+    let installables = systems.iter().filter_map(|system| outputs.for_system(*system));
+    format!("nix build {}", installables.map(|found| found.to_string()).collect::<Vec<_>>().join(" "))
 }
 
 fn find_system(platform: &Platform) -> Result<NixSystem, Error> {

@@ -276,17 +276,23 @@ impl InitAdvice<'_> {
     /// The step for a project with submodules or LFS files, if the user may have to act.
     fn describe_linked_sources(&self) -> Option<AdviceParagraph> {
         let SubmodulesAndLfsFiles { has_submodules, has_lfs_files, .. } = *self.linked_sources;
-        match self.project.build_command() {
-            Some(_) if has_submodules => Some(AdviceParagraph::new(
+        let flake = self.project.flake_outputs();
+
+        let mut sentences = Vec::new();
+        if has_submodules {
+            sentences.push(if flake.is_some_and(|outputs| !outputs.has_submodules()) {
+                "the builders fetch no submodules. If the image needs them, remove the new files, and run `init` with a \
+                 `--package` such as `.?submodules=1#image`"
+            } else {
                 "the jobs fetch all submodules. If a submodule is private, add the secret PULL_LOGIN, with a read-only login \
-                 as `HOST=USER:PASSWORD`",
-            )),
-            None if has_submodules || has_lfs_files => Some(AdviceParagraph::new(
-                "check that the image needs no submodule and no LFS file: the builders of a flake fetch neither. Make such \
-                 files inputs of the flake",
-            )),
-            _ => None,
+                 as `HOST=USER:PASSWORD`"
+            });
         }
+        if has_lfs_files && flake.is_some() {
+            sentences.push("check that the image needs no LFS file: the builders of a flake fetch none");
+        }
+
+        (!sentences.is_empty()).then(|| AdviceParagraph::new(sentences.join(". Also ")))
     }
 
     /// The step that stops the old jobs from moving the tags of releases.

@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 
 use quorate_init::{
-    BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, Forge, POLICY_PATH, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH,
+    BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, FlakeOutputs, Forge, POLICY_PATH, SIGNING_CONFIG_PATH,
+    TRUSTED_ROOT_PATH,
 };
 use quorate_types::oci::NixSystem;
 
@@ -14,12 +15,21 @@ use crate::report::style::quote_for_shell;
 const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
 
 impl InitAdvice<'_> {
-    /// The step that finds the causes of differing builds, if the build is a command that runs in the sandbox.
+    /// The step that finds the causes of differing builds, unless the build cannot run in the sandbox.
     pub(super) fn describe_check(&self) -> Option<AdviceParagraph> {
-        let build = self.project.build_command().filter(|build| !needs_docker(build))?;
-        let mut command = format!("quorate rebuild --check{} --network", self.format_git_hosts());
-        if build != BUILD_SCRIPT_COMMAND {
-            let _ = write!(command, " --build {}", quote_for_shell(build));
+        let mut command = "quorate rebuild --check".to_owned();
+        if let Some(outputs) = self.project.flake_outputs() {
+            command.push_str(&self.format_package(outputs));
+            // By default, the check builds for the system of the machine, which the flake may not have.
+            if let [only] = self.project.systems() {
+                let _ = write!(command, " --system {}", only.tag_suffix());
+            }
+        } else {
+            let build = self.project.build_command().filter(|build| !needs_docker(build))?;
+            let _ = write!(command, "{} --network", self.format_git_hosts());
+            if build != BUILD_SCRIPT_COMMAND {
+                let _ = write!(command, " --build {}", quote_for_shell(build));
+            }
         }
 
         let text = format!("build twice, on Linux with {}:", self.list_programs());
@@ -29,7 +39,7 @@ impl InitAdvice<'_> {
     /// The steps that add a second builder, with and without write access to the repository of the image.
     pub(super) fn describe_second_builder(&self) -> [AdviceParagraph; 5] {
         let project = self.project;
-        let rebuild = self.list_rebuild_commands();
+        let rebuild = self.compose_rebuild();
 
         let mut start = format!(
             "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
@@ -39,7 +49,7 @@ impl InitAdvice<'_> {
             start.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
         } else if self.has_new_script && project.systems().len() > 1 {
             start.push_str(". `RUN` steps for another platform need QEMU");
-        } else if project.build_command().is_none() && project.systems().len() > rebuild.len() {
+        } else if project.build_command().is_none() && project.has_several_hosts() {
             start.push_str(". For another platform, Nix needs QEMU and `extra-platforms`");
         }
 
@@ -65,9 +75,9 @@ impl InitAdvice<'_> {
         [
             AdviceParagraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
                 .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
-            AdviceParagraph::new(start + ":").with_lines(rebuild.clone()),
+            AdviceParagraph::new(start + ":").with_lines([rebuild.clone()]),
             AdviceParagraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
-                .with_lines(rebuild.iter().map(|command| format!("{command} --attach-to {VOTES_REPOSITORY}"))),
+                .with_lines([format!("{rebuild} --attach-to {VOTES_REPOSITORY}")]),
             AdviceParagraph::new(read_votes).with_lines([verify]),
             AdviceParagraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
         ]
@@ -86,28 +96,14 @@ impl InitAdvice<'_> {
         self.linked_sources.other_hosts.iter().flat_map(|host| [" --git-host ", host]).collect()
     }
 
-    /// The command of the second builder, or one for each system that has a package of its own.
-    fn list_rebuild_commands(&self) -> Vec<String> {
-        let mut commands = Vec::new();
-        for package in
-            self.project.systems().iter().filter_map(|system| self.project.find_system_package(*system))
-        {
-            let rebuild = self.compose_rebuild(&[package.system]);
-            commands.push(format!(
-                "{rebuild} --package {} --state ~/rebuild-{}",
-                package.attribute(),
-                package.system
-            ));
-        }
-
-        if commands.is_empty() {
-            commands.push(self.compose_rebuild(self.project.systems()));
-        }
-        commands
+    /// The options that name the outputs of a flake, after a space.
+    fn format_package(&self, outputs: &FlakeOutputs) -> String {
+        let git_hosts = if outputs.has_submodules() { self.format_git_hosts() } else { String::new() };
+        format!("{git_hosts} --package {}", quote_for_shell(&outputs.to_option_value()))
     }
 
-    fn compose_rebuild(&self, systems: &[NixSystem]) -> String {
-        let systems: Vec<&str> = systems.iter().map(NixSystem::tag_suffix).collect();
+    fn compose_rebuild(&self) -> String {
+        let systems: Vec<&str> = self.project.systems().iter().map(NixSystem::tag_suffix).collect();
         let mut command = format!(
             "quorate rebuild --policy {POLICY_PATH} --key home.key --system {} --every 10m{}",
             systems.join(","),
@@ -124,6 +120,9 @@ impl InitAdvice<'_> {
         if let Some(build) = self.project.build_command() {
             let build = if needs_docker(build) { "COMMAND".to_owned() } else { quote_for_shell(build) };
             let _ = write!(command, "{} --network --build {build}", self.format_git_hosts());
+        }
+        if let Some(outputs) = self.project.flake_outputs().filter(|_| self.project.has_own_installables()) {
+            command.push_str(&self.format_package(outputs));
         }
 
         command

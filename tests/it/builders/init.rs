@@ -153,10 +153,11 @@ fn forgejo_and_gitea_sign_with_a_key() {
         assert_eq!(policy["builders"][0]["keys"][0], public["fingerprint"]);
         let jobs = checkout.read(jobs);
         let host = policy["images"][0]["repository"].as_str().unwrap().strip_suffix("/acme/app").unwrap();
-        // Jobs that run the build have no secrets.
+        // Jobs that run the build have only the read-only login.
         let (build, image) = jobs.split_once("  image-amd64:\n").unwrap();
         let (image, release) = image.split_once("  release:\n").unwrap();
-        assert!(build.contains("flake-output: '.#app-image'\n") && !build.contains("secrets."), "{build}");
+        assert!(build.contains("flake-output: '.#app-image'\n"), "{build}");
+        assert!(!build.replace("secrets.PULL_LOGIN", "").contains("secrets."), "{build}");
         assert!(image.contains("BUILDER_KEY: ${{ secrets.BUILDER_KEY }}\n"), "{image}");
         assert!(
             release.contains("          ref: ${{ github.event.repository.default_branch }}\n"),
@@ -344,6 +345,8 @@ fn untrusted_text_is_refused() {
     for option in [
         ["--package", "a'\nb: c"],
         ["--package", "${{github.token}}"],
+        ["--package", ".#images.\"a'b\".app"],
+        ["--package", "./$(id)#app"],
         ["--image", "ghcr.io/acme/app\"\nquorum = 0"],
         ["--pieces", "github.com/OWNER/quorate@main"],
         ["--source-uri", "https://github.com/ac\nme/app"],
@@ -803,13 +806,15 @@ fn submodules_and_lfs_files_get_their_steps() {
     let checkout = Checkout::with_origin("https://codeberg.org/acme/app");
     checkout.write("Dockerfile", "FROM scratch\n");
     let init = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat()).exits(0);
-    let notes = ["the jobs fetch all submodules", "git-lfs", " --git-host git.example ", "fetch neither"];
+    let notes =
+        ["the jobs fetch all submodules", "git-lfs", " --git-host git.example ", "fetch no submodules"];
     let list_notes = |run: ProgramOutput| notes.map(|note| run.stderr.contains(note));
     assert_eq!(list_notes(init(&[])), [false; 4]);
     checkout.write(".gitmodules", "[submodule \"theme\"]\n\tpath = theme\n\turl = git@git.example:a/theme\n");
     checkout.write(".gitattributes", "*.bin filter=lfs diff=lfs merge=lfs -text\n");
     assert_eq!(list_notes(init(&[])), [true, true, true, false]);
     assert_eq!(list_notes(init(&["--package", "app-image"])), [false, false, false, true]);
+    assert_eq!(list_notes(init(&["--package", ".?submodules=1#app-image"])), [true, false, true, false]);
 }
 
 #[test]

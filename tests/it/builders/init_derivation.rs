@@ -227,7 +227,7 @@ jobs:
         (checkout.derive_image(), checkout.derive_tag_prefix()),
         ("quay.io/acme/app".to_owned(), "v".to_owned())
     );
-    assert_eq!(checkout.derive_build("").unwrap().value, BuildMethod::Flake("docker".parse().unwrap()));
+    assert_eq!(checkout.derive_build("").unwrap().value.flake_outputs().unwrap().to_option_value(), "docker");
     assert_eq!(checkout.list_lines(), [(18, PushingLineKind::ReleaseTag)]);
 }
 

@@ -158,7 +158,7 @@ fn packages_with_an_architecture_go_to_their_systems() {
         ),
         (
             "gitlab.com",
-            "aarch64-linux, QUORATE_JOB_HOST: x86_64-linux, QUORATE_JOB_OUTPUT: packages.x86_64-linux.image-aarch64",
+            "aarch64-linux, QUORATE_JOB_HOST: x86_64-linux, QUORATE_JOB_OUTPUT: 'packages.x86_64-linux.image-aarch64'",
         ),
         ("codeberg.org", "'.#packages.x86_64-linux.image-aarch64'\n              system: aarch64-linux"),
     ] {
@@ -166,8 +166,62 @@ fn packages_with_an_architecture_go_to_their_systems() {
         let run = checkout
             .run(&["init", "--dry-run", "--source-uri", &source, "--job-image", "a.example/b:1"])
             .exits(0);
-        run.notes(line).notes("--system arm64 --every 10m --package packages.x86_64-linux.image-aarch64");
+        let run = run.notes(line).notes("--system amd64,arm64 --every 10m --package ");
+        let run = run
+            .notes("amd64=.#packages.x86_64-linux.image-x86_64")
+            .notes("arm64=.#packages.x86_64-linux.image-aarch64");
+        assert!(!run.stderr.contains("QEMU"), "{}", run.stderr);
     }
+}
+
+#[test]
+fn the_jobs_and_the_second_builder_get_the_same_installable() {
+    const INSTALLABLE: &str = "./deploy?submodules=1#packages.aarch64-linux.app-image";
+    const OPTION: &str = "--package './deploy?submodules=1#packages.SYSTEM.app-image'";
+    let old = "on: push\njobs:\n  a:\n    steps:\n      - run: nix build './deploy?submodules=1#app-image'\n      \
+               - run: skopeo copy docker-archive:result docker://ghcr.io/acme/app:latest\n";
+    project_with(&[(".github/workflows/old.yml", old)]).run(&["init", "--dry-run"]).exits(0).notes(OPTION);
+
+    for (host, line) in [
+        ("github.com", format!(r#""ubuntu-24.04-arm", "outputs": "{INSTALLABLE}", "package": "app-image""#)),
+        ("gitlab.com", format!("QUORATE_JOB_HOST: aarch64-linux, QUORATE_JOB_OUTPUT: '{INSTALLABLE}'")),
+        ("codeberg.org", format!("flake-output: '{INSTALLABLE}'")),
+    ] {
+        let source = format!("https://{host}/acme/app");
+        let init = ["init", "--dry-run", "--source-uri", &source, "--job-image", "a.example/b:1"];
+        let run = project_with(&[("README", "")])
+            .run(&[&init[..], &["--package", ".?dir=deploy&submodules=1#app-image"]].concat());
+        let run = run.exits(0).notes(&line).notes(r#"targets = ["app-image"]"#).notes("QEMU");
+        run.notes(&format!("quorate rebuild --check {OPTION}\n")).notes(&format!("--every 10m {OPTION}\n"));
+    }
+}
+
+#[test]
+fn each_platform_needs_an_image_of_its_own() {
+    let init = |flake: &str, options: &[&str]| {
+        project_with(&[("flake.nix", flake)]).run(&[&["init", "--dry-run", "--package"], options].concat())
+    };
+
+    init("", &["images.app"]).exits(2).fails_with("`.#images.app` cannot be the image of both");
+    init("", &["images.app", "--platform", "arm64"])
+        .exits(0)
+        .notes("--check --package '.#images.app' --system arm64");
+    init("", &["amd64=images.app", "--package", "arm64=images.app-aarch64"])
+        .exits(0)
+        .notes(r#""ubuntu-24.04-arm", "outputs": ".#images.app-aarch64", "package": "app-aarch64""#)
+        .notes(r#"targets = ["app"]"#);
+
+    let module = "perSystem = _: { quorate.images.images.app.packages = [ app ]; };";
+    init(module, &["images.app"]).exits(0).notes("quorate rebuild --check --package app-image\n");
+}
+
+#[test]
+fn a_command_is_no_way_to_run_nix() {
+    let init =
+        |options: &[&str]| project_with(&[("README", "")]).run(&[&["init", "--dry-run", "--build"], options].concat());
+    init(&["nix-build -o \"$RESULT\""]).exits(0).notes("`--build` runs Nix");
+    assert!(!init(&["make unix"]).exits(0).stderr.contains("runs Nix"));
+    init(&["make", "--package", "./deploy#app"]).exits(2).fails_with("only a name");
 }
 
 #[test]

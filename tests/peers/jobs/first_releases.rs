@@ -52,6 +52,9 @@ const STEPS: [(Change, &str, [&str; 3]); 4] = [
     (Change::Withdrawal("1.1.0"), "1.0.1", ["1.0.1", "1.0.1", "1.0.1"]),
 ];
 
+/// The options of `init` for [`Project::with_streamed_image`].
+const STREAMED_IMAGE: [&str; 4] = ["--platform", "amd64", "--package", "./deploy#streamed"];
+
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("first_releases::{name}");
     vec![
@@ -61,6 +64,18 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             release_dockerfile,
         ),
         peers.trial(&name("a_flake_on_github"), [Peer::Act, Peer::Nix], |[act, nix]| release_flake(act, nix)),
+        peers.trial(&name("a_streamed_image_on_github"), [Peer::Act, Peer::Nix], |[act, nix]| {
+            let project = Project::new(act, "https://github.com/acme/app", "robot", basic_login("robot"));
+            project.with_streamed_image(nix).release_on_github(&STREAMED_IMAGE);
+        }),
+        peers.trial(&name("a_streamed_image_on_forgejo"), [Peer::Act, Peer::Nix], |[act, nix]| {
+            release_on_forgejo(forgejo_project(act).with_streamed_image(nix), &STREAMED_IMAGE);
+        }),
+        peers.trial(
+            &name("a_streamed_image_on_gitlab"),
+            [Peer::Node, Peer::ForgeModules, Peer::Nix],
+            release_streamed_image_on_gitlab,
+        ),
         peers.trial(
             &name("a_gitlab_without_a_registry"),
             [Peer::Node, Peer::ForgeModules, Peer::Buildkit],
@@ -69,7 +84,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(
             &name("forgejo_with_an_external_registry"),
             [Peer::Act, Peer::Buildkit],
-            release_on_forgejo,
+            |[act, buildkit]| {
+                release_on_forgejo(forgejo_project(act).with_dockerfile(buildkit), &["--platform", "amd64"])
+            },
         ),
         peers.trial(&name("docker_hub"), [Peer::Act, Peer::Buildkit], release_on_docker_hub),
         peers.trial(
@@ -101,6 +118,17 @@ impl<'a> Project<'a> {
     fn with_dockerfile(mut self, buildkit: &Path) -> Self {
         self.checkout.env.write("repository/Dockerfile", "FROM scratch\nCOPY builds /\n");
         self.checkout.environment.push(("BUILDKIT_PROGRAMS", buildkit.display().to_string()));
+        self
+    }
+
+    /// A flake in a subfolder, whose result is a script that prints the image.
+    fn with_streamed_image(mut self, nix: &Path) -> Self {
+        let flake = r#"{ outputs = _: { packages.x86_64-linux.streamed = derivation {
+            name = "stream-app"; system = "x86_64-linux"; builder = "/bin/sh";
+            args = [ "-c" "printf '#!/bin/sh\nexec cat ${../builds/x86_64-linux}' >$out; /bin/chmod +x $out; exit" ]; }; }; }"#;
+        self.checkout.build_with_real_nix(nix);
+        fs::create_dir(self.checkout.path("repository/deploy")).unwrap();
+        self.checkout.env.write("repository/deploy/flake.nix", flake);
         self
     }
 
@@ -260,10 +288,12 @@ fn release_on_docker_hub([act, buildkit]: [&Path; 2]) {
 }
 
 /// The registry is not the registry of the forge, and does not know the user who pushed the git tag.
-fn release_on_forgejo([act, buildkit]: [&Path; 2]) {
-    let mut project = Project::new(act, "https://codeberg.org/acme/app", "robot", basic_login("robot"))
-        .with_dockerfile(buildkit);
-    let next = project.init(PROGRAM.as_ref(), &["--platform", "amd64", "--public-key", "../github.key.pub"]);
+fn forgejo_project(act: &Path) -> Project<'_> {
+    Project::new(act, "https://codeberg.org/acme/app", "robot", basic_login("robot"))
+}
+
+fn release_on_forgejo(mut project: Project<'_>, options: &[&str]) {
+    let next = project.init(PROGRAM.as_ref(), &[options, &["--public-key", "../github.key.pub"]].concat());
     let key = fs::read_to_string(project.checkout.path("github.key")).unwrap();
     project.checkout.secrets = vec![
         ("BUILDER_KEY", key),
@@ -279,6 +309,20 @@ fn release_on_forgejo([act, buildkit]: [&Path; 2]) {
     project.checkout.environment.extend(runner.map(|(name, value)| (name, value.to_owned())));
     project.tag("1.0.0");
     run_workflow(&project.checkout, ".forgejo");
+    project.quorate(&["verify"], "latest").exits(0);
+}
+
+fn release_streamed_image_on_gitlab([node, modules, nix]: [&Path; 3]) {
+    let project =
+        Project::new(node, "https://gitlab.example/acme/app", "ci", Auth::None).with_streamed_image(nix);
+    project.checkout.env.write("repository/.gitlab-ci.yml", "include: .gitlab/release-images.yml\n");
+    let options = ["--public-key", "../github.key.pub", "--job-image", "a.example/ci:1", "--offline"];
+    project.init(PROGRAM.as_ref(), &[&STREAMED_IMAGE[..], &options].concat());
+    project.tag("1.0.0");
+
+    let mut gitlab = GitLab::new(&project.checkout, [node, modules]);
+    gitlab.set("CI_COMMIT_TAG", "v1.0.0");
+    gitlab.create_pipeline(&project.checkout).run(&[]).assert_passed();
     project.quorate(&["verify"], "latest").exits(0);
 }
 
@@ -326,6 +370,7 @@ fn parse_generated_workflows(node: &Path, modules: &Path) {
         ("github.com", vec!["--package", "app-image", "--pieces", &pieces]),
         ("github.com", vec!["--build", "sh ./build 'a'", "--platform", "arm64"]),
         ("github.com", [&key[..], &["--package", "app-image", "--image", "acme.azurecr.io/app"]].concat()),
+        ("github.com", vec!["--package", "amd64=./a?submodules=1#images.app,arm64=./a#images.app-aarch64"]),
         ("codeberg.org", [&key[..], &["--package", "app-image"]].concat()),
         (
             "git.example",

@@ -3,8 +3,10 @@
 use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs, join_first_distinct};
 use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
 use crate::flake::select_main_image;
-use crate::system_packages::{build_of_package, split_architecture};
-use crate::{DockerfileBuild, ExistingBuild, FileLine, FlakeImage, FlakePackage};
+use crate::flake_outputs::split_architecture;
+use crate::{
+    DockerfileBuild, ExistingBuild, FileLine, FlakeImage, FlakeOutputError, FlakeOutputs, FlakePackage,
+};
 
 impl ExistingReleaseJobs<'_> {
     /// The build of the image. `read_file` returns the text of a file in the checkout.
@@ -60,6 +62,10 @@ impl ExistingReleaseJobs<'_> {
             return Ok(select_dockerfile(&dockerfiles)?.with_doubts([doubt]));
         }
 
+        if let Some(build) = self.select_other_flake(flake_images)? {
+            return Ok(build);
+        }
+
         let built_images = self.find_built_flake_images(flake_images);
         if !built_images.is_empty() {
             return select_flake_image(&built_images);
@@ -83,7 +89,7 @@ impl ExistingReleaseJobs<'_> {
                 ExistingBuild::Dockerfile(_) => {
                     unrepeatable = Some((line, "a Dockerfile that the checkout does not have"));
                 }
-                ExistingBuild::Flake(_) => {}
+                ExistingBuild::Flake(_) | ExistingBuild::OtherFlake(_) => {}
             }
         }
         let unrepeatable =
@@ -149,9 +155,51 @@ impl ExistingReleaseJobs<'_> {
         })
     }
 
-    /// The build of this package of the flake.
-    pub fn use_package(&self, package: &FlakePackage, flake_images: &[FlakeImage]) -> BuildMethod {
-        build_of_package(package, &[flake_images, &self.find_built_flake_images(flake_images)].concat())
+    /// The outputs that the user named, with the packages of other platforms that belong to them.
+    ///
+    /// # Errors
+    /// If the name of such a package is invalid.
+    pub fn use_outputs(
+        &self,
+        given: &FlakeOutputs,
+        flake_images: &[FlakeImage],
+    ) -> Result<FlakeOutputs, FlakeOutputError> {
+        let is_known = |package: &FlakePackage| flake_images.iter().any(|image| image.package == *package);
+        let Some(package) = given.as_package().or_else(|| given.as_module_package().filter(is_known)) else {
+            return Ok(given.clone());
+        };
+        FlakeOutputs::of_package(
+            &package,
+            &[flake_images, &self.find_built_flake_images(flake_images)].concat(),
+        )
+    }
+
+    /// The image that the jobs build from a flake in a subfolder, or with submodules.
+    fn select_other_flake(
+        &self,
+        flake_images: &[FlakeImage],
+    ) -> Result<Option<DerivedSetting<BuildMethod>>, Option<String>> {
+        let is_known = |package: &FlakePackage| flake_images.iter().any(|image| image.package == *package);
+        let mut built: Vec<(&FileLine, &FlakeOutputs)> = Vec::new();
+        for (line, build) in self.builds() {
+            if let ExistingBuild::OtherFlake(outputs) = build
+                && built.iter().all(|(_, known)| *known != outputs)
+                && (is_known(outputs.target()) || is_named_like_image(outputs.target()))
+            {
+                built.push((line, outputs));
+            }
+        }
+
+        match built[..] {
+            [] => Ok(None),
+            [(line, only)] => {
+                Ok(Some(DerivedSetting::new(BuildMethod::Flake(only.clone()), format!("from {line}"))))
+            }
+            _ => Err(join_first_distinct(
+                built.iter().map(|(_, outputs)| format!("`{}`", outputs.to_option_value())),
+            )
+            .map(|names| format!("the old jobs build several images: {names}"))),
+        }
     }
 
     /// The builds of the old release.
@@ -178,15 +226,15 @@ impl ExistingReleaseJobs<'_> {
         if built.iter().any(is_known) {
             built.retain(is_known);
         } else if built.len() > 1 || !flake_images.is_empty() || self.builds().count() > built.len() {
-            built.retain(is_named_like_image);
+            built.retain(|image| is_named_like_image(&image.package));
         }
 
         built
     }
 }
 
-fn is_named_like_image(built: &FlakeImage) -> bool {
-    let name = built.package.as_str().to_ascii_lowercase();
+fn is_named_like_image(package: &FlakePackage) -> bool {
+    let name = package.as_str().to_ascii_lowercase();
     let has_any = |words: &[&str]| words.iter().any(|word| name.contains(word));
     has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
 }
@@ -201,7 +249,8 @@ fn select_flake_image(images: &[FlakeImage]) -> Result<DerivedSetting<BuildMetho
         return Err(names.map(|names| format!("the flake has several images: {names}")));
     };
 
-    Ok(DerivedSetting::new(build_of_package(&main.package, images), format!("from {}", main.line)))
+    let outputs = FlakeOutputs::of_package(&main.package, images).map_err(|why| Some(why.to_string()))?;
+    Ok(DerivedSetting::new(BuildMethod::Flake(outputs), format!("from {}", main.line)))
 }
 
 /// The only Dockerfile of the old jobs, or else the one at the top of the checkout.

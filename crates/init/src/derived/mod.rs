@@ -11,10 +11,9 @@ use std::fmt;
 use quorate_types::oci::{NixSystem, Platform, Repository};
 
 use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
-use crate::system_packages::SystemPackage;
 use crate::workflow::DEFAULT_SYSTEMS;
 use crate::{
-    ExistingCiJobs, FileLine, FlakePackage, Forge, ForgeRepository, GitTagFormat, PushingLineKind,
+    ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, GitTagFormat, PushingLineKind,
     ReleaseBranch,
 };
 
@@ -52,10 +51,7 @@ impl fmt::Display for SettingSource {
 /// How the new jobs build the image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BuildMethod {
-    /// A package of the flake.
-    Flake(FlakePackage),
-    /// A package of the flake for each system. Their votes have one target.
-    FlakeBySystem { target: FlakePackage, packages: Vec<SystemPackage> },
+    Flake(FlakeOutputs),
     /// A command that leaves the image at `$RESULT`.
     Command(String),
     /// A Dockerfile, for which `init` writes the build script.
@@ -63,10 +59,14 @@ pub enum BuildMethod {
 }
 
 impl BuildMethod {
+    pub fn flake_outputs(&self) -> Option<&FlakeOutputs> {
+        if let Self::Flake(outputs) = self { Some(outputs) } else { None }
+    }
+
     /// The command of the build, or `None` for a flake. `script` is the path of a new build script.
     pub fn command(&self, script: &str) -> Option<String> {
         match self {
-            Self::Flake(_) | Self::FlakeBySystem { .. } => None,
+            Self::Flake(_) => None,
             Self::Command(command) => Some(command.clone()),
             Self::Dockerfile(_) => Some(format!("sh ./{script}")),
         }

@@ -7,6 +7,7 @@ use super::job::{CiJobReader, DockerfileOptions, is_plain_constant};
 use super::old_build::ExistingBuild;
 use super::tool_arguments::ToolArguments;
 use super::variables::UNKNOWN_TEXT;
+use crate::FlakeOutputs;
 
 /// Programs whose arguments are only text.
 const TEXT_PROGRAMS: [&str; 7] = ["echo", "printf", "grep", "sed", "cat", "[", "[["];
@@ -324,16 +325,17 @@ impl<'a> CiJobReader<'a> {
         }
 
         let operands = arguments.operands.iter().flat_map(|word| self.variables.expand(&word.text));
-        let mut outputs: Vec<String> =
-            operands.filter_map(|text| Some(text.strip_prefix(".#")?.to_owned())).collect();
-        if outputs.is_empty() && is_build {
-            outputs.push("default".to_owned());
+        let mut installables: Vec<String> =
+            operands.filter(|text| text.starts_with('.') && text.contains(['#', '?'])).collect();
+        if installables.is_empty() && is_build {
+            installables.push(".".to_owned());
         }
 
-        for output in outputs {
-            let (package, copy_target) = output.split_once(".copyTo").unwrap_or((&output, NO_COPY));
+        for installable in installables {
+            let (flake, output) = installable.split_once('#').unwrap_or((&installable, "default"));
+            let (package, copy_target) = output.split_once(".copyTo").unwrap_or((output, NO_COPY));
             if !is_build && copy_target == NO_COPY {
-                self.add_opaque_step(line, &output);
+                self.add_opaque_step(line, output);
                 continue;
             }
 
@@ -342,11 +344,7 @@ impl<'a> CiJobReader<'a> {
                 platforms.push(ShellWord { line, text });
             }
             let name = package.strip_prefix("packages.").and_then(|rest| rest.split_once('.'));
-            self.add_build(
-                line,
-                ExistingBuild::Flake(name.map_or(package, |(_, name)| name).to_owned()),
-                &platforms,
-            );
+            self.add_build(line, to_flake_build(flake, name.map_or(package, |(_, name)| name)), &platforms);
 
             match copy_target {
                 "Registry" => self.add_named_pushes(line, &[]),
@@ -354,6 +352,16 @@ impl<'a> CiJobReader<'a> {
                 _ => {}
             }
         }
+    }
+}
+
+/// The build of `FLAKE#NAME`.
+fn to_flake_build(flake: &str, name: &str) -> ExistingBuild {
+    let outputs = format!("{flake}#{name}").parse().ok().and_then(|given| FlakeOutputs::new(&given).ok());
+    match outputs {
+        _ if matches!(flake, "." | "./") => ExistingBuild::Flake(name.to_owned()),
+        Some(outputs) => ExistingBuild::OtherFlake(outputs),
+        None => ExistingBuild::Other("Nix, with another flake or other parameters"),
     }
 }
 

@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 
 use super::job::is_plain_constant;
+use crate::FlakeOutputs;
 
 /// How a CI job builds an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExistingBuild {
     /// docker, buildah or kaniko.
     Dockerfile(DockerfileBuild),
-    /// Nix, with an output of the flake. It may be another package than an image.
+    /// Nix, with an output of the flake at the top. It may be another package than an image.
     Flake(String),
+    /// Nix, with an output of a flake in a subfolder, or with submodules.
+    OtherFlake(FlakeOutputs),
     /// ko, with the Go package that it builds, such as `./cmd/app`.
     Ko(String),
     /// jib, a plugin of Maven and Gradle.

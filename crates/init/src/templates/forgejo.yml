@@ -37,8 +37,9 @@ jobs:
           system: __system__
           keep: build-__suffix__
         # Optional read-only logins for the build: HOST=USER:PASSWORD, and the BuildKit secret `pull`. #if build
-        env: #if build
-          PULL_LOGIN: ${{ secrets.PULL_LOGIN }} #if build
+        # Optional read-only logins for private inputs and submodules: HOST=USER:PASSWORD. #if is_flake
+        env:
+          PULL_LOGIN: ${{ secrets.PULL_LOGIN }}
           PULL_SECRET: ${{ secrets.PULL_SECRET }} #if build
   image-__suffix__:
     needs: build-__suffix__

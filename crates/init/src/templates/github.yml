@@ -31,9 +31,10 @@ jobs:
       transparency: __transparency__
       trusted-root: 'trusted_root.json' #if has_trusted_root
       signing-config: 'signing_config.json' #if has_signing_config
-    secrets: #if has_secrets
+    secrets:
       # Optional read-only logins for the build: HOST=USER:PASSWORD, and the BuildKit secret `pull`. #if build
-      PULL_LOGIN: ${{ secrets.PULL_LOGIN }} #if build
+      # Optional read-only logins for private inputs and submodules: HOST=USER:PASSWORD. #if is_flake
+      PULL_LOGIN: ${{ secrets.PULL_LOGIN }}
       PULL_SECRET: ${{ secrets.PULL_SECRET }} #if build
       builder-key: ${{ secrets.BUILDER_KEY }} #if has_key
       REGISTRY_USERNAME: ${{ secrets.REGISTRY_USERNAME }} #if registry

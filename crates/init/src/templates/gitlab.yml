@@ -27,7 +27,7 @@ quorate:build: #if own_build_job
   parallel: #if has_packages
     matrix: #if has_packages
   #each system
-      - { QUORATE_JOB_SYSTEM: __system__, QUORATE_JOB_HOST: __host__, QUORATE_JOB_OUTPUT: __attribute__ }
+      - { QUORATE_JOB_SYSTEM: __system__, QUORATE_JOB_HOST: __host__, QUORATE_JOB_OUTPUT: __output__ }
   #end
   variables: { GIT_DEPTH: '1', GIT_FETCH_EXTRA_FLAGS: --prune --quiet --no-tags } #if build
 # After a withdrawal, start this job with the variable RELEASE: the image tag of a valid release, such as __example_tag__.

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use crate::oci::NixSystem;
 
 /// The word in an installable that is replaced by the Nix system of the image.
-const SYSTEM_PLACEHOLDER: &str = "SYSTEM";
+pub const SYSTEM_PLACEHOLDER: &str = "SYSTEM";
 
 /// An output of a flake in the checkout, such as `./deploy?submodules=1#packages.SYSTEM.image`, or the name of a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,6 +80,19 @@ impl Installable {
     /// Whether the source of the flake includes its git submodules.
     pub fn has_submodules(&self) -> bool {
         self.flake.as_ref().is_some_and(|flake| flake.has_submodules)
+    }
+
+    pub fn attribute(&self) -> &str {
+        &self.attribute
+    }
+
+    /// Another output of the same flake.
+    ///
+    /// # Errors
+    /// If the attribute is invalid.
+    pub fn with_attribute(&self, attribute: &str) -> Result<Self, InstallableError> {
+        let Self { attribute, .. } = format!(".#{attribute}").parse()?;
+        Ok(Self { flake: Some(self.flake.clone().unwrap_or_default()), attribute })
     }
 
     /// The last part of the attribute path.
@@ -171,6 +184,11 @@ impl Installables {
 
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// The entries as they were written. An entry without a system comes first.
+    pub fn entries(&self) -> impl Iterator<Item = (Option<NixSystem>, &Installable)> {
+        self.0.iter().map(|(system, installable)| (*system, installable))
     }
 
     /// The entry that applies to a system, as it was written.

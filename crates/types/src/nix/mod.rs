@@ -5,4 +5,4 @@ pub mod hash;
 mod installable;
 
 pub use hash::NarHash;
-pub use installable::{Installable, InstallableError, Installables};
+pub use installable::{Installable, InstallableError, Installables, SYSTEM_PLACEHOLDER};
