@@ -40,6 +40,7 @@ const GROUPS: [(&str, &[ListTrials]); 6] = [
         &[
             signing::service_faults::trials,
             registries::trial::trials,
+            builds::tutorial::trials,
             registries::two_years::trials,
             registries::release::trials,
             registries::promote_faults::trials,

@@ -529,9 +529,18 @@ fn command_lines_print_what_the_pages_show() {
     assert!(others >= 40, "only {others} command lines of other pages were run");
 }
 
-/// The commands run in a checkout, in a repository without `latest`, and with no options for the commit.
 #[test]
 fn the_release_commands_of_the_readme_give_the_shown_result() {
+    run_release_commands_of_readme(false);
+}
+
+#[test]
+fn the_release_commands_of_the_readme_work_in_a_job_of_github() {
+    run_release_commands_of_readme(true);
+}
+
+/// The commands run in a checkout, in a repository without `latest`, and with no options for the commit.
+fn run_release_commands_of_readme(is_github_job: bool) {
     let mut walk = Walk::start();
     walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[0]);
     walk.environment.remove("QUORATE_POLICY");
@@ -545,7 +554,19 @@ fn the_release_commands_of_the_readme_give_the_shown_result() {
     run_git(&folder, &["init", "--quiet"]);
     run_git(&folder, &["add", "quorate.toml"]);
     run_git(&folder, &["commit", "--quiet", "--message", "Add the policy"]);
-    let candidate = format!("git-{}", &run_git(&folder, &["rev-parse", "HEAD"])[..7]);
+    let commit = run_git(&folder, &["rev-parse", "HEAD"]);
+    if is_github_job {
+        let variables = [
+            ("CI", "true"),
+            ("GITHUB_ACTIONS", "true"),
+            ("GITHUB_SHA", &commit),
+            ("GITHUB_REF", "refs/tags/v1.4.2"),
+            ("GITHUB_REPOSITORY", "acme/app"),
+            ("GITHUB_SERVER_URL", "https://github.com"),
+        ];
+        walk.environment.extend(variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    }
+    let candidate = format!("git-{}", &commit[..7]);
     for (architecture, system) in [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")] {
         let image = walk.build("result", architecture, system, b"hello");
         fs::write(folder.join(format!("{architecture}.tar")), image.docker_archive()).unwrap();

@@ -83,9 +83,9 @@ in
     buildImage =
       {
         name,
-        tag,
+        tag ? null,
         config,
-        layers,
+        layers ? [ ],
         copyToRoot ? [ ],
         perms ? [ ],
         initializeNixDatabase ? false,

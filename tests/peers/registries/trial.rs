@@ -32,7 +32,6 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 let services = SigstoreServices::start(rekor, tsa, cosign);
                 let commands = read_commands().replace(" --transparency none", "");
                 run_trial(registry, nix2container, &commands, &services.environment());
-                run_trial(registry, nix2container, &read_tutorial(), &services.environment());
             },
         ),
     ]
@@ -43,27 +42,6 @@ fn read_commands() -> String {
     let commands = chapter.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap().replace("\\\n", "");
     assert!(commands.lines().count() <= 8 && !commands.contains('$'), "{commands}");
     commands
-}
-
-/// The calls of `quorate` in the tutorial, as one script. `promote` waits in the background, as its job does.
-fn read_tutorial() -> String {
-    let page = include_str!("../../../docs/tutorial.md")
-        .replace("\\\n", "")
-        .replace("ghcr.io/acme", "localhost:5000");
-    let lines = page.lines().map(|line| line.trim_start().trim_start_matches("- run: "));
-
-    let mut script = vec!["COMMIT=$(git rev-parse HEAD)".to_owned()];
-    for command in lines.filter(|line| line.starts_with("quorate ")) {
-        script.push(match command.split(' ').nth(1).unwrap() {
-            _ if command.contains("$ARCH") => {
-                format!("for ARCH in amd64 arm64; do BUILDER_KEY=$(cat ../ci.key) {command}; done")
-            }
-            "promote" => command.replace("1h", "2m &"),
-            "verify" => format!("wait $!; {command}"),
-            _ => command.to_owned(),
-        });
-    }
-    script.join("\n")
 }
 
 fn run_trial(registry: &Path, nix2container: &Path, commands: &str, variables: &[(&str, OsString)]) {

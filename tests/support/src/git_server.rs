@@ -1,4 +1,4 @@
-//! A git host on loopback: `git http-backend`, and the download part of the LFS API.
+//! A git host on loopback: `git http-backend`, archives, and the download part of the LFS API.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -8,7 +8,12 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+
+/// The login for everything below `/private/`.
+pub const PRIVATE_LOGIN: &str = "reader:secret";
 
 /// Serves the working trees in a folder. Like older hosts, it only sends commits that a ref names.
 pub struct GitServer {
@@ -66,6 +71,14 @@ fn serve(folder: &Path, mut stream: &TcpStream) {
     let mut body = vec![0; header("Content-Length").parse().unwrap_or(0)];
     reader.read_exact(&mut body).unwrap();
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    if path.starts_with("/private/")
+        && header("Authorization") != format!("Basic {}", STANDARD.encode(PRIVATE_LOGIN))
+    {
+        let refusal =
+            "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Basic realm=\"git\"\r\nConnection: close\r\n\r\n";
+        drop(stream.write_all(refusal.as_bytes()));
+        return;
+    }
     let response = match path.split_once(".git/info/lfs/objects/") {
         Some((repository, "batch")) => {
             let mut batch: Value = serde_json::from_slice(&body).unwrap();
@@ -82,6 +95,9 @@ fn serve(folder: &Path, mut stream: &TcpStream) {
         }
         Some((repository, oid)) => {
             [b"\r\n".to_vec(), fs::read(lfs_object(folder, repository, oid)).unwrap()].concat()
+        }
+        None if path.ends_with(".tar.gz") => {
+            [b"\r\n".to_vec(), fs::read(folder.join(&path[1..])).unwrap()].concat()
         }
         None => {
             let mut git = Command::new("git");
