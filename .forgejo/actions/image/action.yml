@@ -143,7 +143,7 @@ runs:
       shell: bash
       env:
         RESULT: ${{ runner.temp }}/${{ inputs.built && 'quorate-build/result' || 'result' }}
-        BUILT_IMAGE: ${{ runner.temp }}/${{ inputs.built && 'quorate-build/image' || 'result' }}
+        BUILT_IMAGE: ${{ inputs.built && format('{0}/quorate-build/image', runner.temp) || '' }}
         IMAGE: ${{ steps.push.outputs.image }}
         SYSTEM: ${{ steps.push.outputs.system }}
         BUILDER: ${{ inputs.builder }}
@@ -156,7 +156,7 @@ runs:
         ${KEY:+"--key=$KEY"}
         ${POLICY:+"--policy=$POLICY"}
         "--result=$RESULT"
-        "--built-image=$BUILT_IMAGE"
+        ${BUILT_IMAGE:+"--built-image=$BUILT_IMAGE"}
         "--system=$SYSTEM"
         --creds-env=LOGIN
         -- "$IMAGE"
