@@ -13,7 +13,7 @@ use quorate_verify::attestation::{CommitHash, NamedTrusts};
 use quorate_verify::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 
 use super::context::JudgingContext;
-use super::image_parts::{fetch_required_manifest, verify_any_bundle};
+use super::image_parts::{fetch_required_manifest, verify_bundle_signer};
 use super::log_check::{RegistryLogSource, ReleaseLogCheck, RunLogCache, check_release_logs};
 use super::requirements::{build_requirements, refuse_quorum_below_policy};
 pub use crate::compat::ops::pack::*;
@@ -71,10 +71,7 @@ pub(crate) async fn pack_image(
 
     // Bundles of unknown signers decide nothing, and could fill the file.
     let is_from_known_signer =
-        |_: &Digest, bytes: &mut Arc<[u8]>| match verify_any_bundle(bytes, policy, trusts) {
-            Ok(_) => true,
-            Err(rejection) => rejection.signer.is_some(),
-        };
+        |_: &Digest, bytes: &mut Arc<[u8]>| verify_bundle_signer(bytes, policy, trusts).is_ok();
     parts.bundles.retain(is_from_known_signer);
     // A bundle that the registry withholds may have been a dissent.
     skipped.retain(|one| one.reason == Reason::BundleWithheld);

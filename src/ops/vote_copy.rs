@@ -10,7 +10,7 @@ use quorate_verify::attestation::Signer;
 use quorate_verify::gathered_image::VerifiedBundle;
 
 use super::context::JudgingContext;
-use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_any_bundle};
+use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_bundle_signer};
 use super::sign::{BundleTarget, attach_uploaded_bundle, slot_for_builder};
 use crate::report::attest::AttachedBundleReport;
 
@@ -61,7 +61,7 @@ pub(super) async fn attach_missing_votes(
     let types = accepted_predicate_types(policy, repository);
 
     let identify_all = |bundles: &[Vec<u8>]| -> BTreeSet<VoteIdentity> {
-        let verified = bundles.iter().filter_map(|bytes| verify_any_bundle(bytes, policy, trusts).ok());
+        let verified = bundles.iter().filter_map(|bytes| verify_bundle_signer(bytes, policy, trusts).ok());
         verified.map(|vote| VoteIdentity::of(&vote)).collect()
     };
     let is_listed_as_empty_by_api = state == TargetImageState::CopiedWithoutVotes;

@@ -1,15 +1,21 @@
 //! From the parts of an image to the input of the decision: the parsed image and its verified statements.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
+use quorate_types::nix::NarHash;
 use quorate_types::oci::pack::{ImagePart, ImageParts};
 use quorate_types::oci::{Descriptor, Digest, ImageIndex, Repository, media_type};
 use quorate_types::reason::Reason;
 
+use crate::attestation::predicate::DISSENT_V1;
 use crate::attestation::verify::{verify_attestation, verify_provenance};
-use crate::attestation::{Attestation, Bundle, BundleRejection, NamedTrusts, Provenance, RawBundle, Signer};
+use crate::attestation::{
+    Attestation, Bundle, BundleRejection, CommitHash, NamedTrusts, Provenance, RawBundle, Signer,
+};
+use crate::policy::model::AgreementLevel;
 use crate::policy::{Candidate, ImageEvidence, Policy};
 
 /// An image with its verified and rejected statements.
@@ -66,6 +72,25 @@ impl AnyAttestation {
         }
     }
 
+    fn manifest_and_commit(&self) -> (Digest, CommitHash) {
+        let commit = match self {
+            Self::Statement(attestation) => &attestation.statement().build.commit,
+            Self::Provenance(attestation) => &attestation.statement().commit,
+        };
+        (self.manifest_digest(), commit.clone())
+    }
+
+    /// The rejection of the bundle, if it lacks a required log entry or time.
+    fn to_rejection(&self) -> Option<BundleRejection> {
+        let (bundle, missing_proof) = match self {
+            Self::Statement(attestation) => (attestation.bundle_digest(), attestation.missing_proof()),
+            Self::Provenance(attestation) => (attestation.bundle_digest(), attestation.missing_proof()),
+        };
+        let (reason, detail) = missing_proof?.clone();
+        let signer = Some(self.statement_digest_and_signer().1.clone());
+        Some(BundleRejection { bundle, reason, detail, signer, manifest: Some(self.manifest_digest()) })
+    }
+
     /// The earliest and the latest verified time.
     pub fn verified_time_range(&self) -> Option<(Timestamp, Timestamp)> {
         match self {
@@ -96,29 +121,84 @@ pub fn verify_image_parts(
     }
 
     let mut evidence = ImageEvidence { rejections: unreadable_bundles, ..ImageEvidence::default() };
-    let mut verified_bundles = Vec::new();
+    let mut signed = Vec::new();
     for bytes in parts.bundles.values() {
-        match verify_any_bundle(bytes, policy, trusts) {
-            Ok(attestation) => {
-                let subject_digest = attestation.manifest_digest();
-                if let Some(child) = children.iter().find(|child| child.digest == subject_digest) {
-                    verified_bundles.push(VerifiedBundle {
-                        subject: child.clone(),
-                        attestation: attestation.clone(),
-                        bundle_bytes: bytes.clone(),
-                    });
-                }
-
-                match attestation {
-                    AnyAttestation::Statement(statement) => evidence.attestations.push(statement),
-                    AnyAttestation::Provenance(provenance) => evidence.provenances.push(provenance),
-                }
-            }
+        match verify_bundle_signer(bytes, policy, trusts) {
+            Ok(attestation) => signed.push((attestation, bytes)),
             Err(rejection) => evidence.rejections.push(*rejection),
         }
     }
 
+    let statements = SignedStatements::new(signed.iter().map(|(one, _)| one), policy.agreement(repository));
+    let mut verified_bundles = Vec::new();
+    for (attestation, bytes) in signed {
+        if let Some(rejection) = attestation.to_rejection()
+            && !statements.needs_unproven(&attestation)
+        {
+            evidence.rejections.push(rejection);
+            continue;
+        }
+
+        if let Some(child) = children.iter().find(|child| child.digest == attestation.manifest_digest()) {
+            verified_bundles.push(VerifiedBundle {
+                subject: child.clone(),
+                attestation: attestation.clone(),
+                bundle_bytes: bytes.clone(),
+            });
+        }
+        match attestation {
+            AnyAttestation::Statement(statement) => evidence.attestations.push(statement),
+            AnyAttestation::Provenance(provenance) => evidence.provenances.push(provenance),
+        }
+    }
+
     GatheredImage { candidate, evidence, verified_bundles }
+}
+
+/// What the statements about an image have in common, to tell a dissent from a vote that only lacks a proof.
+struct SignedStatements {
+    agreement: AgreementLevel,
+    /// The statements that have all proofs, each with its signer.
+    proven: BTreeSet<(Digest, Signer)>,
+    /// The configurations and narHashes that are stated for each manifest and commit.
+    results: BTreeMap<(Digest, CommitHash), (BTreeSet<Digest>, BTreeSet<NarHash>)>,
+}
+
+impl SignedStatements {
+    fn new<'a>(attestations: impl Iterator<Item = &'a AnyAttestation>, agreement: AgreementLevel) -> Self {
+        let mut all = Self { agreement, proven: BTreeSet::new(), results: BTreeMap::new() };
+        for attestation in attestations {
+            if attestation.to_rejection().is_none() {
+                let (statement, signer) = attestation.statement_digest_and_signer();
+                all.proven.insert((statement, signer.clone()));
+            }
+
+            let (configs, nar_hashes) = all.results.entry(attestation.manifest_and_commit()).or_default();
+            match attestation {
+                AnyAttestation::Statement(vote) => {
+                    let content = vote.statement().build.content;
+                    configs.insert(content.config_digest);
+                    nar_hashes.insert(content.nar_hash);
+                }
+                AnyAttestation::Provenance(provenance) => nar_hashes.extend(provenance.statement().nar_hash),
+            }
+        }
+        all
+    }
+
+    /// Whether the decision needs a statement that lacks a proof: it disagrees, and no other bundle proves it.
+    fn needs_unproven(&self, attestation: &AnyAttestation) -> bool {
+        let (statement, signer) = attestation.statement_digest_and_signer();
+        if self.proven.contains(&(statement, signer.clone())) {
+            return false;
+        }
+
+        let results = self.results.get(&attestation.manifest_and_commit());
+        let do_results_differ = results.is_some_and(|(configs, nar_hashes)| {
+            configs.len() > 1 || self.agreement == AgreementLevel::Build && nar_hashes.len() > 1
+        });
+        attestation.predicate_type() == DISSENT_V1 || do_results_differ
+    }
 }
 
 /// The manifests to fetch. The decision refuses an index with more, whatever they contain. If the rule accepts an image
@@ -138,7 +218,37 @@ pub fn list_child_manifests(parts: &ImageParts, policy: &Policy, repository: &Re
     index.manifests.into_iter().take(MAX_INDEX_MANIFESTS).collect()
 }
 
-/// Verifies one bundle.
+/// Like [`verify_any_bundle`], but a bundle of a builder may lack log entries and times. Its statement then never counts as
+/// a vote, and can only be a dissent. Commands that keep or copy votes use this function, so that they lose no dissent.
+pub fn verify_bundle_signer(
+    bytes: &[u8],
+    policy: &Policy,
+    trusts: &NamedTrusts,
+) -> Result<AnyAttestation, Box<BundleRejection>> {
+    verify_any_bundle(bytes, policy, trusts)
+        .or_else(|rejection| read_rejected_bundle(bytes, &rejection, policy, trusts).ok_or(rejection))
+}
+
+fn read_rejected_bundle(
+    bytes: &[u8],
+    rejection: &BundleRejection,
+    policy: &Policy,
+    trusts: &NamedTrusts,
+) -> Option<AnyAttestation> {
+    let signers = policy.accepted_signers(trusts);
+    if let Ok(bundle) = Bundle::parse(bytes) {
+        let statement = bundle.statement().clone();
+        return Attestation::from_rejected_bundle(statement, &bundle.raw, rejection, signers)
+            .map(AnyAttestation::Statement);
+    }
+
+    let raw_bundle = RawBundle::parse(bytes).ok()?;
+    let provenance = Provenance::parse(raw_bundle.payload()).ok()?;
+    Attestation::from_rejected_bundle(provenance, &raw_bundle, rejection, signers)
+        .map(AnyAttestation::Provenance)
+}
+
+/// Verifies one bundle, with all proofs that the policy requires.
 pub fn verify_any_bundle(
     bytes: &[u8],
     policy: &Policy,

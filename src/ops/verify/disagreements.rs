@@ -87,7 +87,7 @@ fn collect_differing_results<'a>(
     let mut results: BTreeMap<DifferingBuildResult, BTreeSet<&str>> = BTreeMap::new();
     for attestation in &evidence.attestations {
         let statement = attestation.statement();
-        let is_same_release = verdict.group.as_ref().is_some_and(|group| group.contains_statement(statement));
+        let is_same_release = verdict.group.as_ref().is_some_and(|group| group.is_same_release(statement));
         let Some(builder) = policy.find_builder(attestation.signer()) else { continue };
         if !is_same_release || Some(statement.build.system) != row.system {
             continue;

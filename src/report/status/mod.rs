@@ -132,7 +132,6 @@ impl ReleaseRow {
 
     pub(crate) fn state(&self) -> ReleaseState {
         let Ok(verdict) = &self.verdict else { return ReleaseState::Unreadable };
-        let is_withdrawn = verdict.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn);
 
         match verdict.outcome {
             VerdictOutcome::Met(_) if self.promotion == Some(PromotionEffect::CreatesVersionTag) => {
@@ -142,7 +141,8 @@ impl ReleaseRow {
             VerdictOutcome::Met(_) => ReleaseState::Ready,
             VerdictOutcome::Short => ReleaseState::Waiting,
             VerdictOutcome::Dissent | VerdictOutcome::Equivocation => ReleaseState::Disputed,
-            VerdictOutcome::Refused if is_withdrawn => ReleaseState::Withdrawn,
+            VerdictOutcome::Refused if verdict.is_withdrawal_disputed => ReleaseState::Disputed,
+            VerdictOutcome::Refused if verdict.is_withdrawn() => ReleaseState::Withdrawn,
             VerdictOutcome::Refused => ReleaseState::Refused,
         }
     }

@@ -93,7 +93,7 @@ pub(super) enum ClaimedSigner {
 /// A well-formed but unverified bundle with a build or dissent statement.
 #[derive(Debug, Clone)]
 pub struct Bundle {
-    pub(super) raw: RawBundle,
+    pub(crate) raw: RawBundle,
     statement: Statement,
 }
 

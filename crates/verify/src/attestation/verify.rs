@@ -27,7 +27,8 @@ use super::{
 
 /// A statement with a verified signature, certificate, log entries and time.
 ///
-/// Only [`verify_attestation`] and [`verify_provenance`] return one.
+/// [`verify_attestation`] and [`verify_provenance`] return one. The evidence of an image can also have a dissent whose
+/// signer is verified, but that lacks a required log entry or time. Such an attestation never counts as a vote.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attestation<S = Statement> {
     statement: S,
@@ -36,6 +37,8 @@ pub struct Attestation<S = Statement> {
     payload_digest: Digest,
     message_digest: Digest,
     bundle_digest: Digest,
+    /// Why the trust rejects the bundle, although its signer is verified.
+    missing_proof: Option<RejectionReason>,
 }
 
 /// The verified signer and times of a bundle, whose payload is not interpreted.
@@ -77,6 +80,54 @@ impl VerifiedSignature {
 }
 
 impl<S> Attestation<S> {
+    fn new(statement: S, raw_bundle: &RawBundle, signature: VerifiedSignature) -> Self {
+        Self {
+            statement,
+            signer: signature.signer,
+            verified_times: signature.times,
+            payload_digest: Digest::of(raw_bundle.payload()),
+            message_digest: Digest::of(&pre_auth_encoding(raw_bundle.payload())),
+            bundle_digest: raw_bundle.digest(),
+            missing_proof: None,
+        }
+    }
+
+    /// The statement of a rejected bundle, if its signer can be verified with fewer proofs than the trust requires.
+    ///
+    /// Logs and times are conditions for votes. If a dissent needed them, a stricter policy would end it.
+    pub(crate) fn from_rejected_bundle<'a>(
+        statement: S,
+        raw_bundle: &RawBundle,
+        rejection: &BundleRejection,
+        mut accepted_signers: impl Iterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)>,
+    ) -> Option<Self> {
+        let (signer, trust) = match raw_bundle.claimed_signer() {
+            ClaimedSigner::Key => {
+                let signer = rejection.signer.clone()?;
+                let (_, trust) = accepted_signers.find(|(accepted, _)| accepted.accepts(&signer))?;
+                (signer, trust)
+            }
+            ClaimedSigner::Certificate(identity) => {
+                let trust = find_trust_for_identity(identity, accepted_signers).ok()?;
+                (Signer::Certificate(Box::new(identity.clone())), trust)
+            }
+        };
+
+        let times = find_any_verified_times(raw_bundle, &signer, trust);
+        // A certificate is valid for minutes only. Without a time it proves nothing.
+        if times.is_empty() && matches!(signer, Signer::Certificate(_)) {
+            return None;
+        }
+
+        let missing_proof = Some((rejection.reason, rejection.detail.clone()));
+        Some(Self { missing_proof, ..Self::new(statement, raw_bundle, VerifiedSignature { signer, times }) })
+    }
+
+    /// Why the statement cannot count as a vote, if it lacks a required log entry or time.
+    pub(crate) fn missing_proof(&self) -> Option<&(Reason, String)> {
+        self.missing_proof.as_ref()
+    }
+
     /// The signed statement.
     pub fn statement(&self) -> &S {
         &self.statement
@@ -137,6 +188,7 @@ impl Attestation<super::Provenance> {
             payload_digest: Digest::of(payload),
             message_digest: message,
             bundle_digest: bundle,
+            missing_proof: None,
         }
     }
 }
@@ -159,6 +211,7 @@ impl Attestation {
             payload_digest: payload,
             message_digest: message,
             bundle_digest: bundle,
+            missing_proof: None,
         }
     }
 }
@@ -185,14 +238,7 @@ pub fn verify_attestation<'a>(
 ) -> Result<Attestation, Box<BundleRejection>> {
     let statement = bundle.statement();
     match verify_signature(&bundle.raw, accepted_signers) {
-        Ok(VerifiedSignature { signer, times }) => Ok(Attestation {
-            statement: statement.clone(),
-            signer,
-            verified_times: times,
-            payload_digest: bundle.payload_digest(),
-            message_digest: Digest::of(&pre_auth_encoding(bundle.raw.payload())),
-            bundle_digest: bundle.digest(),
-        }),
+        Ok(signature) => Ok(Attestation::new(statement.clone(), &bundle.raw, signature)),
         Err(rejection) => {
             Err(Box::new(BundleRejection { manifest: Some(statement.manifest_digest()), ..*rejection }))
         }
@@ -212,17 +258,10 @@ pub fn verify_provenance<'a>(
         .map_err(|why| Box::new(BundleRejection::new(raw_bundle.digest(), why, None)))?;
 
     let manifest = Some(statement.manifest);
-    let VerifiedSignature { signer, times } = verify_signature(raw_bundle, accepted_signers)
+    let signature = verify_signature(raw_bundle, accepted_signers)
         .map_err(|rejection| Box::new(BundleRejection { manifest, ..*rejection }))?;
 
-    Ok(Attestation {
-        statement,
-        signer,
-        verified_times: times,
-        payload_digest: Digest::of(raw_bundle.payload()),
-        message_digest: Digest::of(&pre_auth_encoding(raw_bundle.payload())),
-        bundle_digest: raw_bundle.digest(),
-    })
+    Ok(Attestation::new(statement, raw_bundle, signature))
 }
 
 /// Verifies a bundle without interpreting its payload. `accepted_signers` has the accepted signers, each with its
@@ -408,6 +447,21 @@ fn verify_logs_and_timestamps(
     times.sort();
     times.dedup();
     if times.is_empty() { Err(no_verified_time_reason()) } else { Ok(times) }
+}
+
+/// The times that the timestamps of a bundle prove, or else its first valid log entry. The requirements of the trust on
+/// logs and witnesses do not apply.
+fn find_any_verified_times(raw_bundle: &RawBundle, signer: &Signer, trust: &SigstoreTrust) -> Vec<Timestamp> {
+    let material = &raw_bundle.inner.verification_material;
+    // A log entry is verified together with the timestamps, so it cannot replace invalid ones.
+    if !material.timestamp_verification_data.rfc3161_timestamps.is_empty() {
+        return verify_timestamps(raw_bundle, signer, trust).unwrap_or_default();
+    }
+
+    let witnesses = &WitnessQuorum::default();
+    let check = LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times: &[] };
+    let verified = material.tlog_entries.iter().find_map(|entry| verify_log_entry(check, entry).ok());
+    verified.map(|(times, _)| times).unwrap_or_default()
 }
 
 /// Verifies the timestamps of a bundle without its log entries. Returns the verified times.

@@ -84,7 +84,7 @@ impl<'a> CollectedVotes<'a> {
         Some((Reason::VersionMissing, truncate_explanation(detail)))
     }
 
-    fn is_in_index(&self, manifest: Digest) -> bool {
+    pub(super) fn is_in_index(&self, manifest: Digest) -> bool {
         self.images.values().any(|image| image.digest == manifest)
     }
 
@@ -96,6 +96,19 @@ impl<'a> CollectedVotes<'a> {
             })
             .map(|statement| &statement.build.commit)
             .collect()
+    }
+
+    /// The first vote for a withdrawn commit, with the digest that a waiver would name.
+    pub(super) fn describe_vote_for_withdrawn_commit(&self) -> String {
+        let is_withdrawn = |vote: &&Vote<'_>| {
+            let commit = Some(&vote.statement.build.commit);
+            vote.statement.claim == StatementClaim::Build
+                && self.rule.withdrawn.iter().any(|withdrawal| withdrawal.commit.as_ref() == commit)
+        };
+        let votes = self.votes.iter().filter(is_withdrawn);
+        let descriptions =
+            votes.map(|vote| format!("{}, statement {}", vote.builder.name, vote.payload_digest));
+        descriptions.min().unwrap_or_default()
     }
 
     pub(super) fn add_attestation(

@@ -3,6 +3,7 @@
 pub(crate) mod approval;
 pub mod candidate;
 pub mod collected_votes;
+mod commits;
 pub(crate) mod distinct_builders;
 pub mod ownership;
 mod platforms;
@@ -25,15 +26,16 @@ use quorate_types::reason::Reason;
 use self::approval::{Approval, OtherVersion};
 use self::candidate::{Candidate, PlatformImage, Refusal};
 use self::collected_votes::{CollectedVotes, RowInput};
+use self::commits::{judge_commits, list_other_dissents};
 use self::ownership::derive_version_tags;
 use self::platforms::PlatformRules;
 use self::release::Release;
 use self::repairs::RepairFinder;
 use self::selection::{AwaitedVersion, ReleaseSelector, Selection};
-use self::stated_facts::{JudgedCommits, ReleaseFinder, find_unparsed_git_tag, main_git_ref};
-use self::tally::{GroupOutcome, JudgedGroup, judge_group};
-use self::verdict::{OtherDissent, PlatformRow, Verdict, VerdictOutcome};
-use self::vote::{ProvenanceVote, Vote, VoteGroup};
+use self::stated_facts::{ReleaseFinder, find_unparsed_git_tag, main_git_ref};
+use self::tally::{GroupOutcome, JudgedGroup};
+use self::verdict::{PlatformRow, Verdict, VerdictOutcome};
+use self::vote::VoteGroup;
 use super::model::builder::IndependenceDomains;
 use super::model::tag::RequiredQuorum;
 use super::model::version::ReleaseVersion;
@@ -118,14 +120,16 @@ impl DecisionInput<'_> {
         let commits =
             judge_commits(&collected, &images, &platforms, required.quorum.get() as usize, expected);
 
-        let identity = identify_release(candidate.digest(), &images, &collected);
-        let withdrawals = policy.explain_withdrawal(&[rule], &identity);
-        refusals.extend(withdrawals.into_iter().map(|detail| Refusal { reason: Reason::Withdrawn, detail }));
-
         let mut requested_images = images.clone();
         requested_images.retain(|platform, _| expected.includes_platform(platform));
         let finder = ReleaseFinder::new(rule, &requested_images, expected, required.quorum);
         let releases = finder.list_releases(&commits);
+
+        let (withdrawals, is_withdrawal_confirmed) =
+            find_withdrawal(policy, candidate.digest(), &collected, &releases);
+        let is_withdrawal_disputed = !withdrawals.is_empty() && !is_withdrawal_confirmed;
+        refusals.extend(withdrawals);
+
         let selector = ReleaseSelector::new(rule, candidate, &releases, expected, hints);
         let Selection { release, also_named, refusal, awaited } = selector.select_release(extra.group);
         refusals.extend(refusal);
@@ -175,6 +179,7 @@ impl DecisionInput<'_> {
         verdict.environment = required.environment;
         verdict.distinct_by = rule.distinct_by.clone();
         verdict.version = version;
+        verdict.is_withdrawal_disputed = is_withdrawal_disputed;
         verdict.group = judged.map(|(group, _)| group.clone());
         verdict.git_ref =
             judged.and_then(|(_, votes)| main_git_ref(&finder.counted_votes(votes).stated_refs()));
@@ -271,47 +276,6 @@ fn build_platform_rows(
     rows
 }
 
-/// Judges the votes for each commit by themselves.
-fn judge_commits<'a>(
-    collected: &'a CollectedVotes<'_>,
-    images: &BTreeMap<Platform, PlatformImage>,
-    platforms: &PlatformRules<'_>,
-    required_operators: usize,
-    expected: &ReleaseExpectations,
-) -> JudgedCommits<'a> {
-    let mut groups: BTreeMap<VoteGroup, Vec<&Vote<'_>>> = BTreeMap::new();
-    for vote in &collected.votes {
-        groups.entry(vote.group()).or_default().push(vote);
-    }
-
-    let mut provenances: BTreeMap<&CommitHash, Vec<&ProvenanceVote<'_>>> = BTreeMap::new();
-    for provenance in &collected.provenances {
-        provenances.entry(&provenance.statement.commit).or_default().push(provenance);
-    }
-
-    let mut commits = JudgedCommits::new();
-    for (group, votes) in groups {
-        let provenances = provenances.get(&group.commit).into_iter().flatten().copied();
-        let provenances: Vec<&ProvenanceVote<'_>> =
-            provenances.filter(|provenance| provenance.statement.matches_group(&group)).collect();
-
-        let is_requested = |platform: &Platform| expected.includes_platform(platform);
-        let mut judged =
-            judge_group(&votes, &provenances, images, required_operators, collected.rule, &is_requested);
-
-        let has_all_builders = collected.have_all_builders_voted(&group, &judged, expected);
-        let has_all_platforms = platforms.missing_for_sequence(group.sequence).next().is_none();
-        judged.outcome = match judged.outcome {
-            GroupOutcome::Met if !has_all_builders => GroupOutcome::Short,
-            // Only a quorum proves the sequence. A single builder could state any.
-            GroupOutcome::Met if !has_all_platforms => GroupOutcome::PlatformMissing,
-            outcome => outcome,
-        };
-        commits.insert(group, judged);
-    }
-    commits
-}
-
 /// The highest version of each release that the request does not mean.
 fn list_other_versions(
     rule: &ImageRule,
@@ -338,59 +302,44 @@ fn list_other_versions(
     others
 }
 
-/// The dissents and conflicting votes about the releases that the verdict does not report.
-fn list_other_dissents(
-    commits: &JudgedCommits<'_>,
-    releases: &[Release],
-    reported: Option<&VoteGroup>,
-) -> Vec<OtherDissent> {
-    let mut dissents = Vec::new();
-    // `releases` has one release for each commit, in the same order.
-    for (release, votes) in releases.iter().zip(commits.values()) {
-        if Some(&release.group) == reported {
-            continue;
-        }
-
-        for (platform, tally) in &votes.tallies {
-            for (builder, result) in
-                tally.results.iter().filter(|(_, result)| result.is_dissent_or_conflict())
-            {
-                dissents.push(OtherDissent {
-                    version: release.version().cloned(),
-                    commit: release.group.commit.clone(),
-                    platform: platform.clone(),
-                    builder: (*builder).to_owned(),
-                    reason: result.reason.unwrap_or(Reason::SignedDissent),
-                    statements: tally
-                        .statements
-                        .get(builder)
-                        .into_iter()
-                        .flat_map(BTreeMap::keys)
-                        .copied()
-                        .collect(),
-                });
-            }
-        }
-    }
-    dissents
-}
-
-/// The digests of an image, and all its commits. A withdrawn commit needs no quorum to withdraw the image.
-fn identify_release<'a>(
+/// The refusals for a withdrawn image, and whether the withdrawal rests on more than the votes of too few operators.
+///
+/// One vote for a withdrawn commit refuses the image. But if the image also has votes for another commit, that one vote
+/// may be false, and must not free a tag for an older release.
+fn find_withdrawal(
+    policy: &Policy,
     index: Digest,
-    images: &BTreeMap<Platform, PlatformImage>,
-    collected: &'a CollectedVotes<'_>,
-) -> ReleaseIdentity<'a> {
-    let images = images.iter().map(|(platform, image)| ImageDigests {
-        platform: platform.to_string(),
-        manifest: image.digest,
-        config: image.config_digest,
-    });
-    ReleaseIdentity {
-        index,
-        images: images.collect(),
-        commits: Vec::from_iter(collected.list_voted_commits()),
+    collected: &CollectedVotes<'_>,
+    releases: &[Release],
+) -> (Vec<Refusal>, bool) {
+    let explain = |commits: Vec<&CommitHash>| {
+        let images = collected.images.iter().map(|(platform, image)| ImageDigests {
+            platform: platform.to_string(),
+            manifest: image.digest,
+            config: image.config_digest,
+        });
+        let identity = ReleaseIdentity { index, images: images.collect(), commits };
+        policy.explain_withdrawal(&[collected.rule], &identity)
+    };
+
+    let voted = collected.list_voted_commits();
+    let with_quorum = releases.iter().filter(|release| release.has_cast_quorum);
+    let mut details = explain(with_quorum.map(|release| &release.group.commit).collect());
+    let is_confirmed = !details.is_empty() || voted.len() == 1;
+
+    if details.is_empty() {
+        details = explain(Vec::from_iter(voted));
     }
+    if !is_confirmed {
+        let vote = collected.describe_vote_for_withdrawn_commit();
+        details = details
+            .iter()
+            .map(|detail| format!("{vote}, without a quorum, names the withdrawn {detail}"))
+            .collect();
+    }
+
+    let refusals = details.into_iter().map(|detail| Refusal { reason: Reason::Withdrawn, detail });
+    (refusals.collect(), is_confirmed)
 }
 
 fn new_verdict(
@@ -415,5 +364,6 @@ fn new_verdict(
         version: None,
         other_dissents: Vec::new(),
         repairs: Vec::new(),
+        is_withdrawal_disputed: false,
     }
 }

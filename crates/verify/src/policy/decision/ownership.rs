@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use quorate_types::oci::{Repository, Tag};
 
 use super::candidate::Candidate;
-use crate::attestation::{Attestation, Statement};
+use crate::attestation::Statement;
+use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::TagPattern;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
@@ -92,7 +93,7 @@ pub fn list_version_tags_to_read(
     let mut versions = BTreeSet::new();
     let mut tags = BTreeSet::new();
 
-    for Statement { build, .. } in list_builder_statements(policy, candidate, evidence) {
+    for (_, Statement { build, .. }) in list_builder_statements(policy, candidate, evidence) {
         commits.insert(&build.commit);
         for rule in policy.rules_for_repository(candidate.repository()) {
             if let Some(version) =
@@ -109,19 +110,15 @@ pub fn list_version_tags_to_read(
 
 /// The votes and dissents that builders of the policy signed about the images of an index, whether they count or not.
 pub(crate) fn list_builder_statements<'a>(
-    policy: &Policy,
+    policy: &'a Policy,
     candidate: &Candidate,
     evidence: &'a ImageEvidence,
-) -> Vec<&'a Statement> {
+) -> Vec<(&'a Builder, &'a Statement)> {
     let images: BTreeSet<_> = candidate.manifest_descriptors().iter().map(|image| image.digest).collect();
-    let signed = evidence
-        .attestations
-        .iter()
-        .filter(|attestation| policy.find_builder(attestation.signer()).is_some());
-    signed
-        .map(Attestation::statement)
-        .filter(|statement| images.contains(&statement.manifest_digest()))
-        .collect()
+    let signed = (evidence.attestations.iter()).filter_map(|attestation| {
+        Some((policy.find_builder(attestation.signer())?, attestation.statement()))
+    });
+    signed.filter(|(_, statement)| images.contains(&statement.manifest_digest())).collect()
 }
 
 /// The version tags that a release of this git ref can have.

@@ -2,6 +2,9 @@
 //! [`ReleaseSelector::select_release`].
 //!
 //! If the request names a release, that release decides. Otherwise the release with the highest [`Preference`] does.
+//! An approved release only replaces a disputed one by facts that its quorum states: see [`disputes`].
+
+mod disputes;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -129,8 +132,9 @@ impl<'a> ReleaseSelector<'a> {
             self.find_named_releases()
         };
 
-        if let Some(unapproved) = selected.iter().find(|release| !release.is_approved()) {
-            return Selection { release: Some((*unapproved).clone()), ..Selection::default() };
+        let unapproved = selected.iter().copied().find(|release| !release.is_approved());
+        if let Some(unapproved) = unapproved.or_else(|| self.find_bypassed_dispute(&selected, settled)) {
+            return Selection { release: Some(unapproved.clone()), ..Selection::default() };
         }
 
         let conflict = self.refuse_shared_index(&selected);
@@ -228,8 +232,21 @@ impl<'a> ReleaseSelector<'a> {
         }
     }
 
-    fn can_own_index(&self, Release { group, confirmed, stated, .. }: &Release) -> bool {
-        let versions = if confirmed.versions.is_empty() { &stated.versions } else { &confirmed.versions };
+    fn can_own_index(&self, release: &Release) -> bool {
+        if !release.confirmed.versions.is_empty() {
+            return self.can_own_index_as(release, &release.confirmed.versions);
+        }
+
+        // One builder could state a version whose tag names another index. That must neither hide a dispute, nor take
+        // its position from the release under a tag.
+        let is_under_tag = release.is_approved() && matches!(self.expected.purpose, VerdictPurpose::Leave(_));
+        let is_protected = is_under_tag || release.outcome.is_disputed();
+        self.can_own_index_as(release, &release.stated.versions)
+            || is_protected && self.can_own_index_as(release, &[])
+    }
+
+    /// Whether the index can belong to a release, if it has these versions.
+    fn can_own_index_as(&self, Release { group, .. }: &Release, versions: &[ReleaseVersion]) -> bool {
         self.ownership.can_belong_to(group.sequence, group.target.as_deref(), versions)
     }
 

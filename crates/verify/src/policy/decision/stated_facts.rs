@@ -115,12 +115,16 @@ impl<'a> ReleaseFinder<'a> {
             by_rule: rules.iter().map(|(rule, _)| self.stated_facts(rule, group, &refs)).collect(),
         };
 
+        let cast = self.select_votes(votes, |tally| &tally.cast_votes);
         Release {
             group: group.clone(),
             outcome: votes.outcome,
             agreeing_operators: votes.agreeing_operators_if_short(),
             is_sequence_confirmed: counted.has_quorum(self.release_quorum, |vote| vote.states_sequence),
             version_names: parse_versions(self.rule, &all_refs, GitTagTemplate::parse_version_name),
+            confirmed_version_names: counted
+                .confirmed_versions(self.release_quorum, GitTagTemplate::parse_version_name),
+            has_cast_quorum: cast.has_quorum(self.policy_quorum, |_| true),
             confirmed,
             stated,
         }

@@ -16,6 +16,7 @@ use crate::policy::model::builder::Builder;
 use crate::policy::model::{AgreementLevel, ImageRule};
 
 /// How the statements of one builder count for one platform.
+#[derive(Clone)]
 pub(super) struct BuilderVoteResult {
     pub status: VoteStatus,
     pub reason: Option<Reason>,
@@ -104,10 +105,19 @@ impl<'a> PlatformTally<'a> {
     /// Adds a statement, and keeps the most severe result of the builder.
     fn add_result(&mut self, builder: &'a Builder, statement: Digest, result: BuilderVoteResult) {
         self.statements.entry(&builder.name).or_default().insert(statement, result.content);
-        let kept = self.results.get(builder.name.as_str());
+        self.keep_most_severe(&builder.name, result);
+    }
+
+    fn keep_most_severe(&mut self, builder: &'a str, result: BuilderVoteResult) {
+        let kept = self.results.get(builder);
         if kept.is_none_or(|kept| result_severity(kept) < result_severity(&result)) {
-            self.results.insert(&builder.name, result);
+            self.results.insert(builder, result);
         }
+    }
+
+    fn count_agreeing_operators(&mut self, rule: &ImageRule) {
+        let builders = self.counted_votes.iter().map(|vote| vote.builder);
+        self.agreeing_operators = count_distinct_builders(builders, &rule.distinct_by);
     }
 }
 
@@ -118,7 +128,31 @@ pub(super) struct JudgedGroup<'a> {
     pub tallies: BTreeMap<Platform, PlatformTally<'a>>,
 }
 
-impl JudgedGroup<'_> {
+impl<'a> JudgedGroup<'a> {
+    /// Adds the dissents and conflicts of `other`, but none of its votes.
+    pub(super) fn add_dissents(&mut self, other: &JudgedGroup<'a>, rule: &ImageRule) {
+        if !other.outcome.is_disputed() {
+            return;
+        }
+        self.outcome = self.outcome.combine(other.outcome);
+
+        for (platform, theirs) in &other.tallies {
+            for (&builder, result) in
+                theirs.results.iter().filter(|(_, result)| result.is_dissent_or_conflict())
+            {
+                let tally = self.tallies.entry(platform.clone()).or_default();
+                tally.keep_most_severe(builder, result.clone());
+                tally
+                    .statements
+                    .entry(builder)
+                    .or_default()
+                    .extend(theirs.statements.get(builder).into_iter().flatten());
+                tally.counted_votes.retain(|vote| vote.builder.name != builder);
+                tally.count_agreeing_operators(rule);
+            }
+        }
+    }
+
     /// The git refs that the votes and dissents about the images state.
     pub(super) fn stated_refs(&self) -> BTreeSet<&str> {
         let mut refs = BTreeSet::new();
@@ -149,6 +183,21 @@ pub(crate) enum GroupOutcome {
     /// The group has a quorum, but a release of its sequence needs a platform that the index does not have.
     PlatformMissing,
     Met,
+}
+
+impl GroupOutcome {
+    /// Whether a builder dissents, or has conflicting votes.
+    pub(super) fn is_disputed(self) -> bool {
+        matches!(self, Self::Dissent | Self::Equivocation)
+    }
+
+    /// Any other outcome takes precedence over `Met`, and the most severe one over the rest.
+    fn combine(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Met, outcome) | (outcome, Self::Met) => outcome,
+            (one, other) => one.max(other),
+        }
+    }
 }
 
 /// Judges one group of votes, for every platform that the index has or a statement names. A dissent counts
@@ -189,11 +238,7 @@ pub(super) fn judge_group<'a>(
             GroupOutcome::Met
         };
 
-        // Any other outcome takes precedence over `Met`, and the most severe one over the rest.
-        outcome = match (outcome, platform_outcome) {
-            (GroupOutcome::Met, other) | (other, GroupOutcome::Met) => other,
-            (one, other) => one.max(other),
-        };
+        outcome = outcome.combine(platform_outcome);
         tallies.insert(platform, tally);
     }
 
@@ -311,8 +356,7 @@ fn tally_platform<'a>(
         .map(|vote| CountedVote::from_vote(vote))
         .chain(supporting_provenances.map(|provenance| CountedVote::from_provenance(provenance)))
         .collect();
-    tally.agreeing_operators =
-        count_distinct_builders(tally.counted_votes.iter().map(|vote| vote.builder), &rule.distinct_by);
+    tally.count_agreeing_operators(rule);
     tally
 }
 

@@ -49,6 +49,9 @@ pub struct Verdict {
     /// The changes of the policy that may get an earlier release approved again.
     #[doc(hidden)]
     pub repairs: Vec<PolicyRepair>,
+    /// Whether the image is only withdrawn because too few operators state a withdrawn commit, and others another commit.
+    #[doc(hidden)]
+    pub is_withdrawal_disputed: bool,
 }
 
 /// A builder that disagrees about another release of the image. It does not block the judged release.
@@ -209,6 +212,13 @@ impl Verdict {
             VerdictOutcome::Met(approval) => Some(approval),
             _ => None,
         }
+    }
+
+    /// Whether the policy withdraws the image itself, or a commit that its quorum states.
+    #[doc(hidden)]
+    pub fn is_withdrawn(&self) -> bool {
+        !self.is_withdrawal_disputed
+            && self.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn)
     }
 
     /// Whether further votes could complete the quorum. Platforms that the image lacks are not considered,

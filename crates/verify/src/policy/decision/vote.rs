@@ -78,6 +78,17 @@ impl VoteGroup {
         if differences.is_empty() { String::new() } else { format!("another {}: ", differences.join(", ")) }
     }
 
+    /// The fields that stay the same if the image or its source moves to another address.
+    pub(super) fn without_addresses(&self) -> (u64, &CommitHash, Option<&str>) {
+        (self.sequence, &self.commit, self.target.as_deref())
+    }
+
+    /// Whether a statement is about this build, under any repository name and source.
+    #[doc(hidden)]
+    pub fn is_same_release(&self, statement: &Statement) -> bool {
+        self.without_addresses() == Self::from_statement(statement).without_addresses()
+    }
+
     /// Whether a statement is about this build.
     pub fn contains_statement(&self, statement: &Statement) -> bool {
         *self == Self::from_statement(statement)
@@ -269,7 +280,7 @@ where
         };
 
         check_subject(fields, rule, repository)
-            .and_then(|()| check_revocation(attestation.earliest_time(), credential))
+            .and_then(|()| check_revocation(attestation.earliest_time(), credential, now))
             .and_then(|()| check_certificate(fields, signer, credential.claims))
             .and_then(|()| match policy.find_waiver(attestation.payload_digest(), now) {
                 Some(waiver) => Err((Reason::Waived, format!("until {}: {}", waiver.until, waiver.reason))),
@@ -278,7 +289,8 @@ where
             .map_err(|(reason, detail)| NotAVote { builder: Some(builder), reason, detail })?;
 
         let times = attestation.earliest_time().zip(attestation.latest_time());
-        let rejection = check_builder_and_time(times, fields, builder, credential, now)
+        let rejection = (attestation.missing_proof().cloned().map_or(Ok(()), Err))
+            .and_then(|()| check_builder_and_time(times, fields, builder, credential, now))
             .and_then(|()| check_ref_and_required_fields(fields, rule))
             .and_then(|()| check_age_and_sequence(attestation.earliest_time(), fields, rule, now, purpose))
             .err()
@@ -321,7 +333,7 @@ pub fn predict_signer_rejection(
             "the `from` or `until` of this key or identity excludes the current time; use the current one";
         return Some((Reason::KeyOutsideWindow, detail.to_owned()));
     }
-    check_revocation(Some(now), credential).err()
+    check_revocation(Some(now), credential, now).err()
 }
 
 /// Why a statement that is yet to be signed would not count, as far as this can be known. `key` is the key
@@ -403,11 +415,15 @@ fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repos
 }
 
 /// Checks that a statement has a verified time before the revocation of its credential. If it also has a
-/// later one, it does not count, but it can still be a dissent.
-fn check_revocation(earliest: Option<Timestamp>, credential: &BuilderCredential) -> VoteCheckResult {
+/// later one, it does not count, but it can still be a dissent. A statement without a time was signed by `now`.
+fn check_revocation(
+    earliest: Option<Timestamp>,
+    credential: &BuilderCredential,
+    now: Timestamp,
+) -> VoteCheckResult {
     match credential.revoked {
         Revocation::Compromised => Err((Reason::KeyCompromised, Reason::KeyCompromised.text().to_owned())),
-        Revocation::From(from) if earliest.is_none_or(|earliest| earliest >= from) => {
+        Revocation::From(from) if earliest.unwrap_or(now) >= from => {
             Err((Reason::KeyRevoked, format!("revoked from {from}; {}", describe_verified_time(earliest))))
         }
         _ => Ok(()),

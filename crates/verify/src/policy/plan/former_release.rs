@@ -1,15 +1,16 @@
 //! An image under a tag that the policy no longer approves: which release it was, and how to get it approved again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
-use crate::attestation::{CommitHash, StatementClaim};
+use crate::attestation::{BuildPredicate, CommitHash, Statement, StatementClaim};
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::ownership::{IndexOwnership, list_builder_statements};
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome};
 use crate::policy::model::Policy;
+use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::question::ImageEvidence;
@@ -31,26 +32,53 @@ pub(super) fn find_former_release(
     let (rule, tag_rule) = rules.into_iter().find_map(|rule| Some((rule, rule.find_tag_rule(tag)?)))?;
 
     let statements = list_builder_statements(policy, candidate, evidence);
-    if statements.iter().all(|statement| statement.claim != StatementClaim::Build) {
+    if statements.iter().all(|(_, statement)| statement.claim != StatementClaim::Build) {
         return None;
     }
-    let ownership =
-        IndexOwnership::new(rule, candidate, statements.iter().map(|statement| statement.build.sequence));
 
-    let builds = statements.iter().map(|statement| {
-        let build = &statement.build;
-        (build, build.git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref)))
-    });
-    // Statements about another index or another line only count if there are no others.
-    let (build, version) = builds.max_by_key(|(build, version)| {
-        let can_own = ownership.can_belong_to(build.sequence, build.target.as_deref(), version.as_slice());
-        let has_accepted_ref = tag_rule.feed.accepts_ref(build.git_ref.as_deref());
-        let is_accepted = tag_rule.accepted_version(tag, has_accepted_ref, version.as_slice()).is_ok();
-        let ordering_version = if tag_rule.kind == TagKind::Newest { version.clone() } else { None };
-        (can_own, is_accepted, ordering_version, build.sequence, &build.commit)
-    })?;
+    let quorum = tag_rule.bar.quorum.get() as usize;
+    let all_builds: Vec<_> = statements.iter().map(|(_, statement)| &statement.build).collect();
+    let ordering_version =
+        |version: &Option<ReleaseVersion>| version.clone().filter(|_| tag_rule.kind == TagKind::Newest);
+    let find_newest = |builds: &[&BuildPredicate]| {
+        let ownership = IndexOwnership::new(rule, candidate, builds.iter().map(|build| build.sequence));
+        let ranked = builds.iter().map(|build| {
+            let version = build.git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref));
+            let can_own =
+                ownership.can_belong_to(build.sequence, build.target.as_deref(), version.as_slice());
+            let has_accepted_ref = tag_rule.feed.accepts_ref(build.git_ref.as_deref());
+            let is_accepted = tag_rule.accepted_version(tag, has_accepted_ref, version.as_slice()).is_ok();
+            let order = (is_accepted, ordering_version(&version), build.sequence, build.commit.clone());
+            (can_own, order, version)
+        });
+        // Statements about another index or another line only count if there are no others.
+        ranked.max()
+    };
 
-    Some(FormerRelease { sequence: build.sequence, commit: build.commit.clone(), version })
+    // A single statement could claim the index for an old commit. So the votes of a quorum are also read by themselves.
+    let by_quorum =
+        find_newest(&list_builds_with_quorum(&statements, quorum)).filter(|(can_own, ..)| *can_own);
+    let newest =
+        find_newest(&all_builds).into_iter().chain(by_quorum).max_by_key(|(_, order, _)| order.clone());
+    let (_, (_, _, sequence, commit), version) = newest?;
+    Some(FormerRelease { sequence, commit, version })
+}
+
+/// A vote for each commit and git ref that `quorum` operators have voted for.
+fn list_builds_with_quorum<'a>(
+    statements: &[(&Builder, &'a Statement)],
+    quorum: usize,
+) -> Vec<&'a BuildPredicate> {
+    let mut builds = BTreeMap::new();
+    for (builder, Statement { claim, build, .. }) in statements {
+        if *claim == StatementClaim::Build {
+            let key = (&build.commit, build.sequence, &build.git_ref, &build.target);
+            let (_, operators) = builds.entry(key).or_insert((build, BTreeSet::new()));
+            operators.insert(&builder.operator);
+        }
+    }
+
+    builds.into_values().filter(|(_, operators)| operators.len() >= quorum).map(|(build, _)| build).collect()
 }
 
 /// The step that gets an earlier release approved again. `None` if the verdict shows no cause but missing votes.
@@ -70,6 +98,11 @@ pub fn suggest_repair(verdict: &Verdict) -> Option<&'static str> {
         VerdictOutcome::Met(_) => return None,
         VerdictOutcome::Dissent | VerdictOutcome::Equivocation => {
             return Some("waive the dissent in the policy, if the dissent is a mistake");
+        }
+        VerdictOutcome::Refused if verdict.is_withdrawal_disputed => {
+            return Some(
+                "waive the vote for the withdrawn commit if it is false, or else withdraw this image too",
+            );
         }
         VerdictOutcome::Refused => verdict.refusals.iter().map(|refusal| refusal.reason).collect(),
         VerdictOutcome::Short => {

@@ -156,7 +156,7 @@ impl CurrentTagTarget {
     /// What `tag` names, given the verdict on the image that it names now.
     pub fn from_verdict(verdict: &Verdict, tag: &Tag) -> Self {
         let digest = verdict.digest;
-        if verdict.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn) {
+        if verdict.is_withdrawn() {
             return Self::Withdrawn { digest };
         }
         let Some(approval) = verdict.approval() else { return Self::Other { digest } };
@@ -249,10 +249,13 @@ pub fn plan_tag_move(
         CurrentTagTarget::Other { .. } => Err((Reason::TagUnverified, format!("`{tag}` names {digest}"))),
         CurrentTagTarget::Release { sequence, commit, version, .. }
         | CurrentTagTarget::Former { sequence, commit, version, .. } => {
+            // One builder can state any commit for a former release, so the commit does not replace the order.
+            let is_commit_proven = matches!(current, CurrentTagTarget::Release { .. });
             let tagged_release = CurrentlyTaggedRelease {
                 digest,
                 sequence: *sequence,
-                is_same_commit: *commit == release.group.commit,
+                is_same_commit: *commit == release.group.commit
+                    && (is_commit_proven || *sequence <= release.group.sequence),
                 version: version.as_ref(),
             };
             let order_check = match kind {
@@ -368,6 +371,8 @@ mod tests {
             policy_digest: Digest::of(b"policy"),
             required_quorum: bar,
             release: Release {
+                confirmed_version_names: Vec::new(),
+                has_cast_quorum: true,
                 group,
                 outcome: GroupOutcome::Met,
                 agreeing_operators: 0,

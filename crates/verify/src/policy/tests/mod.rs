@@ -1,5 +1,6 @@
 //! The tests of the decision and of the tag plan as a whole, and their sample data.
 
+mod one_builder;
 mod promotions;
 mod props;
 pub(crate) mod samples;

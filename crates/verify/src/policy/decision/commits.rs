@@ -1,0 +1,120 @@
+//! Groups the votes for an image by commit, and judges each group.
+//!
+//! Votes only count together if they name the same repository and source. A dissent is easier to count: it disputes the
+//! commit under every name and source that the rule accepts, so that moving a project ends no dispute.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_types::oci::Platform;
+use quorate_types::reason::Reason;
+
+use super::candidate::PlatformImage;
+use super::collected_votes::CollectedVotes;
+use super::platforms::PlatformRules;
+use super::release::Release;
+use super::stated_facts::JudgedCommits;
+use super::tally::{GroupOutcome, JudgedGroup, judge_group};
+use super::verdict::OtherDissent;
+use super::vote::{ProvenanceVote, Vote, VoteGroup};
+use crate::attestation::{CommitHash, StatementClaim};
+use crate::policy::question::ReleaseExpectations;
+
+/// Judges the votes for each commit by themselves.
+pub(super) fn judge_commits<'a>(
+    collected: &'a CollectedVotes<'_>,
+    images: &BTreeMap<Platform, PlatformImage>,
+    platforms: &PlatformRules<'_>,
+    required_operators: usize,
+    expected: &ReleaseExpectations,
+) -> JudgedCommits<'a> {
+    let mut groups: BTreeMap<VoteGroup, Vec<&Vote<'_>>> = BTreeMap::new();
+    for vote in &collected.votes {
+        groups.entry(vote.group()).or_default().push(vote);
+    }
+
+    let mut provenances: BTreeMap<&CommitHash, Vec<&ProvenanceVote<'_>>> = BTreeMap::new();
+    for provenance in &collected.provenances {
+        provenances.entry(&provenance.statement.commit).or_default().push(provenance);
+    }
+    let provenances_of = |commit: &CommitHash| provenances.get(commit).map(Vec::as_slice).unwrap_or_default();
+
+    let is_requested = |platform: &Platform| expected.includes_platform(platform);
+    let judge = |votes: &[&'a Vote<'a>], provenances: &[&'a ProvenanceVote<'a>]| {
+        judge_group(votes, provenances, images, required_operators, collected.rule, &is_requested)
+    };
+
+    // A build under another name may have another image, for example with another label. That is no dissent.
+    let is_about_index = |vote: &&Vote<'_>| {
+        vote.statement.claim != StatementClaim::Build || collected.is_in_index(vote.statement.subject)
+    };
+    let mut releases: BTreeMap<_, Vec<&Vote<'_>>> = BTreeMap::new();
+    for (group, votes) in &groups {
+        releases
+            .entry(group.without_addresses())
+            .or_default()
+            .extend(votes.iter().copied().filter(is_about_index));
+    }
+    let under_all_names: BTreeMap<_, JudgedGroup<'a>> = releases
+        .into_iter()
+        .map(|(release @ (_, commit, _), votes)| (release, judge(&votes, provenances_of(commit))))
+        .collect();
+
+    let mut commits = JudgedCommits::new();
+    for (group, votes) in &groups {
+        let mut provenances = provenances_of(&group.commit).to_vec();
+        provenances.retain(|provenance| provenance.statement.matches_group(group));
+
+        let mut judged = judge(votes, &provenances);
+        if let Some(under_all_names) = under_all_names.get(&group.without_addresses()) {
+            judged.add_dissents(under_all_names, collected.rule);
+        }
+
+        let has_all_builders = collected.have_all_builders_voted(group, &judged, expected);
+        let has_all_platforms = platforms.missing_for_sequence(group.sequence).next().is_none();
+        judged.outcome = match judged.outcome {
+            GroupOutcome::Met if !has_all_builders => GroupOutcome::Short,
+            // Only a quorum proves the sequence. A single builder could state any.
+            GroupOutcome::Met if !has_all_platforms => GroupOutcome::PlatformMissing,
+            outcome => outcome,
+        };
+        commits.insert(group.clone(), judged);
+    }
+    commits
+}
+
+/// The dissents and conflicting votes about the releases that the verdict does not report.
+pub(super) fn list_other_dissents(
+    commits: &JudgedCommits<'_>,
+    releases: &[Release],
+    reported: Option<&VoteGroup>,
+) -> Vec<OtherDissent> {
+    let mut dissents = Vec::new();
+    let mut listed = BTreeSet::new();
+    // `releases` has one release for each commit, in the same order.
+    for (release, votes) in releases.iter().zip(commits.values()) {
+        let identity = release.group.without_addresses();
+        if Some(identity) == reported.map(VoteGroup::without_addresses) {
+            continue;
+        }
+
+        for (platform, tally) in &votes.tallies {
+            for (builder, result) in &tally.results {
+                // After a move, each name of the release has the same dissents.
+                if !result.is_dissent_or_conflict() || !listed.insert((identity, platform, builder)) {
+                    continue;
+                }
+
+                let statements = tally.statements.get(builder).into_iter().flat_map(BTreeMap::keys);
+                dissents.push(OtherDissent {
+                    version: release.version().cloned(),
+                    commit: release.group.commit.clone(),
+                    platform: platform.clone(),
+                    builder: (*builder).to_owned(),
+                    reason: result.reason.unwrap_or(Reason::SignedDissent),
+                    statements: statements.copied().collect(),
+                });
+            }
+        }
+    }
+    dissents
+}

@@ -1,0 +1,251 @@
+//! Checks in every state of a small world that one builder can neither end a dispute, nor move a tag back.
+//!
+//! One image has the commits `a` and `b`, and the quorum is two. The third builder adds one statement: a vote or dissent
+//! for any commit, with any git ref.
+
+use quorate_types::oci::{Digest, Tag};
+
+use super::samples::{SampleImage, sample_policy, sample_time};
+use super::vectors::sample_commit;
+use crate::policy::decision::promotion::{CommitHints, decide_promotion};
+use crate::policy::model::tag::TagKind;
+use crate::policy::plan::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances, plan_tag_move};
+use crate::policy::{Policy, ReleaseExpectations, Verdict, VerdictOutcome, VerdictPurpose};
+
+const TAG_RULES: [&str; 2] = [
+    "",
+    r#"tag = [
+        { name = "{version}", rule = "immutable" },
+        { name = "{major}.{minor}", rule = "newest" },
+        { name = "latest", rule = "newest" },
+        { name = "edge", rule = "forward" },
+    ]"#,
+];
+/// The statements of the first two builders about the earlier commit. Each gives it the quorum.
+const EARLIER_COMMITS: [&str; 4] = ["a main main", "a v1.4.0 v1.4.0", "a v1.4.0 main", "a v1.0.0 main"];
+/// The statements about the later commit. Each disputes it.
+const DISPUTED_COMMITS: [&str; 5] =
+    ["b - !v1.5.0", "b v1.5.0 !v1.5.0", "b v1.5.0 v1.5.0 !v1.5.0", "b main !main", "b main main !main"];
+/// The git refs of the further statement. The tag of 1.0.0 names another index.
+const STATED_REFS: [&str; 6] = ["main", "v1.0.0", "v1.4.0", "v1.5.0", "v1.5.1", "v9.0.0"];
+/// The time in the index: none, or the sequence of `a`, of `b`, or of the commit `1`.
+const INDEX_TIMES: [Option<u64>; 4] = [None, Some(10), Some(11), Some(1)];
+/// The versions whose tags name the index.
+const RELEASED_VERSIONS: [&[&str]; 4] = [&[], &["1.4.0"], &["1.5.0"], &["1.4.0", "1.5.0"]];
+
+/// An index, and the statements about its image.
+#[derive(Debug, Clone)]
+struct World {
+    lines: Vec<String>,
+    time: Option<u64>,
+    released: &'static [&'static str],
+}
+
+impl World {
+    fn list_all(earlier: &[&str], later: &[&str]) -> Vec<Self> {
+        let mut worlds = Vec::new();
+        for lines in earlier.iter().flat_map(|one| later.iter().map(move |other| [*one, *other])) {
+            for time in INDEX_TIMES {
+                let lines = lines.map(str::to_owned).to_vec();
+                worlds.extend(RELEASED_VERSIONS.map(|released| Self {
+                    lines: lines.clone(),
+                    time,
+                    released,
+                }));
+            }
+        }
+        worlds
+    }
+
+    /// The worlds after one more statement. The commits `1` and `d` have no other statement.
+    fn list_successors(&self) -> Vec<Self> {
+        let mut successors = Vec::new();
+        for commit in ['1', 'a', 'b', 'd'] {
+            for statement in STATED_REFS.iter().flat_map(|name| [(*name).to_owned(), format!("!{name}")]) {
+                let mut successor = self.clone();
+                successor.lines.push(format!("{commit} - - {statement}"));
+                successors.push(successor);
+            }
+        }
+        successors
+    }
+
+    fn build_image(&self) -> SampleImage {
+        let mut image = SampleImage::with_commit_time("app", self.time, &self.lines);
+        let own_tags =
+            self.released.iter().map(|version| (parse_tag(version), [image.candidate.digest()].into()));
+        let other_tag = (parse_tag("1.0.0"), [Digest::of(b"another index")].into());
+        image.candidate.set_version_tags(own_tags.chain([other_tag]).collect());
+        image
+    }
+
+    /// Whether the last statement is the second vote for a version, so that a quorum states it.
+    fn completes_a_version(&self) -> bool {
+        let added = self.lines.last().unwrap().replace(" - -", "");
+        added.contains(" v") && self.lines.iter().any(|line| line.starts_with(&added))
+    }
+}
+
+fn parse_tag(name: &str) -> Tag {
+    name.parse().unwrap()
+}
+
+/// A policy that withdraws the commit `d`.
+fn build_policy(tag_rules: &str) -> Policy {
+    let config = Digest::of(b"another image");
+    let commit = sample_commit('d');
+    let withdrawal =
+        format!(r#"withdrawn = [{{ configs = ["{config}"], commit = "{commit}", reason = "bad" }}]"#);
+    sample_policy(&format!("quorum = 2\n{withdrawal}\n{tag_rules}"), "")
+}
+
+/// Checks and promotions, with each way to name a release.
+fn list_requests() -> Vec<(ReleaseExpectations, CommitHints)> {
+    let with_purpose = |purpose| ReleaseExpectations { purpose, ..ReleaseExpectations::default() };
+    let promotion = with_purpose(VerdictPurpose::Promote(Vec::new()));
+    let waiting_in_checkout =
+        CommitHints { source_tag: None, checked_out_commit: Some(sample_commit('b')), waits_for_votes: true };
+
+    let mut requests =
+        vec![(promotion.clone(), CommitHints::default()), (promotion.clone(), waiting_in_checkout)];
+    for tag in ["1.5.0", "1.5", "latest"].map(parse_tag) {
+        let tagging = with_purpose(VerdictPurpose::Promote(vec![tag.clone()]));
+        let expectations = [
+            ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() },
+            with_purpose(VerdictPurpose::VerifyPinned(tag)),
+            ReleaseExpectations { commit: Some(sample_commit('a')), ..tagging.clone() },
+            tagging,
+        ];
+        requests.extend(expectations.map(|expected| (expected, CommitHints::default())));
+    }
+    for source in ["1.5.0", "git-v1.5.0", "git-bbbbbbb"] {
+        requests.push((
+            promotion.clone(),
+            CommitHints { source_tag: Some(parse_tag(source)), ..CommitHints::default() },
+        ));
+    }
+    requests
+}
+
+fn judge(
+    policy: &Policy,
+    image: &SampleImage,
+    (expected, hints): &(ReleaseExpectations, CommitHints),
+) -> Verdict {
+    match expected.purpose {
+        VerdictPurpose::Promote(_) => decide_promotion(&image.to_decision_input(policy, expected), hints),
+        _ => image.verdict(policy, expected),
+    }
+}
+
+/// Checks that no request that is disputed in one of the `worlds` is approved after one more statement.
+fn check_disputes(worlds: &[World]) {
+    let requests = list_requests();
+    let mut disputes = 0;
+    let mut faults = Vec::new();
+
+    for policy in TAG_RULES.map(build_policy) {
+        for world in worlds {
+            let image = world.build_image();
+            let mut disputed: Vec<_> = requests.iter().collect();
+            disputed
+                .retain(|request| matches!(judge(&policy, &image, request).outcome, VerdictOutcome::Dissent));
+            disputes += disputed.len();
+
+            for successor in world.list_successors().iter().filter(|world| !world.completes_a_version()) {
+                let image = successor.build_image();
+                for request in &disputed {
+                    if judge(&policy, &image, request).approval().is_some() {
+                        faults.push(format!("{request:?} in {successor:?}"));
+                    }
+                }
+            }
+        }
+    }
+
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(disputes > worlds.len(), "only {disputes} requests were disputed");
+}
+
+#[test]
+fn one_builder_never_ends_a_dispute() {
+    let worlds = World::list_all(&EARLIER_COMMITS, &DISPUTED_COMMITS);
+    // The step has no common divisor with the length of a list, so each value of each list occurs.
+    check_disputes(&Vec::from_iter(worlds.into_iter().step_by(13)));
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_one_builder_never_ends_a_dispute_in_any_world() {
+    check_disputes(&World::list_all(&EARLIER_COMMITS, &DISPUTED_COMMITS));
+}
+
+#[test]
+fn a_quorum_can_give_a_disputed_version_to_another_commit() {
+    let request = ReleaseExpectations { tag: Some(parse_tag("1.5.0")), ..ReleaseExpectations::default() };
+    for policy in TAG_RULES.map(build_policy) {
+        let image = SampleImage::new("app", &["a v1.5.0 v1.5.0", "b - - !v1.5.0"]);
+        assert_eq!(*image.verdict(&policy, &request).approval().unwrap().commit(), sample_commit('a'));
+    }
+}
+
+/// Whether the approved release of `old_job` takes `tag` from `holder`.
+fn takes_tag(policy: &Policy, old_job: &SampleImage, tag: &Tag, holder: &World) -> bool {
+    let expected = ReleaseExpectations {
+        purpose: VerdictPurpose::Promote(vec![tag.clone()]),
+        ..ReleaseExpectations::default()
+    };
+    let verdict = old_job.verdict(policy, &expected);
+    let kind: TagKind = policy.image_rules()[0].find_tag_kind(tag).unwrap();
+
+    let SampleImage { candidate, evidence } = holder.build_image();
+    let (current, _) =
+        CurrentTagTarget::judge_tagged_image(policy, &candidate, &evidence, sample_time(), tag);
+    let allowances = MoveAllowances::default();
+    plan_tag_move(verdict.approval().unwrap(), tag, kind, &current, ExpectedTagTarget::Any, &allowances)
+        .is_ok()
+}
+
+#[test]
+fn one_builder_never_moves_a_tag_back() {
+    let mut holders = World::list_all(&["a -"], &["b main main", "b v1.5.0 v1.5.0", "b v1.5.0 !v1.5.0"]);
+    // If two approved commits share an index, only its version tag shows that the later commit was released.
+    let shared = World::list_all(&["a v1.4.0 v1.4.0"], &["b v1.5.0 v1.5.0"]);
+    holders.extend(shared.into_iter().filter(|world| world.released.contains(&"1.5.0")));
+    // If no commit has a quorum, nothing shows which commit an index with another time belongs to.
+    holders.retain(|world| matches!(world.time, None | Some(11)) || !world.lines[1].contains('!'));
+
+    let old_jobs = ["1 main main", "a v1.4.5 v1.4.5"].map(|line| SampleImage::new("old", &[line]));
+    let [without_rules, with_rules] = TAG_RULES.map(build_policy);
+    let mut kept_tags = 0;
+    let mut faults = Vec::new();
+
+    for (policy, tag) in [(&without_rules, "latest"), (&with_rules, "latest"), (&with_rules, "edge")] {
+        let tag = &parse_tag(tag);
+        for old_job in &old_jobs {
+            for holder in holders.iter().filter(|holder| !takes_tag(policy, old_job, tag, holder)) {
+                kept_tags += 1;
+                for successor in holder.list_successors().iter().filter(|world| !world.completes_a_version())
+                {
+                    if takes_tag(policy, old_job, tag, successor) {
+                        faults.push(format!("`{tag}` leaves {successor:?}"));
+                    }
+                }
+            }
+        }
+    }
+
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(kept_tags > 200, "only {kept_tags} tags stayed");
+}
+
+#[test]
+fn a_quorum_for_a_withdrawn_commit_frees_a_tag() {
+    let holder = World {
+        lines: vec!["b v1.5.0 v1.5.0".to_owned(), "d - main main".to_owned()],
+        time: None,
+        released: &[],
+    };
+    let old_job = SampleImage::new("old", &["a v1.4.0 v1.4.0"]);
+    assert!(takes_tag(&build_policy(""), &old_job, &parse_tag("latest"), &holder));
+}
