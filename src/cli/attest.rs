@@ -7,9 +7,8 @@ use clap::builder::BoolishValueParser;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, Repository, Slot, TagOrDigest};
-use quorate_types::reason::{BuildMismatchCode, Reason};
+use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
-use quorate_verify::policy::decision::vote::predict_vote_rejection;
 use quorate_verify::policy::{AgreementLevel, ImageRule, Policy};
 
 use super::build_args::BuildArgs;
@@ -28,7 +27,7 @@ use crate::http::service::ServiceClient;
 use crate::image::store_origin::describe_downloaded_paths;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
-    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_under_policy, needs_contract_signature,
+    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_joining, needs_contract_signature,
 };
 use crate::ops::context::JudgingContext;
 use crate::ops::sign::{SigningSetup, slot_for_builder};
@@ -204,19 +203,6 @@ impl AttestArgs {
             }
         }
 
-        // The signer is checked later, together with its certificate.
-        if let Some(policy) = &policy {
-            for build in &builds {
-                if let Some((reason, detail)) =
-                    predict_vote_rejection(policy, repository, build, method.public_key())
-                    && reason != Reason::SignerUnknown
-                {
-                    let vote = format!("the policy will not count this vote on {}", build.system);
-                    session.warn(&format!("{vote} ({reason}): {detail}"));
-                }
-            }
-        }
-
         let has_several_builds = builds.len() > 1;
         if has_several_builds && (self.record_dissent || self.bundle_out.is_some()) {
             return Err(Error::invalid_request(
@@ -249,9 +235,11 @@ impl AttestArgs {
         self.announce_access(registry, vote_repository)?;
 
         let signing = SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
+        let load_trusts =
+            async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
+        let warn = |text: &str| session.warn(text);
         let reports =
-            attest_under_policy(registry, &signing, &request, policy.as_ref(), |text| session.warn(text))
-                .await?;
+            attest_joining(registry, &signing, &request, policy.as_ref(), load_trusts, warn).await?;
 
         let has_failed = |report: &AttestOutcome| {
             matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
@@ -283,7 +271,7 @@ impl AttestArgs {
         build
     }
 
-    /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.
+    /// The policy, or `None` with a warning if it cannot be read. A builder can vote without one.
     fn read_policy_or_warn(&self, session: &CommandSession) -> Option<Policy> {
         let read = session.read_policy(&find_policy_path(self.policy.as_deref(), session)?);
         read.map_err(|error| session.warn(&format!("the vote is not checked with a policy: {error}"))).ok()

@@ -138,7 +138,20 @@ json_types! {
     }
 }
 
+/// What a row is about: its repository, git ref, commit and platform.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RebuildSubject(String, Option<String>, Option<CommitHash>, Option<String>);
+
 impl RebuildRow {
+    pub(crate) fn subject(&self) -> RebuildSubject {
+        RebuildSubject(
+            self.repository.clone(),
+            self.git_ref.clone(),
+            self.commit.clone(),
+            self.platform.clone(),
+        )
+    }
+
     pub(crate) fn new(
         repository: &Repository,
         git_ref: Option<(&str, &CommitHash)>,

@@ -42,6 +42,13 @@ pub enum AnyAttestation {
 }
 
 impl AnyAttestation {
+    pub fn add_to(self, evidence: &mut ImageEvidence) {
+        match self {
+            Self::Statement(statement) => evidence.attestations.push(statement),
+            Self::Provenance(provenance) => evidence.provenances.push(provenance),
+        }
+    }
+
     pub fn manifest_digest(&self) -> Digest {
         match self {
             Self::Statement(attestation) => attestation.statement().manifest_digest(),
@@ -146,10 +153,7 @@ pub fn verify_image_parts(
                 bundle_bytes: bytes.clone(),
             });
         }
-        match attestation {
-            AnyAttestation::Statement(statement) => evidence.attestations.push(statement),
-            AnyAttestation::Provenance(provenance) => evidence.provenances.push(provenance),
-        }
+        attestation.add_to(&mut evidence);
     }
 
     GatheredImage { candidate, evidence, verified_bundles }

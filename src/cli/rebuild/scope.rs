@@ -9,7 +9,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_types::reason::Reason;
-use quorate_verify::attestation::source::to_source_uri;
+use quorate_verify::attestation::source::{is_same_source, to_source_uri};
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::{Builder, Glob, Policy};
 
@@ -215,11 +215,13 @@ impl RebuildScopeArgs {
         };
 
         let uri = to_source_uri(self.source_uri.as_ref().unwrap_or(url)).or_else(|| self.source_uri.clone());
-        if !allowed.is_empty() && uri.as_ref().is_none_or(|uri| !allowed.contains(uri)) {
+        let listed =
+            allowed.iter().find(|listed| uri.as_ref().is_some_and(|uri| is_same_source(listed, uri)));
+        if !allowed.is_empty() && listed.is_none() {
             return Err(Error::invalid_request(format!("`--source` is not in the `sources` of `{image}`"))
                 .hint("if it is a mirror, add `--source-uri URI` with the name from the policy"));
         }
-        Ok(vec![(to_git_url(url), uri)])
+        Ok(vec![(to_git_url(url), listed.map(|listed| (*listed).clone()).or(uri))])
     }
 
     pub(super) fn select_systems(&self, builder: Option<&Builder>) -> Result<Vec<NixSystem>, Error> {

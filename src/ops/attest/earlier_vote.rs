@@ -65,7 +65,9 @@ pub(super) fn find_earlier_vote(
             let mut build = signed.build.clone();
             build.remarks = BuildRemarks::default();
             build.content = new_content;
-            (signed.name.clone(), build)
+            // Two results conflict under any repository name and source.
+            build.source_uri = None;
+            build
         };
         if agreement.compared_part(earlier_statement.build.content) != agreement.compared_part(new_content)
             && build_identity(earlier_statement) == build_identity(statement)

@@ -1,5 +1,6 @@
 //! `attest`: signs and attaches the votes of a builder, after comparing its builds with the pushed image.
 
+mod address;
 mod attached_votes;
 mod build_check;
 mod earlier_vote;
@@ -13,14 +14,16 @@ use std::path::PathBuf;
 use futures_util::future::{join, join_all, try_join_all};
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Reference, Repository, Slot, Tag};
+use quorate_types::reason::Reason;
 use quorate_verify::anchor::release::hash_image_leaf;
 use quorate_verify::attestation::{
-    AcceptedSigner, Attestation, BuildPredicate, PublicKey, Statement, StatementClaim,
+    AcceptedSigner, Attestation, BuildPredicate, NamedTrusts, PublicKey, Signer, Statement, StatementClaim,
 };
-use quorate_verify::policy::decision::vote::predict_signer_rejection;
+use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 use quorate_verify::policy::{AgreementLevel, Policy};
 use sigstore_crypto::KeyAlgorithm;
 
+use self::address::join_existing_votes;
 use self::attached_votes::fetch_attached_votes;
 use self::build_check::compare_build_with_image;
 pub(super) use self::build_check::fetch_platform_manifest;
@@ -93,15 +96,19 @@ pub async fn attest_builds(
     request: &AttestRequest,
     warn: impl Fn(&str),
 ) -> Result<Vec<AttestOutcome>, Error> {
-    attest_under_policy(registry, signing, request, None, warn).await
+    attest_joining(registry, signing, request, None, async |_: &Policy| Ok(NamedTrusts::default()), warn)
+        .await
 }
 
-/// Like [`attest_builds`]. It also applies the waivers of `policy`, and warns if the policy does not accept the signer.
-pub(crate) async fn attest_under_policy(
+/// Like [`attest_builds`]. It also applies the waivers of `policy`, and warns if the policy will not count a vote.
+/// After a move, the votes get the repository and source that the existing votes name. `load_trusts` returns the trusts of
+/// the policy, which verify these votes.
+pub(crate) async fn attest_joining(
     registry: &Registry,
     signing: &SigningSetup<'_>,
     request: &AttestRequest,
     policy: Option<&Policy>,
+    load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
     warn: impl Fn(&str),
 ) -> Result<Vec<AttestOutcome>, Error> {
     let image = fetch_required_manifest(registry, &request.image).await?;
@@ -123,10 +130,17 @@ pub(crate) async fn attest_under_policy(
     }
 
     let signer = signing_key?.to_signer();
-    if let Some((reason, detail)) =
-        policy.and_then(|policy| predict_signer_rejection(policy, &signer, clock::now()))
-    {
-        warn(&format!("the policy will not count this vote ({reason}): {detail}"));
+    Box::pin(join_existing_votes(
+        registry,
+        request,
+        &mut prepared_votes,
+        (policy, &signer),
+        load_trusts,
+        &warn,
+    ))
+    .await;
+    if let Some(policy) = policy {
+        warn_about_uncounted_votes(policy, &signer, &prepared_votes, &warn);
     }
 
     let may_sign = AcceptedSigner::from(&signer);
@@ -163,6 +177,25 @@ pub(crate) async fn attest_under_policy(
         reports.push(report?);
     }
     Ok(reports)
+}
+
+fn warn_about_uncounted_votes(policy: &Policy, signer: &Signer, votes: &[PreparedVote], warn: impl Fn(&str)) {
+    let key = match signer {
+        Signer::Key(key) => Some(key),
+        Signer::Certificate(_) => None,
+    };
+    for PreparedVote { repository, statement: Statement { build, .. }, .. } in votes {
+        // An unknown signer gets one warning for all votes.
+        if let Some((reason, detail)) = predict_vote_rejection(policy, repository, build, key)
+            && reason != Reason::SignerUnknown
+        {
+            warn(&format!("the policy will not count this vote on {} ({reason}): {detail}", build.system));
+        }
+    }
+
+    if let Some((reason, detail)) = predict_signer_rejection(policy, signer, clock::now()) {
+        warn(&format!("the policy will not count this vote ({reason}): {detail}"));
+    }
 }
 
 /// Compares a build with the pushed image, and prepares the statement to sign.
@@ -282,4 +315,16 @@ fn to_signed_vote_report(
         time: attestation.earliest_time(),
         attached,
     }
+}
+
+/// Like [`attest_joining`], for a caller that cannot verify the votes of other builders.
+pub(crate) async fn attest_under_policy(
+    registry: &Registry,
+    signing: &SigningSetup<'_>,
+    request: &AttestRequest,
+    policy: Option<&Policy>,
+    warn: impl Fn(&str),
+) -> Result<Vec<AttestOutcome>, Error> {
+    attest_joining(registry, signing, request, policy, async |_: &Policy| Ok(NamedTrusts::default()), warn)
+        .await
 }

@@ -57,7 +57,9 @@ pub async fn attach_signed_bundle(
     let signer = attestation.signer();
     let repository = &request.image.repository;
     let vote_repository = &request.store;
-    if statement.name != *repository {
+    let rules = request.policy.map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
+    let is_former_name = rules.iter().any(|rule| rule.accepts_statement_name(&statement.name, repository));
+    if statement.name != *repository && !is_former_name {
         let detail = format!("it is for `{}`, not for `{repository}`", statement.name);
         return Err(bundle_refusal(Reason::NameMismatch, &detail).hint(
             "name the image as the statement does; `--attach-to` stores the bundle in another repository",

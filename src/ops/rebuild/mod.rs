@@ -29,7 +29,7 @@ use crate::rebuild::output::force_remove_folder;
 use crate::rebuild::source_check::{SourceFault, SourceRequirements};
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
-use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus};
+use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
 
 /// A build that no run has needed for this long is removed, with its images.
 const REMOVE_UNUSED_BUILD_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -80,6 +80,34 @@ enum RebuildTask {
     /// There is nothing to build or sign.
     Report(RebuildRow),
     Run(RebuildJob),
+}
+
+impl RebuildTask {
+    /// The repository, ref, commit and platform of the task.
+    fn subject(&self) -> RebuildSubject {
+        match self {
+            Self::Report(row) => row.subject(),
+            Self::Run(job) => {
+                RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
+                    .subject()
+            }
+        }
+    }
+}
+
+/// After a move, the former and the new source have the same releases. Each is built and reported once: for the first
+/// source that can build it, or else for the first source that has it.
+fn keep_one_source_for_each_build(
+    mut tasks: Vec<(&RebuildProject, RebuildTask)>,
+) -> Vec<(&RebuildProject, RebuildTask)> {
+    let builds = tasks.iter().filter(|(_, task)| matches!(task, RebuildTask::Run(_)));
+    let mut sources = BTreeMap::new();
+    for (project, task) in builds.chain(&tasks) {
+        sources.entry(task.subject()).or_insert_with(|| project.url.clone());
+    }
+
+    tasks.retain(|(project, task)| sources.get(&task.subject()) == Some(&project.url));
+    tasks
 }
 
 /// One run.
@@ -154,7 +182,7 @@ impl RebuildRun<'_> {
         folder.save()?;
 
         let mut unbuilt = Vec::new();
-        for (project, task) in tasks {
+        for (project, task) in keep_one_source_for_each_build(tasks) {
             match (task, mirrors.get(&project.url)) {
                 (RebuildTask::Report(row), _) => rows.push(row),
                 (RebuildTask::Run(job), Some(mirror)) => {

@@ -54,6 +54,13 @@ pub(crate) fn normalize_source(text: &str) -> Cow<'_, str> {
     to_source_uri(text).or_else(with_scheme).map_or(Cow::Borrowed(text), Cow::Owned)
 }
 
+/// Whether two texts name one git repository. GitHub ignores the letter case of owners and repositories, and its variables
+/// have the case that the owner chose last.
+pub fn is_same_source(one: &str, other: &str) -> bool {
+    let (one, other) = (normalize_source(one), normalize_source(other));
+    one == other || one.starts_with("git+https://github.com/") && one.eq_ignore_ascii_case(&other)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

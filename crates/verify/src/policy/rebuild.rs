@@ -1,7 +1,8 @@
 //! Decides what a second builder has to build.
 //!
 //! A vote only shows that there is work. Source, ref, commit and sequence come from git, and the target from the policy or
-//! the owner of the machine. Otherwise an attacker with one key would control two votes.
+//! the owner of the machine. Otherwise an attacker with one key would control two votes. A vote may name the source by
+//! another address that the policy lists, as the votes from before a move do.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,11 +11,11 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 
+use super::decision::address::ReleaseAddress;
 use super::decision::candidate::{Candidate, PlatformImage};
 use super::decision::vote::{ProvenanceVote, Vote};
 use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
-use crate::attestation::source::normalize_source;
 use crate::attestation::{Attestation, BuildContent, CommitHash, StatementClaim};
 
 /// A git ref to rebuild. No field comes from a vote or a registry.
@@ -99,12 +100,14 @@ pub fn plan_rebuild_actions(
         others.into_iter().filter(|(vote, _)| vote.statement.claim == StatementClaim::Build).collect();
 
     let mut results_by_target: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
+    let mut addresses = BTreeSet::new();
     for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejection.is_none()) {
         let build = &vote.statement.build;
         if build.git_ref.as_deref() == Some(checkout.git_ref) {
             match planner.check_vote_against_git(vote, rule) {
                 Ok(()) => {
                     results_by_target.entry(build.target.as_deref()).or_default().insert(build.content);
+                    addresses.insert(ReleaseAddress::of(vote.statement));
                 }
                 Err(problem) => actions.extend(problem),
             }
@@ -124,7 +127,7 @@ pub fn plan_rebuild_actions(
 
     let own: Vec<&Vote<'_>> = own.into_iter().map(|(vote, _)| vote).collect();
     for (target, results) in results_by_target {
-        actions.push(planner.action_for_target(&own, target, results, is_build_of_ref));
+        actions.push(planner.action_for_target(&own, &addresses, target, results, is_build_of_ref));
     }
 
     if actions.is_empty() {
@@ -192,7 +195,7 @@ impl<'a> RebuildPlanner<'a> {
     }
 
     fn is_checkout_source(&self, stated: Option<&str>) -> bool {
-        stated.map(normalize_source).as_deref() == self.checkout.source
+        self.rules.iter().any(|rule| rule.treats_sources_as_one(self.checkout.source, stated))
     }
 
     /// Compares a vote with git and the options. The error is `None` for an allowed build that this run leaves out.
@@ -249,11 +252,12 @@ impl<'a> RebuildPlanner<'a> {
         confirming.map(|vote| vote.statement.git_ref.as_deref()).collect()
     }
 
-    /// A vote of this builder for this ref ends the work. Its votes for other refs never replace a build: a thief of one
-    /// of its keys could have signed them.
+    /// A vote of this builder for this ref ends the work, if it counts together with the votes under `other_addresses`. Its
+    /// votes for other refs never replace a build: a thief of one of its keys could have signed them.
     fn action_for_target(
         &self,
         own_votes: &[&Vote<'_>],
+        other_addresses: &BTreeSet<ReleaseAddress>,
         target: Option<&str>,
         results: BTreeSet<BuildContent>,
         is_build_of_ref: bool,
@@ -273,6 +277,8 @@ impl<'a> RebuildPlanner<'a> {
             }
             has_voted |= is_same_build
                 && vote.rejection.is_none()
+                && (other_addresses.is_empty()
+                    || other_addresses.contains(&ReleaseAddress::of(vote.statement)))
                 && build.git_ref.as_deref() == Some(self.checkout.git_ref);
         }
         if has_voted {

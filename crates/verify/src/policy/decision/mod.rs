@@ -1,5 +1,6 @@
 //! The decision: does the image have a quorum under the policy?
 
+pub mod address;
 pub(crate) mod approval;
 pub mod candidate;
 pub mod collected_votes;

@@ -42,7 +42,8 @@ pub struct VoteGroup {
 }
 
 impl VoteGroup {
-    pub(crate) fn from_statement(statement: &Statement) -> Self {
+    #[doc(hidden)]
+    pub fn from_statement(statement: &Statement) -> Self {
         Self {
             sequence: statement.build.sequence,
             commit: statement.build.commit.clone(),
