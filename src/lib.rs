@@ -2,54 +2,25 @@
 //!
 //! # Verify an image
 //!
-//! This is the use of the library that we recommend. For other tasks, run the program with `--output json`.
+//! [`Verifier`] makes the check of `quorate verify`. For other tasks, run the program with `--output json`.
 //!
-//! ```
-//! use std::path::Path;
+//! ```no_run
+//! use quorate::Verifier;
+//! use quorate::error::Error;
 //!
-//! use quorate::attestation::{NamedTrusts, SigstoreTrust};
-//! use quorate::edge::{files, registry};
-//! use quorate::oci::Repository;
-//! use quorate::ops::verify::{self, VerifyRequest, VerifySource};
-//!
-//! # #[tokio::main]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # std::env::set_current_dir("tests/released/stored/f11bfe7")?;
-//! quorate::init()?;
-//! let policy = files::policy(Path::new("quorate.toml"))?;
-//!
-//! // The trusted root, with the logs and witnesses that the policy requires.
-//! let rule = policy.trusts().get(NamedTrusts::DEFAULT).ok_or("the policy has no default trust")?;
-//! let root = std::fs::read("trusted_root.json")?;
-//! let trust = SigstoreTrust::with_operators(&root, rule.transparency.clone(), &rule.operators)?;
-//! let trusts = NamedTrusts::from_default_trust(if rule.only_v2 { trust.require_rekor_v2() } else { trust });
-//!
-//! // The votes come from a file of `quorate pack`. `VerifySource::Registry` reads them from the registry.
-//! let bundle = files::pack(Path::new("pack.json"))?;
-//! let repository: Repository = "registry.example/acme/app".parse()?;
-//! let request = VerifyRequest {
-//!     image: repository.at_digest(bundle.digest()),
-//!     source: VerifySource::Pack(bundle),
-//!     evidence_from: Vec::new(),
-//!     bundles: Default::default(),
-//!     platforms: Default::default(),
-//!     raised: None,
-//!     commit: None,
-//!     explain: false,
-//! };
-//!
-//! // A refusal is not an error: it is a verdict without an approval.
-//! let client = registry::Registry::new(registry::Options::default())?;
-//! let verified = verify::run(&client, &policy, &trusts, &request).await?;
-//! let approval = verified.verdict.approval().ok_or("the image is refused")?;
-//! assert_eq!(approval.quorum().get(), 2);
-//! # Ok(())
-//! # }
+//! #[tokio::main]
+//! async fn main() -> Result<(), Error> {
+//!     let verifier = Verifier::load("quorate.toml").await?;
+//!     // A refusal is an error. The result names the approved image by its digest.
+//!     let image = verifier.verify("ghcr.io/acme/app:1.4.2").await?;
+//!     println!("deploy {image}");
+//!     Ok(())
+//! }
 //! ```
 //!
 //! # Stability
 //!
-//! The items that versions up to 0.2.0 documented keep working, and this list does not grow. Crates such as
+//! [`Verifier`] and the items that versions up to 0.2.0 documented keep working. This list does not grow. Crates such as
 //! `quorate-verify` are internal.
 //!
 //! # Glossary
@@ -121,29 +92,37 @@ mod sigstore;
 mod sync;
 #[cfg(feature = "cli")]
 mod terminal;
+#[cfg(feature = "cli")]
+mod verifier;
 
 #[cfg(feature = "cli")]
 pub use compat::{edge, webhook};
 pub use quorate_core::{
     anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,
 };
+#[cfg(feature = "cli")]
+pub use verifier::Verifier;
 
-/// Installs ring as the one source of cryptography: for TLS, and for the verifier. To be called
-/// once before anything else; further calls do nothing.
+/// Installs ring as the source of cryptography for signatures, and for TLS unless the process has a TLS provider. To be
+/// called once before anything else; further calls do nothing. [`Verifier`] calls it.
+///
+/// ```
+/// rustls::crypto::ring::default_provider().install_default().expect("the first provider");
+/// quorate::init()?;
+/// # Ok::<(), quorate::error::Error>(())
+/// ```
 ///
 /// # Errors
-/// When something else in the process was installed in its place.
+/// If the process has installed another provider for the `sigstore-*` crates.
 pub fn init() -> Result<(), error::Error> {
     use std::sync::OnceLock;
     static INSTALLED: OnceLock<bool> = OnceLock::new();
 
     let installed = INSTALLED.get_or_init(|| {
+        // An error only means that the caller has chosen a provider, which then serves our connections too.
         #[cfg(feature = "cli")]
-        let tls = rustls::crypto::ring::default_provider().install_default().is_ok();
-        #[cfg(not(feature = "cli"))]
-        let tls = true;
-        let hashes = sigstore_crypto::install_default_provider(&attestation::provider::RING).is_ok();
-        tls && hashes
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        sigstore_crypto::install_default_provider(&attestation::provider::RING).is_ok()
     });
 
     if *installed {

@@ -17,7 +17,6 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, TagOrDigest};
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::ContractRule;
-use quorate_verify::policy::Verdict;
 
 use super::log_cache::{ClusterLogSource, ReleaseLogCache};
 use super::refresh::UsedImages;
@@ -27,7 +26,7 @@ use super::vote_import::{SharedVotes, import_replica_votes};
 use super::vote_store::VoteFolder;
 use crate::clock;
 use crate::ops::answer::{answer_from_error, describe_verdict};
-use crate::ops::log_check::check_release_logs;
+use crate::ops::log_check::{ReleaseLogCheck, check_release_logs};
 use crate::registry::Registry;
 use crate::sync::{lock_for_reading, lock_for_writing};
 
@@ -198,9 +197,11 @@ impl AdmissionGuard {
 
         let (decision, reason) = match self.judge_and_keep_tag(generation, request, &votes).await {
             Err(error) => answer_from_error(&error),
-            Ok(verdict) => {
+            Ok(check) => {
                 let is_origin_unread = votes.image.completeness == ReadCompleteness::WithoutOrigin;
-                admission.decide_by_verdict(&verdict, describe_verdict(&verdict, is_origin_unread))
+                let description = describe_verdict(&check.verdict, is_origin_unread);
+                let release = check.to_checked_release(admission.policy);
+                admission.decide_judged_image(check.verdict.digest, release.as_ref(), description)
             }
         };
 
@@ -239,8 +240,9 @@ impl AdmissionGuard {
         generation: &Arc<RulesGeneration>,
         request: ImageAdmissionRequest<'_>,
         votes: &ImageVotes,
-    ) -> Result<Verdict, Error> {
-        let verdict = self.judge_with_logs(generation, request, votes).await?;
+    ) -> Result<ReleaseLogCheck, Error> {
+        let check = self.judge_with_logs(generation, request, votes).await?;
+        let verdict = &check.verdict;
 
         // In an outage, a kept tag replaces the check of the release logs.
         let rules = &generation.rules;
@@ -253,7 +255,7 @@ impl AdmissionGuard {
             self.votes.keep_tag_digest(rules, tag, &votes.image).await;
         }
 
-        Ok(verdict)
+        Ok(check)
     }
 
     /// The verdict on an image, with the checks of the release logs.
@@ -262,14 +264,14 @@ impl AdmissionGuard {
         generation: &Arc<RulesGeneration>,
         request: ImageAdmissionRequest<'_>,
         votes: &ImageVotes,
-    ) -> Result<Verdict, Error> {
+    ) -> Result<ReleaseLogCheck, Error> {
         let ImageAdmissionRequest { requested_name, namespace, deadline, .. } = request;
         let ImageVotes { image, uses_kept_votes } = votes;
         let policy = &generation.rules.policy;
 
         let verdict = image.judge_as(&generation.rules, requested_name)?;
         if !policy.requires_log_or_contract(&requested_name.reference.repository) {
-            return Ok(verdict);
+            return Ok(ReleaseLogCheck::new(verdict));
         }
 
         // While the registry is down, a tag keeps the digest that the logs allowed before.
@@ -291,10 +293,7 @@ impl AdmissionGuard {
 
         let check = check_release_logs(&logs, policy, tag_to_check, verdict);
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
-        let Ok(checked) = tokio::time::timeout_at(deadline, check).await else {
-            return Err(Error::undecided(too_late));
-        };
-        Ok(checked?.verdict)
+        tokio::time::timeout_at(deadline, check).await.unwrap_or_else(|_| Err(Error::undecided(too_late)))
     }
 }
 

@@ -11,7 +11,8 @@ use url::Url;
 use super::option_files::read_option_file;
 use super::value_parsers::transparency_parser;
 use crate::clock;
-use crate::http::plain_http::is_allowed_for_service;
+use crate::http::plain_http::COMPLETE_URL_HINT;
+pub(super) use crate::http::plain_http::require_secure_url;
 use crate::ops::sign::SigningMethod;
 use crate::sigstore::fulcio::KeylessSigner;
 use crate::sigstore::log::{RekorLog, RekorVersion};
@@ -226,28 +227,7 @@ fn require_nonempty_source(source: Option<&KeySource>, option: &str, variable: &
     ))
 }
 
-/// The hint for an incomplete URL.
-const COMPLETE_URL_HINT: &str = "use a whole URL, such as `https://rekor.example`";
-
 /// Reads the URL of a service.
 pub(super) fn parse_service_url(text: &str) -> Result<Url, String> {
     text.parse().map_err(|error| format!("{error}; {COMPLETE_URL_HINT}"))
-}
-
-/// Accepts https, and plain http only for this machine and the hosts in `--plain-http`.
-pub(super) fn require_secure_url(url: &Url, plain_http: &[String]) -> Result<(), Error> {
-    if !url.username().is_empty() || url.password().is_some() {
-        // The message must not contain the login.
-        return Err(Error::invalid_request("the URL of a service contains a login")
-            .hint("remove the login: these services need none"));
-    }
-
-    let host = url.host_str().unwrap_or_default();
-    match url.scheme() {
-        "https" => Ok(()),
-        "http" if is_allowed_for_service(url, plain_http) => Ok(()),
-        "http" => Err(Error::invalid_request(format!("`{url}` is not https"))
-            .hint(format!("`--plain-http {host}` allows plain http for this host"))),
-        _ => Err(Error::invalid_request(format!("`{url}` is not https")).hint(COMPLETE_URL_HINT)),
-    }
 }

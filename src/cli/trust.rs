@@ -8,17 +8,17 @@ use clap::{Args, ValueEnum};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::{LogOperators, NamedTrusts, SigstoreTrust, TransparencyRequirement};
-use quorate_verify::policy;
 use quorate_verify::policy::{Policy, TransparencyLevel};
 use url::Url;
 
 use super::option_files::format_path;
 use super::session::CommandSession;
 use super::signing::{SigningArgs, require_secure_url};
-use crate::files;
 use crate::registry::Registry;
+use crate::sigstore::policy_trusts::{TrustedRootFiles, load_policy_trusts, locate_trusted_roots};
 use crate::sigstore::signing_config::SigningServices;
 use crate::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
+use crate::{Verifier, files};
 
 /// Options for the trusted logs and timestamp authorities.
 #[derive(Args, Clone)]
@@ -154,33 +154,20 @@ impl TrustArgs {
         policy: &Policy,
         session: &CommandSession,
     ) -> Result<Vec<TrustedRootLocation>, Error> {
-        let mut sources = Vec::new();
-        for (name, rule) in policy.trusts() {
-            sources.push(match &rule.source {
-                policy::TrustedRootSource::Given
-                    if rule.transparency == TransparencyRequirement::None && !self.names_root() =>
-                {
-                    TrustedRootLocation::empty()
-                }
-                policy::TrustedRootSource::Given => self.resolve_trust_source(session)?,
-                policy::TrustedRootSource::PublicGood => {
-                    TrustedRootLocation::Instance(BuiltInInstance::PublicGood)
-                }
-                policy::TrustedRootSource::Staging => TrustedRootLocation::Instance(BuiltInInstance::Staging),
-                policy::TrustedRootSource::Json(bytes) => TrustedRootLocation::Json(bytes.clone()),
-                policy::TrustedRootSource::Tuf { url, root } => {
-                    let url: Url = url.parse().map_err(|error| {
-                        Error::invalid_request(format!(
-                            "`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"
-                        ))
-                        .caused_by(error)
-                    })?;
-                    require_secure_url(&url, &session.plain_http_hosts())?;
-                    TrustedRootLocation::Tuf { url, root: root.clone() }
-                }
-            });
-        }
-        Ok(sources)
+        let given = || self.names_root().then(|| self.resolve_trust_source(session)).transpose();
+        locate_trusted_roots(policy, given, &session.plain_http_hosts())
+    }
+
+    /// A verifier with every trust of the policy.
+    pub(super) async fn load_verifier(
+        &self,
+        policy: Policy,
+        registry: Registry,
+        session: &CommandSession,
+    ) -> Result<Verifier, Error> {
+        let sources = self.list_trust_sources(&policy, session)?;
+        let loader = self.root_loader(&registry);
+        Verifier::load_with_client(registry, policy, &loader, &sources, |text| session.print_note(text)).await
     }
 
     /// Every trust of the policy. The options apply if the policy does not name a trusted root.
@@ -199,18 +186,10 @@ impl TrustArgs {
         policy: &Policy,
         registry: &Registry,
         session: &CommandSession,
-    ) -> Result<(NamedTrusts, Vec<(String, Vec<u8>)>), Error> {
-        let note = |text: &str| session.print_note(text);
-
-        let mut trusts = Vec::new();
-        let mut root_files = Vec::new();
-        for ((name, rule), source) in policy.trusts().iter().zip(self.list_trust_sources(policy, session)?) {
-            let (trust, json) = self.root_loader(registry).load_for_rule(&source, rule, note).await?;
-            root_files.push((name.clone(), json));
-            trusts.push((name.clone(), trust));
-        }
-
-        Ok((trusts.into_iter().collect(), root_files))
+    ) -> Result<(NamedTrusts, TrustedRootFiles), Error> {
+        let sources = self.list_trust_sources(policy, session)?;
+        load_policy_trusts(&self.root_loader(registry), policy, &sources, |text| session.print_note(text))
+            .await
     }
 
     /// The trust of the options, for signatures of this level.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use jiff::SignedDuration;
-use quorate_image::place::{ArchiveFormat, LAYOUT_SCHEME};
+pub(super) use quorate_image::place::normalize_image_name;
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
 use quorate_verify::policy::TransparencyLevel;
@@ -71,9 +71,6 @@ pub(super) fn flatten_lists<T: Clone>(lists: &[SeparatedList<T>]) -> Vec<T> {
     lists.iter().flat_map(|list| list.0.iter().cloned()).collect()
 }
 
-/// The prefixes that skopeo, the kubelet and Helm put before the name of an image.
-const IMAGE_NAME_PREFIXES: [&str; 3] = ["docker://", "docker-pullable://", "oci://"];
-
 /// Reads a value of `--transparency`.
 pub(super) fn transparency_parser() -> impl TypedValueParser<Value = TransparencyLevel> {
     PossibleValuesParser::new(TransparencyLevel::ALL.map(TransparencyLevel::as_str)).try_map(|name| {
@@ -84,27 +81,6 @@ pub(super) fn transparency_parser() -> impl TypedValueParser<Value = Transparenc
 /// Reads an image or a repository, also with a prefix: `docker://ghcr.io/acme/app:1.4.2`.
 pub(super) fn parse_image_name<T: FromStr>(text: &str) -> Result<T, T::Err> {
     normalize_image_name(text).parse()
-}
-
-/// The name of an image without a prefix, and with a repository in lower case: `ghcr.io/Acme/app` is the name of an owner on
-/// GitHub, but registries only accept lower case.
-pub(super) fn normalize_image_name(text: &str) -> String {
-    let text = text.trim();
-    // `oci://tmp/app` is a layout.
-    let is_host = |name: &&str| {
-        let host = name.split('/').next().unwrap_or_default();
-        host.contains(['.', ':']) || host == "localhost"
-    };
-    let name = IMAGE_NAME_PREFIXES.iter().find_map(|scheme| text.strip_prefix(scheme));
-    let text = name.filter(|name| !text.starts_with(LAYOUT_SCHEME) || is_host(name)).unwrap_or(text);
-
-    if text.starts_with(LAYOUT_SCHEME) || ArchiveFormat::from_scheme_prefix(text).is_some() {
-        return text.to_owned();
-    }
-
-    let find_tag_start = || text.rfind(':').filter(|at| text.rfind('/').is_none_or(|slash| slash < *at));
-    let (repository, target) = text.split_at(text.find('@').or_else(find_tag_start).unwrap_or(text.len()));
-    format!("{}{target}", repository.to_ascii_lowercase())
 }
 
 /// A platform by any of its names: `linux/arm64`, `arm64`, `aarch64`, `aarch64-linux`.
@@ -167,7 +143,7 @@ mod tests {
     #[test]
     fn an_image_may_have_the_prefix_of_others() {
         let image: Reference = "ghcr.io/acme/app:1.4.2".parse().unwrap();
-        for prefix in IMAGE_NAME_PREFIXES.into_iter().chain([" "]) {
+        for prefix in quorate_image::place::IMAGE_NAME_PREFIXES.into_iter().chain([" "]) {
             let text = format!("{prefix}ghcr.io/acme/app:1.4.2\n");
             assert_eq!(parse_image_name::<Reference>(&text).as_ref(), Ok(&image), "{text:?}");
         }

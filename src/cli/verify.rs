@@ -20,7 +20,7 @@ use super::value_parsers::{
 };
 use crate::files::{self, BundleFiles};
 use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
-use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource, check_images};
+use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource};
 use crate::registry::{Access, Registry};
 use crate::report::verdict::{self as report, to_refusal_error};
 use crate::report::verify::VerifyReport;
@@ -107,20 +107,21 @@ impl CliCommand for VerifyArgs {
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
 
-        let trust = &self.approval.rules.trust;
-        let trusts = if matches!(source, VerifySource::Registry | VerifySource::AttachedPack) {
+        let trust = if matches!(source, VerifySource::Registry | VerifySource::AttachedPack) {
             for image in &self.images {
                 registry.announce_access(&image.reference.repository, Access::Pull)?;
             }
-            trust.load_policy_trusts(&policy, &registry, session).await?
+            self.approval.rules.trust.clone()
         } else {
             // Files are checked without a network.
-            trust.to_offline().load_policy_trusts(&policy, &registry, session).await?
+            self.approval.rules.trust.to_offline()
         };
+        let verifier = trust.load_verifier(policy, registry.clone(), session).await?;
 
-        let build_request = |image| self.build_request(image, &policy, &source, &evidence_from, &bundles);
+        let build_request =
+            |image| self.build_request(image, verifier.policy(), &source, &evidence_from, &bundles);
         let requests = self.images.iter().map(build_request).collect();
-        let answers = check_images(&registry, &policy, &trusts, requests, Duration::MAX).await;
+        let answers = verifier.check_images(requests).await;
         let results: Vec<report::ImageVerifyResult> =
             self.images.iter().map(|image| image.reference.clone()).zip(answers).collect();
 

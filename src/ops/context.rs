@@ -161,6 +161,8 @@ impl<'a> JudgingContext<'a> {
         location: ImageRepositories<'_>,
         image: RawManifest,
     ) -> Result<(ImageParts, Vec<BundleRejection>), Error> {
+        self.policy.check_trusts(self.trusts)?;
+
         let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
         let children = list_child_manifests(&parts, self.policy, location.judged_as);
         let store = ImageStore::Repository(location.stored_in.clone());

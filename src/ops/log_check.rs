@@ -13,7 +13,10 @@ use quorate_verify::anchor::check::{
 };
 pub(crate) use quorate_verify::anchor::check::{ReleaseLogProblem, collect_repository_names};
 use quorate_verify::anchor::log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
-pub(crate) use quorate_verify::offline::{ReleaseLogCheck, collect_log_proofs, parse_log_proof};
+pub(crate) use quorate_verify::checked_release::ReleaseLogCheck;
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::checked_release::format_contract_address;
+pub(crate) use quorate_verify::offline::{collect_log_proofs, parse_log_proof};
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::ContractRule;
 use quorate_verify::policy::{Policy, Refusal, ReleaseExpectations, ReleaseLogRule, Verdict};
@@ -77,7 +80,7 @@ pub(crate) async fn check_release_logs(
         if verdict.approval().is_none() {
             break;
         }
-        match check_release_log(source, policy, anchor, tag, &verdict).await {
+        match Box::pin(check_release_log(source, policy, anchor, tag, &verdict)).await {
             Ok(Some(entry)) => entries.push(entry),
             Ok(None) => unreachable_logs.push(anchor.key().name().to_owned()),
             Err(ReleaseLogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
@@ -86,13 +89,13 @@ pub(crate) async fn check_release_logs(
     }
 
     #[cfg(feature = "anchor-evm")]
-    {
-        let counted = check_contracts(source, policy, verdict).await?;
-        verdict = counted.verdict;
-        unreachable_logs.extend(counted.unreachable_logs);
-    }
+    let mut check = check_contracts(source, policy, verdict).await?;
+    #[cfg(not(feature = "anchor-evm"))]
+    let mut check = ReleaseLogCheck::new(verdict);
 
-    Ok(ReleaseLogCheck { verdict, entries, unreachable_logs })
+    check.entries = entries;
+    check.unreachable_logs.extend(unreachable_logs);
+    Ok(check)
 }
 
 /// Checks an approved release against the contracts of the policy, but not against its logs.
@@ -105,15 +108,16 @@ pub(crate) async fn check_contracts(
     policy: &Policy,
     mut verdict: Verdict,
 ) -> Result<ReleaseLogCheck, Error> {
+    let mut counted_contracts = Vec::new();
     let mut unreachable_logs = Vec::new();
     for contract in policy.contracts_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
             break;
         }
 
-        let address = format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address));
+        let address = format_contract_address(contract);
         match source.ask_contract(policy, contract, &verdict).await? {
-            ContractAnswer::Counted => {}
+            ContractAnswer::Counted => counted_contracts.push(address),
             ContractAnswer::NotCounted => {
                 let detail = format!("the contract {address} has not counted the votes of this release");
                 verdict = verdict.with_refusal(Refusal { reason: Reason::AnchorMissing, detail });
@@ -130,7 +134,7 @@ pub(crate) async fn check_contracts(
         }
     }
 
-    Ok(ReleaseLogCheck { verdict, entries: Vec::new(), unreachable_logs })
+    Ok(ReleaseLogCheck { verdict, entries: Vec::new(), counted_contracts, unreachable_logs })
 }
 
 /// The entry of an approved release in one log. `None` if the log is down, and the policy accepts that.

@@ -9,7 +9,6 @@ use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::pack::ImageParts;
-use quorate_verify::attestation::SigstoreTrust;
 use quorate_verify::gathered_image::VerifiedBundle;
 use quorate_verify::offline;
 use quorate_verify::policy::{Policy, ReleaseExpectations, TrustedRootSource};
@@ -95,9 +94,7 @@ impl PageData {
             let root =
                 root.ok_or("the page does not contain it").map_err(unusable_part_error("trusted root"))?;
 
-            let trust = SigstoreTrust::with_operators(root, rule.transparency.clone(), &rule.operators);
-            let trust = trust.map_err(unusable_part_error("trusted root"))?;
-            trusts.push((name.clone(), if rule.only_v2 { trust.require_rekor_v2() } else { trust }));
+            trusts.push((name.clone(), rule.to_trust(root).map_err(unusable_part_error("trusted root"))?));
             roots.insert(root.clone());
             if rule.source == TrustedRootSource::Given {
                 files.insert(TRUSTED_ROOT_FILE_NAME.to_owned(), Base64Bytes(root.clone()));
@@ -118,7 +115,8 @@ impl PageData {
             now,
         })?;
 
-        let verified = VerifiedImage::new(&gathered.candidate, logs, vec![VerdictNoteCode::PackAlone]);
+        let verified =
+            VerifiedImage::new(&policy, &gathered.candidate, logs, vec![VerdictNoteCode::PackAlone]);
         Ok(JudgedPageData {
             verified,
             attestations: gathered.verified_bundles,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::future::{join_all, try_join_all};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::checked_release::CheckedRelease;
 use quorate_verify::policy::model::tag;
 use quorate_verify::policy::{Approval, Candidate, ImageRule};
 
@@ -210,8 +211,37 @@ pub async fn remove_candidate_tag(
     Ok(registry.untag(repository, tag.tag(), digest).await?)
 }
 
+/// A release tag to write.
+#[derive(Clone, Copy)]
+pub(crate) struct ReleaseTagWrite<'a> {
+    /// The proof that the release logs of the policy have the image.
+    pub(crate) release: &'a CheckedRelease,
+    /// The tags that the votes give the image.
+    pub(crate) approval: &'a Approval,
+    pub(crate) image: &'a Candidate,
+    pub(crate) tag: &'a Tag,
+    pub(crate) before: Option<Digest>,
+}
+
+/// Moves a tag to an image that has passed every check of the policy.
+pub(crate) async fn write_release_tag(
+    registry: &Registry,
+    ReleaseTagWrite { release, approval, image, tag, before }: ReleaseTagWrite<'_>,
+    interrupt: &Interrupt,
+) -> Result<(), Error> {
+    if (release.repository(), release.digest()) != (approval.repository(), approval.digest()) {
+        return Err(Error::invalid_request(format!(
+            "the release logs were not checked for {}",
+            approval.digest()
+        )));
+    }
+    write_approved_tag(registry, approval, tag, before, image, interrupt).await
+}
+
 /// Moves `tag` from `before` to the approved image. It writes exactly the bytes that were approved. An
 /// interrupt stops retries.
+///
+/// An approval only covers the votes. If the policy has release logs, the caller must check them.
 pub async fn write_approved_tag(
     registry: &Registry,
     approval: &Approval,

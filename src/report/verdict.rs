@@ -9,7 +9,8 @@ use quorate_types::reason::Reason;
 pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::anchor::ReleaseLogEntry;
-use quorate_verify::offline::ReleaseLogCheck;
+use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
+use quorate_verify::policy::Policy;
 use quorate_verify::policy::decision::repairs::PolicyRepair;
 use quorate_verify::policy::{BuilderCell, Candidate, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 
@@ -39,12 +40,21 @@ pub struct VerifiedImage {
     pub anchors: Vec<ReleaseLogEntry>,
     /// The images in the index, each with its configuration, as far as they could be read.
     pub holds: BTreeMap<Digest, Digest>,
+    /// The permission to run the image, if the votes, the release logs and the contracts approve it.
+    #[doc(hidden)]
+    pub release: Option<CheckedRelease>,
 }
 
 impl VerifiedImage {
     /// The result for an image that is named by digest. It adds the notes that follow from the image and the logs.
-    pub(crate) fn new(candidate: &Candidate, logs: ReleaseLogCheck, mut notes: Vec<VerdictNoteCode>) -> Self {
-        let ReleaseLogCheck { verdict, entries, unreachable_logs } = logs;
+    pub(crate) fn new(
+        policy: &Policy,
+        candidate: &Candidate,
+        logs: ReleaseLogCheck,
+        mut notes: Vec<VerdictNoteCode>,
+    ) -> Self {
+        let release = logs.to_checked_release(policy);
+        let ReleaseLogCheck { verdict, entries, unreachable_logs, .. } = logs;
         if candidate.is_single() {
             notes.push(VerdictNoteCode::Single);
         }
@@ -52,7 +62,15 @@ impl VerifiedImage {
             notes.push(VerdictNoteCode::LogMissed);
         }
 
-        Self { verdict, tag: None, notes, split: None, anchors: entries, holds: candidate.config_digests() }
+        Self {
+            verdict,
+            tag: None,
+            notes,
+            split: None,
+            anchors: entries,
+            holds: candidate.config_digests(),
+            release,
+        }
     }
 }
 

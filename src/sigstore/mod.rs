@@ -8,6 +8,7 @@
 //! pending_bundle             signed bundles that are not attached yet
 //! reader                     reads the entries of a log
 //! signing_config, trust      the signing services and the trusted root
+//! policy_trusts              all trusts of a policy
 //! ```
 //!
 //! All requests go through [`crate::http::service::ServiceClient`].
@@ -17,6 +18,7 @@ mod key_source;
 pub(crate) mod log;
 pub(crate) mod oidc;
 pub(crate) mod pending_bundle;
+pub(crate) mod policy_trusts;
 pub(crate) mod program;
 pub(crate) mod reader;
 pub(crate) mod signer;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::text::decode_byte_order_mark;
+use quorate_verify::attestation::trust::TrustError;
 use quorate_verify::attestation::{LogOperators, SigstoreTrust, TransparencyRequirement};
 use quorate_verify::policy::TrustRule;
 use sigstore_trust_root::SigstoreInstance;
@@ -129,6 +130,7 @@ pub(crate) struct TrustFiles {
     pub(crate) signing_config: Option<Vec<u8>>,
     /// A description of the source, for messages.
     description: String,
+    tuf_url: Option<Url>,
 }
 
 /// Loads trusted roots, with the TLS roots, the proxies and the deadline of a run.
@@ -203,8 +205,8 @@ impl TrustedRootLoader {
         note: impl Fn(&str),
     ) -> Result<(SigstoreTrust, Vec<u8>), Error> {
         let trust_files = self.load_files(source, false, &note).await?;
-        let trust = trust_files.to_trust(rule.transparency.clone(), &rule.operators, note)?;
-        Ok((if rule.only_v2 { trust.require_rekor_v2() } else { trust }, trust_files.trusted_root))
+        let trust = trust_files.report_problems(rule.to_trust(&trust_files.trusted_root), note)?;
+        Ok((trust, trust_files.trusted_root))
     }
 
     /// Loads the JSON of a trusted root, without parsing it.
@@ -239,7 +241,7 @@ impl TrustedRootLoader {
     ) -> Result<TrustFiles, Error> {
         let config_target = wants_signing_config.then_some(self.signing_config_target);
         let only_root = |root: Vec<u8>, from: String| {
-            Ok(TrustFiles { trusted_root: root, signing_config: None, description: from })
+            Ok(TrustFiles { trusted_root: root, signing_config: None, description: from, tuf_url: None })
         };
 
         let (url, initial_root) = match source {
@@ -293,7 +295,12 @@ impl TrustedRootLoader {
             }
         };
 
-        Ok(TrustFiles { trusted_root: root, signing_config, description: format!("of {url}") })
+        Ok(TrustFiles {
+            trusted_root: root,
+            signing_config,
+            description: format!("of {url}"),
+            tuf_url: Some(url),
+        })
     }
 
     /// Uses the cache if it is recent. Otherwise fetches the targets, and falls back to the cache.
@@ -354,11 +361,20 @@ impl TrustFiles {
         operators: &LogOperators,
         note: impl Fn(&str),
     ) -> Result<SigstoreTrust, Error> {
+        let trust = SigstoreTrust::with_operators(&self.trusted_root, transparency, operators);
+        Ok(self.report_problems(trust, note)?.with_tuf_url(self.tuf_url.as_ref().map(Url::as_str)))
+    }
+
+    /// Names the source in the error about an unusable trusted root, and in a note for each ignored entry.
+    fn report_problems(
+        &self,
+        trust: Result<SigstoreTrust, TrustError>,
+        note: impl Fn(&str),
+    ) -> Result<SigstoreTrust, Error> {
         let from = &self.description;
-        let trust =
-            SigstoreTrust::with_operators(&self.trusted_root, transparency, operators).map_err(|error| {
-                Error::undecided(format!("the trusted root {from} cannot be used")).caused_by(error)
-            })?;
+        let trust = trust.map_err(|error| {
+            Error::undecided(format!("the trusted root {from} cannot be used")).caused_by(error)
+        })?;
 
         for entry in trust.ignored_entries() {
             note(&format!("an entry of the trusted root {from} cannot be read and is ignored: {entry}"));

@@ -2,7 +2,8 @@
 
 use jiff::Timestamp;
 use quorate_types::oci::{Digest, Repository};
-use quorate_verify::policy::{Policy, Verdict};
+use quorate_verify::checked_release::CheckedRelease;
+use quorate_verify::policy::Policy;
 
 use crate::answer::AdmissionDecision;
 use crate::file::{ClusterSettings, ImageCoverage, find_image_coverage};
@@ -31,14 +32,19 @@ impl RepositoryAdmission<'_> {
         }
     }
 
-    /// The decision about a judged image, and its reason. `description` is the reason if the verdict decides.
-    pub fn decide_by_verdict(&self, verdict: &Verdict, description: String) -> (AdmissionDecision, String) {
-        if verdict.approval().is_some() {
-            return (AdmissionDecision::Met(verdict.digest), description);
+    /// The decision about a judged image, and its reason. `release` is `None` if the policy refuses the image, and
+    /// `description` is the reason if the policy decides.
+    pub fn decide_judged_image(
+        &self,
+        digest: Digest,
+        release: Option<&CheckedRelease>,
+        description: String,
+    ) -> (AdmissionDecision, String) {
+        if let Some(release) = release {
+            return (AdmissionDecision::Met(release.digest()), description);
         }
 
         // The digest behind a tag is known only now, and may have an exemption.
-        self.decide_without_votes(Some(verdict.digest))
-            .unwrap_or((AdmissionDecision::Refused(verdict.digest), description))
+        self.decide_without_votes(Some(digest)).unwrap_or((AdmissionDecision::Refused(digest), description))
     }
 }

@@ -8,6 +8,29 @@ use quorate_types::oci::{Digest, Reference, Repository, Tag};
 
 /// The prefix of references to OCI layouts, as in skopeo.
 pub const LAYOUT_SCHEME: &str = "oci:";
+/// The prefixes that skopeo, the kubelet and Helm put before the name of an image.
+pub const IMAGE_NAME_PREFIXES: [&str; 3] = ["docker://", "docker-pullable://", "oci://"];
+
+/// The name of an image without a prefix, and with a repository in lower case: `ghcr.io/Acme/app` is the name of an owner on
+/// GitHub, but registries only accept lower case.
+pub fn normalize_image_name(text: &str) -> String {
+    let text = text.trim();
+    // `oci://tmp/app` is a layout.
+    let is_host = |name: &&str| {
+        let host = name.split('/').next().unwrap_or_default();
+        host.contains(['.', ':']) || host == "localhost"
+    };
+    let name = IMAGE_NAME_PREFIXES.iter().find_map(|scheme| text.strip_prefix(scheme));
+    let text = name.filter(|name| !text.starts_with(LAYOUT_SCHEME) || is_host(name)).unwrap_or(text);
+
+    if text.starts_with(LAYOUT_SCHEME) || ArchiveFormat::from_scheme_prefix(text).is_some() {
+        return text.to_owned();
+    }
+
+    let find_tag_start = || text.rfind(':').filter(|at| text.rfind('/').is_none_or(|slash| slash < *at));
+    let (repository, target) = text.split_at(text.find('@').or_else(find_tag_start).unwrap_or(text.len()));
+    format!("{}{target}", repository.to_ascii_lowercase())
+}
 
 /// A collection of images.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

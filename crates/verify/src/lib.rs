@@ -8,6 +8,7 @@
 
 pub mod anchor;
 pub mod attestation;
+pub mod checked_release;
 pub mod gathered_image;
 pub mod monitor;
 pub mod offline;

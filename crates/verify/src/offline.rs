@@ -7,21 +7,11 @@ use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::pack::ImageParts;
 
 use crate::anchor::check::ReleaseLogQuery;
-use crate::anchor::log::ReleaseLogEntry;
 use crate::attestation::{BundleRejection, NamedTrusts};
+use crate::checked_release::{ReleaseLogCheck, format_contract_address};
 use crate::gathered_image::{GatheredImage, verify_image_parts};
 use crate::policy::{Policy, ReleaseExpectations, Verdict, decide};
 use crate::tlog::InclusionProof;
-
-/// The result of the release log check.
-pub struct ReleaseLogCheck {
-    /// The verdict, refused if a log or a contract requires that.
-    pub verdict: Verdict,
-    /// The entry of the release in each log.
-    pub entries: Vec<ReleaseLogEntry>,
-    /// Logs and contracts that could not be reached, if the policy approves images in that case.
-    pub unreachable_logs: Vec<String>,
-}
 
 /// An image to judge without a network, and the rules to judge it by.
 pub struct OfflineRequest<'a> {
@@ -43,6 +33,8 @@ pub struct OfflineRequest<'a> {
 /// If the policy requires a contract, or a release log for which the request has no valid proof.
 pub fn judge_offline(request: OfflineRequest<'_>) -> Result<(GatheredImage, ReleaseLogCheck), Error> {
     let OfflineRequest { repository, parts, skipped, policy, trusts, expected, now } = request;
+    policy.check_trusts(trusts)?;
+
     let gathered = verify_image_parts(repository, parts, skipped, policy, trusts);
     let verdict = decide(policy, &gathered.candidate, &gathered.evidence, now, expected);
 
@@ -56,12 +48,12 @@ fn check_log_proofs(
     proofs: &[InclusionProof],
     verdict: Verdict,
 ) -> Result<ReleaseLogCheck, Error> {
-    let mut entries = Vec::new();
-    let mut unreachable_logs = Vec::new();
     if verdict.approval().is_none() {
-        return Ok(ReleaseLogCheck { verdict, entries, unreachable_logs });
+        return Ok(ReleaseLogCheck::new(verdict));
     }
 
+    let mut entries = Vec::new();
+    let mut unreachable_logs = Vec::new();
     for log_rule in policy.release_logs_for(&verdict.repository) {
         match ReleaseLogQuery::new(policy, log_rule, &verdict).find_in_proofs(proofs) {
             Some(entry) => entries.push(entry),
@@ -79,10 +71,10 @@ fn check_log_proofs(
             return Err(Error::undecided("a contract cannot be read without a network")
                 .hint("verify the image in its registry"));
         }
-        unreachable_logs.push(format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address)));
+        unreachable_logs.push(format_contract_address(contract));
     }
 
-    Ok(ReleaseLogCheck { verdict, entries, unreachable_logs })
+    Ok(ReleaseLogCheck { entries, unreachable_logs, ..ReleaseLogCheck::new(verdict) })
 }
 
 /// The release log proofs in an offline bundle. They are not verified yet.

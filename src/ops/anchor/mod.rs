@@ -16,6 +16,7 @@ use quorate_verify::anchor::log::{
 };
 use quorate_verify::anchor::{ReleaseRecord, RepositoryNameHashes};
 use quorate_verify::attestation::NamedTrusts;
+use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
 use quorate_verify::tlog::InclusionProof;
@@ -245,6 +246,7 @@ impl ReleaseLogKeys {
 
 /// Makes sure that a release is in the logs of the policy before tags move. Adds it if keys are given, and
 /// otherwise checks that it is there. `other_commits` are the verdicts on further commits of the image that get an entry.
+/// Returns the entries, and the permission to move tags. A dry run that only plans its entries gets none.
 ///
 /// # Errors
 /// If a log could not be written, or lacks the release. The error is awaitable if a contract has not counted it yet.
@@ -255,33 +257,41 @@ pub(super) async fn ensure_release_logged(
     subject: &Descriptor,
     log_keys: Option<&ReleaseLogKeys>,
     dry_run: bool,
-) -> Result<Vec<LoggedReleaseReport>, Error> {
-    let repository = &verdict.repository;
-    let anchors = context.policy.release_logs_for(repository);
+) -> Result<(Vec<LoggedReleaseReport>, Option<CheckedRelease>), Error> {
+    let policy = context.policy;
+    let anchors = policy.release_logs_for(&verdict.repository);
+    let mut check = ReleaseLogCheck::new(verdict.clone());
 
     // Contracts are checked first: the log gets a release only when its tags can move.
     #[cfg(feature = "anchor-evm")]
-    if !context.policy.contracts_for(repository).is_empty() && !dry_run {
-        require_counted_by_contracts(context, verdict).await?;
-    }
-
-    if anchors.is_empty() {
-        return Ok(Vec::new());
-    }
-    let Some(keys) = log_keys else { return require_log_entries(context, verdict).await };
-    if dry_run {
-        return Ok(Box::pin(plan_log_entries(context, verdict, &anchors)).await);
+    if !policy.contracts_for(&verdict.repository).is_empty() && !dry_run {
+        check.counted_contracts = require_counted_by_contracts(context, verdict).await?;
     }
 
     let mut anchored = Vec::new();
-    for verdict in other_commits.iter().chain([verdict]) {
-        anchored.extend(keys.add_to_all_logs(&context.registry, context.policy, verdict, subject).await?);
+    match log_keys {
+        _ if anchors.is_empty() => {}
+        None => anchored = require_log_entries(context, verdict).await?,
+        Some(_) if dry_run => {
+            return Ok((Box::pin(plan_log_entries(context, verdict, &anchors)).await, None));
+        }
+        Some(keys) => {
+            for verdict in other_commits.iter().chain([verdict]) {
+                anchored.extend(keys.add_to_all_logs(&context.registry, policy, verdict, subject).await?);
+            }
+        }
     }
-    Ok(anchored)
+
+    check.entries = anchored.iter().map(|report| report.held.clone()).collect();
+    Ok((anchored, check.to_checked_release(policy)))
 }
 
+/// The addresses of the contracts, which must all have counted the votes.
 #[cfg(feature = "anchor-evm")]
-async fn require_counted_by_contracts(context: &JudgingContext<'_>, verdict: &Verdict) -> Result<(), Error> {
+async fn require_counted_by_contracts(
+    context: &JudgingContext<'_>,
+    verdict: &Verdict,
+) -> Result<Vec<String>, Error> {
     let source = RegistryLogSource { context, logs: &RunLogCache::default() };
     let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
         Ok(counted) => counted,
@@ -298,7 +308,7 @@ async fn require_counted_by_contracts(context: &JudgingContext<'_>, verdict: &Ve
             Error::invalid_request(why).hint("send the transaction that `quorate anchor transaction` prints");
         return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
     }
-    Ok(())
+    Ok(counted.counted_contracts)
 }
 
 /// For a dry run: the existing or planned entry of the release in each log.

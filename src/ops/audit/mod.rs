@@ -367,7 +367,11 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
                 {
                     reason = format!("{reason}; it is the image of one platform: name the index, `{index}`");
                 }
-                self.admission_for(image).decide_by_verdict(&verified.verdict, reason)
+                self.admission_for(image).decide_judged_image(
+                    verified.verdict.digest,
+                    verified.release.as_ref(),
+                    reason,
+                )
             }
         };
         AuditAnswer { judged_as: Some(judged_as), decision, why }

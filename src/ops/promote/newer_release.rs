@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
+use quorate_verify::checked_release::CheckedRelease;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::{
     Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide,
@@ -40,6 +41,7 @@ pub(super) struct NewerRelease {
     /// The tag under which the release was found.
     pub(super) tag: Tag,
     pub(super) image: Arc<ApprovedImage>,
+    pub(super) checked: CheckedRelease,
 }
 
 /// A search for a newer release than the approved one.
@@ -67,6 +69,7 @@ enum RivalImage {
 /// The best release of the image under another tag.
 struct RivalRelease {
     approval: Approval,
+    checked: CheckedRelease,
     gathered: GatheredImage,
 }
 
@@ -197,14 +200,14 @@ impl NewerReleaseSearch<'_> {
                 matches!(CurrentTagTarget::from_verdict(&verdict, tag), CurrentTagTarget::Withdrawn { .. });
             // Anyone can push a tag: a release is in the logs that the policy names.
             let source = RegistryLogSource { context, logs: &RunLogCache::default() };
-            let image =
-                match check_release_logs(&source, context.policy, None, verdict).await?.verdict.outcome {
-                    VerdictOutcome::Met(approval) => {
-                        RivalImage::Release(Box::new(RivalRelease { approval, gathered }))
-                    }
-                    _ if is_withdrawn => RivalImage::Irrelevant,
-                    _ => RivalImage::Unapproved,
-                };
+            let check = check_release_logs(&source, context.policy, None, verdict).await?;
+            let image = match (check.to_checked_release(context.policy), check.verdict.outcome) {
+                (Some(checked), VerdictOutcome::Met(approval)) => {
+                    RivalImage::Release(Box::new(RivalRelease { approval, checked, gathered }))
+                }
+                _ if is_withdrawn => RivalImage::Irrelevant,
+                _ => RivalImage::Unapproved,
+            };
             is_unapproved_by_digest.insert(digest, matches!(image, RivalImage::Unapproved));
             Ok(image)
         };
@@ -233,7 +236,7 @@ impl NewerReleaseSearch<'_> {
         let verdict = decide(promotion.context.policy, &candidate, &evidence, clock::now(), &expected);
         if let Some(approval) = verdict.approval().filter(|newer| newer.is_newer_than(self.approval, tag)) {
             let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate });
-            return Ok(NewerRelease { tag: found_by, image });
+            return Ok(NewerRelease { tag: found_by, image, checked: rival.checked });
         }
 
         let why = Some(describe_refusal(&verdict)).filter(|why| !why.is_empty());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Tag};
+use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
 use quorate_verify::policy::{Refusal, TagKind, TagSearchScope};
 use serde_json::{Value, json};
@@ -44,6 +45,8 @@ struct TagWritePlan {
     listed_tags: Option<BTreeSet<Tag>>,
     /// Why a tag is unsettled.
     failed_search: Option<Error>,
+    /// The images that the release logs confirm. The promoted image is added when it is logged.
+    checked_releases: Vec<CheckedRelease>,
 }
 
 impl TagWritePlan {
@@ -51,6 +54,7 @@ impl TagWritePlan {
         let current = tags.to_plan_input();
         let mut results = BTreeMap::new();
         let mut newer_images = BTreeMap::new();
+        let mut checked_releases = Vec::new();
         let mut failed_search = None;
         for (tag, search) in tags.searches {
             match search {
@@ -58,6 +62,7 @@ impl TagWritePlan {
                     results.insert(tag, NewerReleaseResult::NoNewerRelease);
                 }
                 Ok(Some(newer)) => {
+                    checked_releases.push(newer.checked);
                     newer_images.insert(tag.clone(), newer.image);
                     results.insert(tag, NewerReleaseResult::NewerRelease(newer.tag));
                 }
@@ -80,7 +85,7 @@ impl TagWritePlan {
             None
         };
 
-        Self { writes, is_refused: plan.is_refused, listed_tags, failed_search }
+        Self { writes, is_refused: plan.is_refused, listed_tags, failed_search, checked_releases }
     }
 
     /// The tags in the form of the journal.
@@ -139,7 +144,8 @@ impl PromotionRun<'_> {
         RecordedPromotion(mut state): RecordedPromotion,
         journal: &mut Journal,
     ) -> WrittenPromotion {
-        let result = self.tag_writer().write_due_tags(&mut state.plan.writes, journal).await;
+        let TagWritePlan { writes, checked_releases, .. } = &mut state.plan;
+        let result = self.tag_writer(checked_releases).write_due_tags(writes, journal).await;
         WrittenPromotion(state, result)
     }
 
@@ -220,7 +226,10 @@ impl PromotionRun<'_> {
     ) -> Result<(), Error> {
         let request = self.request;
         let image = release.image.clone();
-        if !self.context.policy.requires_log_or_contract(request.destination()) {
+        let policy = self.context.policy;
+        if !policy.requires_log_or_contract(request.destination()) {
+            plan.checked_releases
+                .extend(ReleaseLogCheck::new(release.report.verdict.clone()).to_checked_release(policy));
             return Ok(());
         }
 
@@ -231,7 +240,7 @@ impl PromotionRun<'_> {
         let subject = Descriptor::from_content(image.candidate.media_type(), image.candidate.bytes());
         let context = self.step_context();
         let verdict = &release.report.verdict;
-        release.report.anchored = Box::pin(ensure_release_logged(
+        let (anchored, checked) = Box::pin(ensure_release_logged(
             &context,
             verdict,
             &others,
@@ -240,12 +249,14 @@ impl PromotionRun<'_> {
             request.dry_run,
         ))
         .await?;
+        release.report.anchored = anchored;
 
         // `--allow-rollback` applies only to the images that the tags named at the start.
         if !request.dry_run && !request.allow_rollback {
             let tags = Box::pin(self.read_tags(&image, None)).await?;
             *plan = TagWritePlan::new(&image, tags, &request.tag_options());
         }
+        plan.checked_releases.extend(checked);
         Ok(())
     }
 
@@ -255,7 +266,7 @@ impl PromotionRun<'_> {
         result: TagWriteOutcome,
         journal: &mut Journal,
     ) -> Result<(), Error> {
-        let confirmed = self.tag_writer().read_back(&mut plan.writes, result).await;
+        let confirmed = self.tag_writer(&plan.checked_releases).read_back(&mut plan.writes, result).await;
         let journaled = journal
             .append_step("written", json!({ "tags": plan.journal_entries(), "right": confirmed.is_ok() }));
 
@@ -318,7 +329,8 @@ impl PromotionRun<'_> {
         let tags = self.read_tagged_images(newer.image.manifest(), &[(tag.clone(), TagKind::Newest)]).await?;
         let tags = CurrentTags { tags, tag_list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
         let mut plan = TagWritePlan::new(&newer.image, tags, &TagMoveOptions::default());
-        let result = self.tag_writer().write_due_tags(&mut plan.writes, journal).await;
+        let checked = std::slice::from_ref(&newer.checked);
+        let result = self.tag_writer(checked).write_due_tags(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;
 
         let Some(write) = plan.writes.pop() else { return Ok(None) };
@@ -351,9 +363,9 @@ impl PromotionRun<'_> {
         .await
     }
 
-    fn tag_writer(&self) -> TagWriter<'_> {
+    fn tag_writer<'w>(&'w self, checked_releases: &'w [CheckedRelease]) -> TagWriter<'w> {
         let interrupt = self.request.interrupt;
         let dry_run = self.request.dry_run;
-        TagWriter { registry: self.step_context().registry, interrupt, dry_run }
+        TagWriter { registry: self.step_context().registry, interrupt, dry_run, checked_releases }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_types::reason::Reason;
+use quorate_verify::checked_release::CheckedRelease;
 use quorate_verify::policy::plan::moves::{CurrentTagTarget, TagMove};
 use quorate_verify::policy::plan::{CurrentTag, TagStep};
 use quorate_verify::policy::{Refusal, TagKind};
@@ -13,7 +14,7 @@ use quorate_verify::policy::{Refusal, TagKind};
 use super::ApprovedImage;
 use super::current_tags::ImageUnderTag;
 use crate::interrupt::Interrupt;
-use crate::registry::tag_writer::{self, RollbackResult, TagRollback};
+use crate::registry::tag_writer::{self, ReleaseTagWrite, RollbackResult, TagRollback};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::{TagAction, TagReport, UnapprovedImage};
 
@@ -202,22 +203,35 @@ impl TagWrite {
         }
     }
 
-    pub(super) async fn write(&mut self, registry: &Registry, interrupt: &Interrupt) -> Result<(), Error> {
+    /// Writes the tag, if its image is among the `checked` releases.
+    pub(super) async fn write(
+        &mut self,
+        registry: &Registry,
+        checked: &[CheckedRelease],
+        interrupt: &Interrupt,
+    ) -> Result<(), Error> {
         if interrupt.is_interrupted() {
             return Err(tag_write_interrupted_error());
         }
 
+        let digest = self.target.approval.digest();
+        let Some(release) = checked.iter().find(|release| release.digest() == digest) else {
+            return Err(Error::undecided(format!(
+                "`{}` stays: the release logs do not confirm {digest}",
+                self.tag()
+            )));
+        };
+
         self.state = TagWriteState::Sent { is_acknowledged: false, seen: ReadBack::NotRead };
         let ApprovedImage { approval, candidate } = &*self.target;
-        tag_writer::write_approved_tag(
-            registry,
+        let write = ReleaseTagWrite {
+            release,
             approval,
-            self.tag(),
-            self.old_digest(),
-            candidate,
-            interrupt,
-        )
-        .await?;
+            image: candidate,
+            tag: self.tag(),
+            before: self.old_digest(),
+        };
+        tag_writer::write_release_tag(registry, write, interrupt).await?;
         self.state = TagWriteState::Sent { is_acknowledged: true, seen: ReadBack::NotRead };
         Ok(())
     }

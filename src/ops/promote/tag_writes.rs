@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all, try_join_all};
 use quorate_types::error::{Error, ErrorKind};
+use quorate_verify::checked_release::CheckedRelease;
 
 use super::ApprovedImage;
 use super::tag_write::{ReadBackAfter, TagWrite, tag_write_interrupted_error};
@@ -37,6 +38,8 @@ pub(super) struct TagWriter<'a> {
     pub(super) registry: Registry,
     pub(super) interrupt: &'a Interrupt,
     pub(super) dry_run: bool,
+    /// The images that tags may move to.
+    pub(super) checked_releases: &'a [CheckedRelease],
 }
 
 impl TagWriter<'_> {
@@ -186,8 +189,10 @@ impl TagWriter<'_> {
         writes.retain(|write| write.is_due());
         journal.record_tags_before_write(writes.iter().map(|write| (write.tag(), write.old_digest())))?;
 
-        let results =
-            join_all(writes.iter_mut().map(|write| write.write(&self.registry, self.interrupt))).await;
+        let results = join_all(
+            writes.iter_mut().map(|write| write.write(&self.registry, self.checked_releases, self.interrupt)),
+        )
+        .await;
         results.into_iter().collect()
     }
 

@@ -161,6 +161,8 @@ async fn verify_once(
     pinned_tag: Option<&Tag>,
     logs: &RunLogCache,
 ) -> Result<VerifiedImage, Error> {
+    policy.check_trusts(trusts)?;
+
     let VerifyRequest { image, platforms, .. } = request;
     let repository = &image.repository;
     let expected = build_requirements(
@@ -248,7 +250,7 @@ async fn verify_once(
     } else {
         None
     };
-    Ok(VerifiedImage { tag, split, ..VerifiedImage::new(&gathered.candidate, log_check, notes) })
+    Ok(VerifiedImage { tag, split, ..VerifiedImage::new(policy, &gathered.candidate, log_check, notes) })
 }
 
 async fn find_manifest_in_layout(

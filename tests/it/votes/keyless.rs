@@ -1052,3 +1052,32 @@ fn ci_jobs_are_found_in_the_index_of_a_rekor_v1() {
     assert!(run.stdout.contains("does not find the names of CI jobs"), "{}", run.stdout);
     assert!(run.stdout.contains("rekor-v2"), "{}", run.stdout);
 }
+
+#[test]
+fn the_dissent_of_a_job_outlasts_a_stricter_trust() {
+    let keyless = KeylessEnv::new(RegistryOptions::default());
+    let env = &keyless.env;
+    let release = env.assemble_candidate("git-1", "hello");
+    let keys =
+        "[[builder]]\nname = \"garnix\"\noperator = \"Garnix\"\nkey = \"garnix.key.pub\"\n\n[[builder]]";
+    keyless.write_policy(1);
+    edit_policy(env, "[[builder]]", keys);
+    for (_, system) in [AMD64, ARM64] {
+        env.attest(&release, "garnix", system, &["--source-uri", SOURCE]).exits(0);
+    }
+    env.quorate(&["verify", &release.reference]).exits(0);
+
+    // The job logs another result in a Rekor v1, which the policy then excludes.
+    let other_result = NAR_HASH.replace("pQpa", "aaaa");
+    let line = format!(
+        "attest {} --builder own --identity-token env:JOB_TOKEN --system {} --config-digest {} --nar-hash {other_result} \
+         --commit {COMMIT} --sequence 1763700000 --source-uri {SOURCE} --ref {MAIN_REF}",
+        release.reference, AMD64.1, release.images[0].config_digest
+    );
+    let arguments: Vec<&str> = line.split_whitespace().collect();
+    keyless.run(LogVersion::V1, &arguments, &[("JOB_TOKEN", &keyless.own_token())]).exits(0);
+    edit_policy(env, "[[builder]]", "[trust.default]\ntransparency = \"rekor-v2\"\n\n[[builder]]");
+
+    let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
+    assert_eq!(describe_cell(&report, "linux/amd64", "own"), "dissent content-differs");
+}

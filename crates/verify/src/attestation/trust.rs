@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use sigstore_trust_root::{TimeRange, TrustedRoot};
 use sigstore_types::{Checkpoint, LogId};
 use sigstore_verify::Verifier;
+use url::Url;
 use x509_cert::spki::SubjectPublicKeyInfoRef;
 
 use super::authorities::CertificateAuthorities;
@@ -20,7 +21,7 @@ use super::{PublicKey, Witness, WitnessQuorum};
 pub struct SigstoreTrust {
     pub(super) transparency: TransparencyRequirement,
     /// How many distinct log operators must have an entry.
-    pub(super) required_operators: usize,
+    pub(super) operators: LogOperators,
     pub(super) logs: Vec<TrustedLog>,
     /// Whether certificates need a timestamp of a certificate transparency log (SCT).
     pub(super) requires_sct: bool,
@@ -31,6 +32,9 @@ pub struct SigstoreTrust {
     /// Whether entries of a Rekor v1 are ignored.
     pub(super) requires_rekor_v2: bool,
     ignored_entries: Vec<String>,
+    /// The trusted root, and the TUF repository that it came from. A policy can name either.
+    root_json: Vec<u8>,
+    tuf_url: Option<Url>,
 }
 
 /// The proofs that a signature needs in addition to its key or certificate.
@@ -151,7 +155,6 @@ impl SigstoreTrust {
         let requires_sct = matches!(transparency, TransparencyRequirement::Rekor { .. }) || has_ct_log;
         Ok(Self {
             transparency,
-            required_operators: operators.required_count(),
             logs,
             requires_sct,
             verifier_without_logs: verifier_for(&[])?,
@@ -159,6 +162,9 @@ impl SigstoreTrust {
             has_ct_log,
             requires_rekor_v2: false,
             ignored_entries,
+            operators: operators.clone(),
+            root_json: bytes.to_vec(),
+            tuf_url: None,
         })
     }
 
@@ -175,6 +181,55 @@ impl SigstoreTrust {
     #[doc(hidden)]
     pub fn require_rekor_v2(self) -> Self {
         Self { requires_rekor_v2: true, ..self }
+    }
+
+    /// This trust, whose trusted root came from the TUF repository at `url`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_tuf_url(self, url: Option<&str>) -> Self {
+        Self { tuf_url: url.and_then(|url| url.parse().ok()), ..self }
+    }
+
+    pub(crate) fn has_root(&self, json: &[u8]) -> bool {
+        self.root_json == json
+    }
+
+    pub(crate) fn has_tuf_url(&self, url: &str) -> bool {
+        let without_slash = |url: &Url| url.as_str().trim_end_matches('/').to_owned();
+        let own = self.tuf_url.as_ref().map(without_slash);
+        own.is_some() && own == url.parse().ok().as_ref().map(without_slash)
+    }
+
+    /// Whether the trusted root has a log below `domain`, as each root of a public instance has.
+    pub(crate) fn has_log_below(&self, domain: &str) -> bool {
+        self.logs.iter().any(|log| log.host().strip_suffix(domain).is_some_and(|name| name.ends_with('.')))
+    }
+
+    /// Whether signatures need at least these proofs.
+    pub(crate) fn requires_at_least(
+        &self,
+        required: &TransparencyRequirement,
+        operators: &LogOperators,
+        only_v2: bool,
+    ) -> bool {
+        let TransparencyRequirement::Rekor { logs, witnesses } = required else {
+            return *required == TransparencyRequirement::None
+                || self.transparency != TransparencyRequirement::None;
+        };
+        let TransparencyRequirement::Rekor { logs: own_logs, witnesses: own_witnesses } = &self.transparency
+        else {
+            return false;
+        };
+
+        // A further witness or another operator for a log would make the requirement easier to meet.
+        let has_witnesses = witnesses.required_count() == 0
+            || own_witnesses.required_count() >= witnesses.required_count()
+                && own_witnesses.trusted().iter().all(|witness| witnesses.trusted().contains(witness));
+        let has_operators = operators.required_count() == 0
+            || self.operators.required_count() >= operators.required_count()
+                && self.operators.operator_by_log() == operators.operator_by_log();
+
+        own_logs >= logs && has_witnesses && has_operators && (self.requires_rekor_v2 || !only_v2)
     }
 
     /// Whether certificates must be in a certificate transparency log.

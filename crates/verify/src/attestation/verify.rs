@@ -531,8 +531,8 @@ fn verify_log_entries(
 
     // A log with several IDs may have several operators in the trusted root, but counts once.
     let found = operators::count_distinct_operators(log_operators.into_iter()).min(logs.len());
-    if found < trust.required_operators {
-        let wanted = trust.required_operators;
+    let wanted = trust.operators.required_count();
+    if found < wanted {
         let s = if found == 1 { "" } else { "s" };
         return Err((
             Reason::LogTooFew,

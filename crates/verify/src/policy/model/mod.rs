@@ -16,6 +16,7 @@ pub(crate) use anchor::RepositoryScope;
 pub use anchor::{ContractRule, ReleaseLogRule};
 pub use image::{AgreementLevel, ImageRule, OptionalVoteField, Withdrawal};
 use jiff::Timestamp;
+use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Slot, Tag};
 pub use trust::{TransparencyLevel, TrustRule, TrustedRootSource};
 pub(crate) use withdrawal::{ImageDigests, ReleaseIdentity};
@@ -110,12 +111,30 @@ impl Policy {
         self.builders.iter().find(|builder| builder.find_credential(signer).is_some())
     }
 
+    /// Checks that `trusts` has each trust of the policy, with its trusted root and its requirements.
+    ///
+    /// # Errors
+    /// If a trust is missing or weaker. The dissents of its builders could be lost, or their votes count too easily.
+    #[doc(hidden)]
+    pub fn check_trusts(&self, trusts: &NamedTrusts) -> Result<(), Error> {
+        for (name, rule) in &self.trusts {
+            if let Some(weakness) = rule.find_weakness(trusts.get(name)) {
+                return Err(Error::undecided(format!("the trust `{name}` of the policy {weakness}"))
+                    .hint("use `quorate::Verifier`, which loads all trusts of a policy"));
+            }
+        }
+        Ok(())
+    }
+
     /// All keys and certificate identities that may sign for a builder, each with the builder's trust.
+    ///
+    /// If a trust of the policy is missing from `trusts`, or weaker there, no signer is accepted.
     pub fn accepted_signers<'a>(
         &'a self,
         trusts: &'a NamedTrusts,
     ) -> impl Iterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)> {
-        self.builders
+        let builders = if self.check_trusts(trusts).is_ok() { self.builders.as_slice() } else { &[] };
+        builders
             .iter()
             .filter_map(|builder| Some((builder, trusts.get(&builder.trust)?)))
             .flat_map(|(builder, trust)| builder.credentials.iter().map(move |c| (&c.may_sign, trust)))

@@ -2,7 +2,8 @@
 
 use serde::Deserialize;
 
-use crate::attestation::{LogOperators, TransparencyRequirement};
+use crate::attestation::trust::TrustError;
+use crate::attestation::{LogOperators, SigstoreTrust, TransparencyRequirement};
 
 /// The trusted root for signatures, and the proofs that a signature needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -15,6 +16,41 @@ pub struct TrustRule {
     pub operators: LogOperators,
     /// Whether only entries of a Rekor v2 count.
     pub only_v2: bool,
+}
+
+impl TrustRule {
+    /// The trust of this rule, given the JSON of the trusted root that [`Self::source`] names. The program, the webhook and
+    /// the release page all create their trusts here.
+    #[doc(hidden)]
+    pub fn to_trust(&self, root: &[u8]) -> Result<SigstoreTrust, TrustError> {
+        let tuf_url = match &self.source {
+            TrustedRootSource::Tuf { url, .. } => Some(url.as_str()),
+            _ => None,
+        };
+        let trust = SigstoreTrust::with_operators(root, self.transparency.clone(), &self.operators)?
+            .with_tuf_url(tuf_url);
+        Ok(if self.only_v2 { trust.require_rekor_v2() } else { trust })
+    }
+
+    /// Why a trust that a caller has created does not do for this rule, if it does not.
+    pub(super) fn find_weakness(&self, trust: Option<&SigstoreTrust>) -> Option<&'static str> {
+        let Some(trust) = trust else { return Some("was not loaded") };
+
+        let has_named_root = match &self.source {
+            TrustedRootSource::Given => true,
+            TrustedRootSource::PublicGood => trust.has_log_below("sigstore.dev"),
+            TrustedRootSource::Staging => trust.has_log_below("sigstage.dev"),
+            TrustedRootSource::Json(root) => trust.has_root(root),
+            TrustedRootSource::Tuf { url, .. } => trust.has_tuf_url(url),
+        };
+        if !has_named_root {
+            Some("was loaded with another trusted root than the policy names")
+        } else if !trust.requires_at_least(&self.transparency, &self.operators, self.only_v2) {
+            Some("was loaded with fewer logs, witnesses or timestamps than the policy requires")
+        } else {
+            None
+        }
+    }
 }
 
 /// The source of a trusted root.

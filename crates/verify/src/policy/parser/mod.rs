@@ -268,7 +268,9 @@ fn keep_used_trusts(
         if builder.credentials.iter().any(BuilderCredential::needs_verified_time) {
             return Err(table_error(
                 &table,
-                format!("{no_time_reason}, so it cannot have `from`, `until` or `revoked`"),
+                format!(
+                    "{no_time_reason}, so it cannot have `from`, `until` or a time in `revoked`. For a stolen key, use `revoked = \"compromised\"`"
+                ),
             ));
         }
         if builder.credentials.iter().any(|credential| credential.issuer().is_some()) {

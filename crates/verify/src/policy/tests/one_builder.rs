@@ -171,7 +171,7 @@ fn check_disputes(worlds: &[World]) {
 fn one_builder_never_ends_a_dispute() {
     let worlds = World::list_all(&EARLIER_COMMITS, &DISPUTED_COMMITS);
     // The step has no common divisor with the length of a list, so each value of each list occurs.
-    check_disputes(&Vec::from_iter(worlds.into_iter().step_by(13)));
+    check_disputes(&worlds.into_iter().step_by(13).collect::<Vec<_>>());
 }
 
 #[test]

@@ -1,0 +1,177 @@
+//! `quorate::Verifier` agrees with `quorate verify`, and the earlier functions approve nothing with an incomplete trust.
+
+use quorate::Verifier;
+use quorate::attestation::{Bundle, NamedTrusts, SigstoreTrust};
+use quorate::edge::{files, registry};
+use quorate::error::ErrorKind;
+use quorate::ops::verify::{self, VerifyRequest, VerifySource};
+use quorate_bed::Fault;
+use quorate_support::{AMD64, ARM64, NAR_HASH, Release, TestEnv};
+
+use crate::cluster::webhook::block_on;
+use crate::promotion::former_release::edit_policy;
+
+/// The release 1.0.1, with the votes of two builders.
+fn released_version() -> (TestEnv, Release) {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    for builder in ["github", "garnix"] {
+        for (_, system) in [AMD64, ARM64] {
+            env.attest(&release, builder, system, &["--ref", "refs/tags/v1.0.1"]).exits(0);
+        }
+    }
+    env.quorate(&["promote", &release.reference]).exits(0);
+    (env, release)
+}
+
+fn dissent(env: &TestEnv, release: &Release, more: &[&str]) {
+    let other_result = NAR_HASH.replace("pQpa", "aaaa");
+    env.attest(release, "basement", AMD64.1, &[&["--nar-hash", &other_result], more].concat()).exits(0);
+}
+
+fn add_trust_table(env: &TestEnv, table: &str) {
+    edit_policy(env, "[[builder]]", &format!("{table}\n\n[[builder]]"));
+}
+
+fn to_exit_code<T>(result: &Result<T, quorate::error::Error>) -> i32 {
+    match result.as_ref().map_err(quorate::error::Error::kind) {
+        Ok(_) => 0,
+        Err(ErrorKind::No) => 1,
+        Err(ErrorKind::Request) => 2,
+        Err(_) => 3,
+    }
+}
+
+async fn load_verifier(env: &TestEnv) -> Result<Verifier, quorate::error::Error> {
+    Verifier::load_with_trusted_root(env.path("quorate.toml"), env.path("root.json")).await
+}
+
+#[track_caller]
+fn assert_both_exit_with(env: &TestEnv, image: &str, exit_code: i32) {
+    env.quorate(&["verify", image]).exits(exit_code);
+    let result = block_on(async { load_verifier(env).await?.verify(image).await });
+    assert_eq!(to_exit_code(&result), exit_code, "{result:?}");
+}
+
+/// The default trust, as a caller of the earlier functions creates it.
+fn load_only_default_trust(env: &TestEnv) -> NamedTrusts {
+    quorate::init().unwrap();
+    NamedTrusts::from_default_trust(
+        SigstoreTrust::from_json(&std::fs::read(env.path("root.json")).unwrap()).unwrap(),
+    )
+}
+
+/// Whether `ops::verify::run` approves the release. `None` if it decides nothing.
+fn judge_with_only_default_trust(env: &TestEnv) -> Option<bool> {
+    let trusts = load_only_default_trust(env);
+    let policy = files::policy(&env.path("quorate.toml")).unwrap();
+    let request = VerifyRequest {
+        image: env.reference("1.0.1").parse().unwrap(),
+        source: VerifySource::Registry,
+        evidence_from: Vec::new(),
+        bundles: files::Bundles::default(),
+        platforms: [].into(),
+        raised: None,
+        commit: None,
+        explain: false,
+    };
+
+    let result = block_on(async {
+        let client = registry::Registry::new(registry::Options::default()).unwrap();
+        verify::run(&client, &policy, &trusts, &request).await
+    });
+    result.ok().map(|verified| verified.verdict.approval().is_some())
+}
+
+#[test]
+fn an_approved_image_is_returned_by_its_digest() {
+    let (env, release) = released_version();
+    assert_both_exit_with(&env, &env.reference("1.0.1"), 0);
+    assert_eq!(judge_with_only_default_trust(&env), Some(true));
+
+    // A service verifies in tasks of its own.
+    let name = format!("docker://{}/Acme/app:1.0.1", env.host());
+    let approved = block_on(async {
+        let verifier = load_verifier(&env).await.unwrap();
+        tokio::spawn(async move { verifier.verify(&name).await }).await.unwrap()
+    });
+    assert_eq!(approved.unwrap().to_string(), format!("{}@{}", env.repository(), release.digest));
+}
+
+#[test]
+fn a_dissent_refuses_under_any_trust() {
+    let (env, release) = released_version();
+    dissent(&env, &release, &[]);
+    assert_both_exit_with(&env, &env.reference("1.0.1"), 1);
+    assert_eq!(judge_with_only_default_trust(&env), Some(false));
+
+    edit_policy(&env, "\"Acme\"", "\"Acme\"\ntrust = \"lab\"");
+    add_trust_table(&env, "[trust.lab]\ntrusted_root = \"root.json\"");
+    assert_both_exit_with(&env, &env.reference("1.0.1"), 1);
+    assert_eq!(judge_with_only_default_trust(&env), None);
+}
+
+#[test]
+fn the_tag_before_a_digest_is_checked() {
+    let (env, release) = released_version();
+    assert_both_exit_with(&env, &format!("{}@{}", env.reference("1.0.1"), release.digest), 0);
+    assert_both_exit_with(&env, &format!("{}@{}", env.reference("9.9.9"), release.digest), 1);
+}
+
+#[test]
+fn the_trusted_root_of_the_policy_applies() {
+    let (env, _) = released_version();
+    env.write("named.json", std::fs::read(env.path("root.json")).unwrap());
+    add_trust_table(&env, "[trust.default]\ntrusted_root = \"named.json\"");
+    assert_both_exit_with(&env, &env.reference("1.0.1"), 0);
+    assert_eq!(judge_with_only_default_trust(&env), Some(true));
+
+    env.write("named.json", TestEnv::start().bed.trusted_root().to_string());
+    assert_both_exit_with(&env, &env.reference("1.0.1"), 1);
+    assert_eq!(judge_with_only_default_trust(&env), None);
+}
+
+#[test]
+fn the_number_of_logs_in_the_policy_applies() {
+    let (env, _) = released_version();
+    add_trust_table(&env, "[trust.default]\nlogs = 2");
+    assert_both_exit_with(&env, &env.reference("1.0.1"), 3);
+    assert_eq!(judge_with_only_default_trust(&env), None);
+}
+
+#[test]
+fn a_weaker_trust_verifies_no_single_bundle() {
+    let (env, release) = released_version();
+    env.attest(&release, "basement", AMD64.1, &["--bundle-out", "vote.json", "--no-attach"]).exits(0);
+    let bundle = Bundle::parse(&std::fs::read(env.path("vote.json")).unwrap()).unwrap();
+    let trusts = load_only_default_trust(&env);
+    let is_verified = || {
+        let policy = files::policy(&env.path("quorate.toml")).unwrap();
+        quorate::attestation::verify::verify_attestation(&bundle, policy.accepted_signers(&trusts)).is_ok()
+    };
+
+    assert!(is_verified());
+    add_trust_table(&env, "[trust.default]\nlogs = 2");
+    assert!(!is_verified());
+}
+
+#[test]
+fn a_further_repository_of_votes_is_read() {
+    let (env, release) = released_version();
+    let votes = format!("{}/basement/votes", env.host());
+    dissent(&env, &release, &["--attach-to", &votes]);
+    assert_both_exit_with(&env, &release.reference, 0);
+
+    let result = block_on(async {
+        load_verifier(&env).await?.with_votes_from(&votes)?.verify(&release.reference).await
+    });
+    assert_eq!(to_exit_code(&result), 1);
+}
+
+#[test]
+fn a_bad_name_and_a_failed_read_are_no_refusals() {
+    let (env, release) = released_version();
+    assert_both_exit_with(&env, "not an image", 2);
+    env.bed.registry.add_fault(Fault::status(403));
+    assert_both_exit_with(&env, &release.reference, 3);
+}
