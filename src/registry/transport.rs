@@ -73,6 +73,7 @@ pub(super) enum BodyReceiver {
 
 /// A request.
 #[derive(Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub(super) struct RegistryRequest {
     pub(super) method: Method,
     pub(super) url: Url,
@@ -246,7 +247,8 @@ impl Registry {
         request: RegistryRequest,
     ) -> Result<RegistryResponse, RegistryError> {
         let policy = if request.may_retry { self.retry_policy() } else { RetryPolicy::ONE_ATTEMPT };
-        let attempt = |number| self.send_attempt(host, &request, number);
+        // Boxed because it is large, and every caller would reserve space for it.
+        let attempt = |number| Box::pin(self.send_attempt(host, &request, number));
         let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
         retry::send_with_retries(policy, self.http.deadline(), attempt, timeout).await
     }
@@ -260,7 +262,6 @@ impl Registry {
     ) -> Result<RegistryResponse, FailedAttempt<RegistryError>> {
         let outcome = match self.send_once(host, request).await {
             Ok(response) if needs_confirmation(request, &response) => {
-                // Boxed because it is large, and rarely needed.
                 let confirmed = Box::pin(self.confirm_absence(host, request, &response)).await;
                 confirmed.and_then(|confirmed| confirmed.ok_or(AttemptError::NoRegistry(response.into())))
             }
@@ -316,9 +317,8 @@ impl Registry {
             RequestAuthorization::Header(header) => {
                 self.send_following_redirects(host, request, header.as_ref()).await
             }
-            // Boxed because it is large, and every caller would reserve space for it.
             RequestAuthorization::Registry { path, access } => {
-                Box::pin(self.send_authorized(host, request, path, *access)).await
+                self.send_authorized(host, request, path, *access).await
             }
         }
     }
