@@ -39,6 +39,8 @@ pub struct StoredRepository {
     pub manifests: BTreeMap<String, Arc<StoredManifest>>,
     /// The digests that the referrers API does not list yet.
     pub unlisted: BTreeSet<String>,
+    /// Tags that are only in the list of tags.
+    pub dangling_tags: Arc<[String]>,
     /// The digests of the manifests that are deleted with their last tag.
     only_tagged: BTreeSet<String>,
     drops_untagged: bool,

@@ -57,6 +57,8 @@ pub enum Requests {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Failure {
     BadGateway,
+    /// The registry is stopped, and its proxy returns 404, also for `/v2/`.
+    ProxyNotFound,
     TooManyRequests,
     /// Status 403 with the words "secondary rate limit", as GHCR returns it.
     SecondaryRateLimit,
@@ -107,10 +109,16 @@ impl Requests {
 
 impl Failure {
     /// The failures that a command with `--wait` must outlast.
-    pub const OUTAGES: [Self; 4] =
-        [Self::BadGateway, Self::TooManyRequests, Self::SecondaryRateLimit, Self::ClosedConnection];
-    pub const ALL: [Self; 6] = [
+    pub const OUTAGES: [Self; 5] = [
         Self::BadGateway,
+        Self::ProxyNotFound,
+        Self::TooManyRequests,
+        Self::SecondaryRateLimit,
+        Self::ClosedConnection,
+    ];
+    pub const ALL: [Self; 7] = [
+        Self::BadGateway,
+        Self::ProxyNotFound,
         Self::TooManyRequests,
         Self::SecondaryRateLimit,
         Self::ClosedConnection,
@@ -125,6 +133,7 @@ impl Failure {
         };
         match self {
             Self::BadGateway => Some(CannedResponse::status(502)),
+            Self::ProxyNotFound => Some(CannedResponse::proxy_not_found()),
             Self::TooManyRequests => Some(CannedResponse::status(429).header("retry-after", "0")),
             Self::SecondaryRateLimit => Some(deny("You have exceeded a secondary rate limit.")),
             Self::Denied => Some(deny("requested access to the resource is denied")),
@@ -170,6 +179,11 @@ impl Injector {
     pub fn serve(&mut self, request: &Exchange, store: &mut Store) -> Option<CannedResponse> {
         let fault = self.fault;
         match fault {
+            Some(Fault::Failure { failure: Failure::ProxyNotFound, .. })
+                if self.is_active() && request.path == "/v2/" =>
+            {
+                return Failure::ProxyNotFound.respond(request, store);
+            }
             Some(Fault::Failure { trigger, failure, attempts }) if self.is_triggered(trigger, request) => {
                 let failures = self.count_failure(request);
                 if failures == attempts {

@@ -4,6 +4,7 @@
 #![allow(unreachable_pub, reason = "the modules of this test only serve each other")]
 #![allow(clippy::print_stdout, reason = "a failure prints its history")]
 
+mod addresses;
 mod faults;
 mod fixtures;
 mod generator;

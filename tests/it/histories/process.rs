@@ -13,6 +13,7 @@ use std::thread;
 use quorate_bed::{CannedResponse, Exchange, ManualServer, Resource, Store};
 use rustix::process::{Pid, kill_process};
 
+use super::addresses::Addresses;
 use super::faults::{Fault, Injector};
 use super::steps::RepositoryRole;
 
@@ -36,6 +37,7 @@ pub struct Process {
     child: Option<Child>,
     events: Receiver<Event>,
     held: Option<Event>,
+    addresses: Addresses,
     pub injector: Injector,
     /// For each method and path, how often the registry has returned the content or reported it as missing.
     reads: BTreeMap<(String, String), usize>,
@@ -86,8 +88,8 @@ impl RequestRouter {
         self.server.host()
     }
 
-    pub fn spawn(&self, mut command: Command, fault: Option<Fault>) -> Process {
-        let (mut process, sender) = self.register(&mut command, fault);
+    pub fn spawn(&self, mut command: Command, addresses: Addresses, fault: Option<Fault>) -> Process {
+        let (mut process, sender) = self.register(&mut command, addresses, fault);
         let command = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = process.child.insert(command.spawn().unwrap());
         let (stdout, stderr) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
@@ -103,10 +105,11 @@ impl RequestRouter {
     pub fn spawn_server(
         &self,
         mut command: Command,
+        addresses: Addresses,
         fault: Option<Fault>,
         ask: impl FnOnce(Command) -> String + Send + 'static,
     ) -> Process {
-        let (process, sender) = self.register(&mut command, fault);
+        let (process, sender) = self.register(&mut command, addresses, fault);
         thread::spawn(move || {
             let answer = thread::spawn(|| ask(command)).join();
             let _ = sender.send(Event::End { stdout: answer.unwrap_or_default(), stderr: String::new() });
@@ -114,7 +117,12 @@ impl RequestRouter {
         process
     }
 
-    fn register(&self, command: &mut Command, fault: Option<Fault>) -> (Process, Sender<Event>) {
+    fn register(
+        &self,
+        command: &mut Command,
+        addresses: Addresses,
+        fault: Option<Fault>,
+    ) -> (Process, Sender<Event>) {
         let (sender, events) = channel();
         let mut queues = self.queues.lock().unwrap();
         command.env(LOGIN_VARIABLE, format!("{}:password", queues.len()));
@@ -123,6 +131,7 @@ impl RequestRouter {
             child: None,
             events,
             held: None,
+            addresses,
             injector: Injector::new(fault),
             reads: BTreeMap::new(),
             seen_tags: BTreeMap::new(),
@@ -140,11 +149,19 @@ impl Process {
         mut pauses: impl FnMut(&Self, &Exchange) -> bool,
     ) -> bool {
         loop {
-            match self.held.take().unwrap_or_else(|| self.events.recv().unwrap()) {
+            match self.held.take().unwrap_or_else(|| self.receive_event()) {
                 Event::Request(request) if !pauses(self, &request) => self.serve(request, store),
                 event => return matches!(self.held.insert(event), Event::Request(_)),
             }
         }
+    }
+
+    fn receive_event(&self) -> Event {
+        let mut event = self.events.recv().unwrap();
+        if let Event::Request(request) = &mut event {
+            self.addresses.translate_request(request);
+        }
+        event
     }
 
     /// Serves requests until the process ends.
@@ -198,7 +215,7 @@ impl Process {
             }
         }
         if let Some(response) = response {
-            request.respond(response);
+            request.respond(self.addresses.translate_response(response));
         }
     }
 }

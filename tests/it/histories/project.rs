@@ -1,5 +1,6 @@
 //! The files and logs of the project in one history: the policy, the trusted root and the release log.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 use std::process::Command;
@@ -8,16 +9,18 @@ use quorate_bed::{RekorV2, Witness, trusted_root};
 use quorate_support::ProgramOutput;
 use tempfile::TempDir;
 
+use super::addresses::Addresses;
 use super::fixtures::Fixtures;
 use super::model::{Policy, TagRules};
 use super::process::LOGIN_VARIABLE;
-use super::steps::{BUILDERS, RepositoryRole, Setup};
+use super::steps::{BUILDERS, RepositoryRole, SOURCE, Setup};
 
 const CLUSTER: &str = "version = 1\nmode = \"enforce\"\nnode = \"enforce\"\n";
 
 pub struct Project<'a> {
     pub fixtures: &'a Fixtures,
     pub host: String,
+    pub addresses: Addresses,
     pub log: RekorV2,
     pub witness: Witness,
     folder: TempDir,
@@ -26,7 +29,14 @@ pub struct Project<'a> {
 impl<'a> Project<'a> {
     pub fn new(fixtures: &'a Fixtures, host: String, policy: &Policy) -> Self {
         let (log, witness) = (RekorV2::start(), Witness::start("witness.test"));
-        let project = Self { fixtures, host, log, witness, folder: tempfile::tempdir().unwrap() };
+        let project = Self {
+            fixtures,
+            host,
+            addresses: Addresses::default(),
+            log,
+            witness,
+            folder: tempfile::tempdir().unwrap(),
+        };
         fixtures.tsa.clear_requests();
         project.write("trusted_root.json", &trusted_root(&[&project.log], &[&fixtures.tsa]).to_string());
         project.write("cluster.toml", CLUSTER);
@@ -50,7 +60,7 @@ impl<'a> Project<'a> {
     }
 
     pub fn repository(&self, place: RepositoryRole) -> String {
-        format!("{}/{}", self.host, place.path())
+        format!("{}/{}", self.host, self.addresses.path(place))
     }
 
     pub fn reference(&self, place: RepositoryRole, tag: &str) -> String {
@@ -105,8 +115,15 @@ impl<'a> Project<'a> {
         } else if place == RepositoryRole::Mirror {
             writeln!(text, "names = [{:?}]", self.repository(RepositoryRole::Origin))?;
         }
+        if policy.source != SOURCE || tag_rules == TagRules::Init {
+            let sources = BTreeSet::from([SOURCE, policy.source].map(|source| format!("git+{source}")));
+            writeln!(text, "sources = {:?}", Vec::from_iter(sources))?;
+        }
         if tag_rules == TagRules::Init {
-            writeln!(text, "{}", self.fixtures.rule_of_init)?;
+            let lines = self.fixtures.rule_of_init.lines();
+            lines
+                .filter(|line| !line.starts_with("sources"))
+                .try_for_each(|line| writeln!(text, "{line}"))?;
         }
         for (name, rule, refs) in list_tag_rules(tag_rules) {
             writeln!(text, "[[image.tag]]\nname = {name:?}\nrule = {rule:?}")?;

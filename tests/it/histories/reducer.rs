@@ -8,12 +8,13 @@ use super::steps::{Action, History, PLATFORMS, PromoteOption, Step};
 type Simplification = fn(&mut History);
 
 /// The options that a history can lose, by their names in `HISTORY_WITHOUT`.
-const OPTIONS: [(&str, Simplification); 11] = [
+const OPTIONS: [(&str, Simplification); 12] = [
     ("faults", |history| history.steps.iter_mut().for_each(|step| step.fault = None)),
     ("repeats", |history| history.steps.iter_mut().for_each(|step| step.is_repeated = false)),
     ("release-log", |history| history.setup.has_release_log = false),
     ("commit-time", |history| history.setup.has_commit_time = false),
     ("second-name", |history| history.setup.has_second_name = false),
+    ("long-lists", |history| history.setup.has_long_tag_lists = false),
     ("arm64", |history| history.setup.platforms = &PLATFORMS[..1]),
     ("adopt", |history| remove_option(history, PromoteOption::Adopt)),
     ("allow-rollback", |history| remove_option(history, PromoteOption::AllowRollback)),

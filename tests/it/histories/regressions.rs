@@ -28,6 +28,7 @@ fn simple_setup() -> Setup {
         has_commit_time: false,
         has_second_name: false,
         registry: StoreKind::WithReferrers,
+        has_long_tag_lists: false,
         has_release_log: false,
         needs_transparency: false,
     }
@@ -35,6 +36,10 @@ fn simple_setup() -> Setup {
 
 fn vote_by(builder: usize, stated: Build) -> Action {
     Action::Vote { builder: BUILDERS[builder], stated, tool: Tool::Other }
+}
+
+fn dissent_by(builder: usize) -> Action {
+    Action::Dissent { builder: BUILDERS[builder], is_logged: false }
 }
 
 fn promote_candidate(build: Build) -> Action {
@@ -173,7 +178,7 @@ fn a_dissent_about_one_commit_does_not_hide_the_unlisted_votes_for_another() {
 
     let mut steps = run_jobs(approved, []);
     steps.push(Step { fault: Some(Fault::LateListing), ..Step::new(approved, vote) });
-    steps.extend(run_jobs(disputed, [vote_by(1, disputed), Action::Dissent { builder: BUILDERS[0] }, check]));
+    steps.extend(run_jobs(disputed, [vote_by(1, disputed), dissent_by(0), check]));
     assert_keeps_all_promises(&History { setup: simple_setup(), steps });
 }
 
@@ -183,10 +188,7 @@ fn a_promotion_judges_the_image_under_a_tag_before_its_own_writes() {
     let disputed = build_of(0, "refs/tags/v2.0.0", 'A');
     let hotfix = Build { has_optional_platforms: true, ..build_of(1, "refs/tags/v1.4.10", 'A') };
 
-    let mut steps = run_jobs(
-        disputed,
-        [vote_by(0, disputed), promote_candidate(disputed), Action::Dissent { builder: BUILDERS[2] }],
-    );
+    let mut steps = run_jobs(disputed, [vote_by(0, disputed), promote_candidate(disputed), dissent_by(2)]);
     steps.extend(run_jobs(hotfix, [vote_by(0, hotfix), promote_candidate(hotfix)]));
     assert_keeps_all_promises(&History { setup: Setup { platforms: &PLATFORMS, ..simple_setup() }, steps });
 }
@@ -211,4 +213,34 @@ fn no_success_leaves_a_tag_on_a_release_that_has_lost_a_platform() {
     let mut steps = run_jobs(newer, [vote_by(0, newer), promote_candidate(newer), loss]);
     steps.extend(run_jobs(hotfix, [vote_by(0, hotfix), promote_candidate(hotfix)]));
     assert_keeps_all_promises(&History { setup: Setup { platforms: &PLATFORMS, ..simple_setup() }, steps });
+}
+
+/// The copied votes have the former names. A dissent must block the release, and a further vote must add to them.
+#[test]
+fn statements_after_a_move_count() {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let copy = Promotion { target: RepositoryRole::Mirror, ..Promotion::of_candidate(build) };
+    let copy_candidate = Action::EditRegistry(RegistryEdit::CopyToMirror(build.commit.candidate_tag()));
+    let second_vote = Action::Vote { builder: BUILDERS[1], stated: build, tool: Tool::Quorate };
+
+    for change in [Action::MoveRegistry, Action::EditPolicy(PolicyEdit::RenameSource)] {
+        let before = [vote_by(0, build), Action::Promote(copy.clone()), copy_candidate.clone(), change];
+        let after = [
+            Action::EditPolicy(PolicyEdit::RaiseQuorum),
+            second_vote.clone(),
+            promote_candidate(build),
+            dissent_by(2),
+        ];
+        let steps = run_jobs(build, before.into_iter().chain(after));
+        assert_keeps_all_promises(&History { setup: simple_setup(), steps });
+    }
+}
+
+#[test]
+fn a_dissent_without_a_log_outlasts_a_stricter_policy() {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let logged_vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
+    let steps =
+        run_jobs(build, [logged_vote, dissent_by(2), Action::EditPolicy(PolicyEdit::RequireLog(true))]);
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps });
 }

@@ -10,8 +10,9 @@ use super::model::TagRules;
 
 pub const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
 
-/// The source and the target of all votes.
+/// The source of the votes, before and after [`PolicyEdit::RenameSource`].
 pub const SOURCE: &str = "https://codeberg.org/acme/app";
+pub const RENAMED_SOURCE: &str = "https://codeberg.org/acme/renamed";
 pub const TARGET: &str = "app";
 
 /// An architecture and its Nix system.
@@ -29,7 +30,7 @@ pub struct History {
     pub steps: Vec<Step>,
 }
 
-/// The settings that stay the same during a history.
+/// The settings at the start of a history.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub struct Setup {
@@ -43,6 +44,8 @@ pub struct Setup {
     /// Whether the rule of the origin also lists the mirror in `names`.
     pub has_second_name: bool,
     pub registry: StoreKind,
+    /// Whether old tags fill the first page of each list of tags. The registry sends no `Link`.
+    pub has_long_tag_lists: bool,
     pub has_release_log: bool,
     /// Whether votes need a log entry and a timestamp. Otherwise other tools can sign them.
     pub needs_transparency: bool,
@@ -83,6 +86,14 @@ pub enum RepositoryRole {
 impl RepositoryRole {
     pub const ALL: [Self; 2] = [Self::Origin, Self::Mirror];
 
+    pub fn other(self) -> Self {
+        match self {
+            Self::Origin => Self::Mirror,
+            Self::Mirror => Self::Origin,
+        }
+    }
+
+    /// The path in the store. Commands use [`Addresses`](super::addresses::Addresses).
     pub fn path(self) -> &'static str {
         match self {
             Self::Origin => "acme/app",
@@ -121,6 +132,8 @@ pub enum Action {
     },
     Dissent {
         builder: &'static str,
+        /// Whether the dissent has a log entry even if the policy requires none.
+        is_logged: bool,
     },
     Promote(Promotion),
     /// Ask whether the image under a tag is approved.
@@ -136,6 +149,8 @@ pub enum Action {
     },
     EditPolicy(PolicyEdit),
     EditRegistry(RegistryEdit),
+    /// The mirror becomes the origin, and both rules list both repositories in `names`.
+    MoveRegistry,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -237,6 +252,10 @@ pub enum PolicyEdit {
     Revoke(&'static str),
     /// Requires two votes, also of earlier releases.
     RaiseQuorum,
+    /// The jobs get a new source. The policy accepts both.
+    RenameSource,
+    /// Sets `transparency` to `"rekor"`, or to `"none"`.
+    RequireLog(bool),
 }
 
 /// A change by a client with push access, by a clean-up job, or by the registry.

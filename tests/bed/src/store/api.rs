@@ -1,5 +1,7 @@
 //! The distribution API of a [`Store`]: pulls, pushes in one request, mounts, and the lists of tags and referrers.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::{Store, StoreKind, StoredManifest};
@@ -65,10 +67,7 @@ impl Store {
                 Some(bytes) => content_response(digest, "application/octet-stream", bytes),
                 None => CannedResponse::registry_error(404, "BLOB_UNKNOWN"),
             },
-            ("GET", Resource::Tags) => {
-                let list = json!({"name": name, "tags": repository.tags.keys().collect::<Vec<_>>()});
-                CannedResponse::status(200).body("application/json", list.to_string())
-            }
+            ("GET", Resource::Tags) => self.list_tags(name, request),
             ("GET", Resource::Referrers(subject)) => self.list_referrers(name, subject),
             ("PUT", Resource::Tag(reference) | Resource::Manifest(reference)) => {
                 self.push_manifest(name, reference, request)
@@ -76,6 +75,17 @@ impl Store {
             ("POST" | "PUT", Resource::Upload) => self.push_blob(name, request),
             _ => CannedResponse::registry_error(405, "UNSUPPORTED"),
         }
+    }
+
+    /// A page of tags. It has no `Link`, which is optional.
+    fn list_tags(&self, name: &str, request: &Exchange) -> CannedResponse {
+        let repository = self.repository(name);
+        let count = request.parameter("n").and_then(|count| count.parse().ok()).unwrap_or(usize::MAX);
+        let last = request.parameter("last").unwrap_or_default();
+
+        let tags: BTreeSet<&String> = repository.tags.keys().chain(&*repository.dangling_tags).collect();
+        let page: Vec<&String> = tags.into_iter().filter(|tag| **tag > last).take(count).collect();
+        CannedResponse::status(200).body("application/json", json!({"name": name, "tags": page}).to_string())
     }
 
     fn list_referrers(&self, name: &str, subject: &str) -> CannedResponse {

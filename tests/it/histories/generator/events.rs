@@ -2,6 +2,8 @@
 //!
 //! Independent random steps rarely meet. So each event is about one build, and a command for its image or tags follows.
 
+use quorate_bed::StoreKind;
+
 use super::{Feature, Generator, order_builders};
 use crate::histories::faults::{Failure, Fault, LASTING, Requests, Trigger};
 use crate::histories::git::{Commit, GitRef, Version};
@@ -17,7 +19,7 @@ const FALSE_COMMIT: Commit = Commit(9);
 
 type Event = fn(&mut Generator, Build);
 
-const EVENTS: [(Feature, Event); 11] = [
+const EVENTS: [(Feature, Event); 14] = [
     (Feature::Options, Generator::promote_and_check),
     (Feature::Reruns, Generator::rerun_jobs),
     (Feature::Races, Generator::race),
@@ -29,6 +31,9 @@ const EVENTS: [(Feature, Event); 11] = [
     (Feature::TagEdits, Generator::edit_tag),
     (Feature::TagEdits, Generator::displace_latest),
     (Feature::Deletions, Generator::clean_up),
+    (Feature::Moves, Generator::move_registry),
+    (Feature::Moves, Generator::rename_source),
+    (Feature::Transparency, Generator::change_transparency),
 ];
 
 impl Generator {
@@ -55,7 +60,12 @@ impl Generator {
     /// Asks about an image in the origin, while the other repository in `names` cannot be read.
     fn close_mirror(&mut self, build: Build) {
         let trigger = Trigger { requests: Requests::Mirror, skip: 0 };
-        let fault = Fault::Failure { trigger, failure: self.random.pick(&Failure::ALL), attempts: LASTING };
+        let failure = match self.random.pick(&Failure::ALL) {
+            // Both repositories share one `/v2/`, and Gitea's origin needs it to prove that it lacks the referrers API.
+            Failure::ProxyNotFound if self.setup.registry == StoreKind::Gitea => Failure::BadGateway,
+            failure => failure,
+        };
+        let fault = Fault::Failure { trigger, failure, attempts: LASTING };
         let check = Action::Check {
             checker: self.random.pick(&Checker::ALL),
             place: RepositoryRole::Origin,
@@ -149,10 +159,11 @@ impl Generator {
         }
     }
 
-    fn add_dissent(&mut self, build: Build) {
+    pub(super) fn add_dissent(&mut self, build: Build) {
         let [.., builder] = order_builders(build);
         let fault = self.random.has_chance(25).then_some(Fault::LateListing);
-        self.add_with_fault(build, Action::Dissent { builder }, fault);
+        let is_logged = self.random.has_chance(40);
+        self.add_with_fault(build, Action::Dissent { builder, is_logged }, fault);
     }
 
     /// Only one builder is dishonest, so that false votes have no quorum.
@@ -228,7 +239,7 @@ impl Generator {
         self.add_with_fault(other, Action::Promote(promotion), fault);
     }
 
-    fn follow_up(&mut self, build: Build) {
+    pub(super) fn follow_up(&mut self, build: Build) {
         if self.random.has_chance(50) { self.promote(build) } else { self.check(build) }
     }
 }

@@ -2,6 +2,7 @@
 
 mod choices;
 mod events;
+mod moves;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +39,8 @@ enum Feature {
     PolicyEdits,
     TagEdits,
     Deletions,
+    Moves,
+    Transparency,
 }
 
 pub fn generate_history(seed: u64) -> History {
@@ -63,6 +66,7 @@ pub fn generate_history(seed: u64) -> History {
             StoreKind::WithoutReferrers,
             StoreKind::Gitea,
         ]),
+        has_long_tag_lists: random.has_chance(25),
         has_release_log: random.has_chance(20),
         needs_transparency: random.has_chance(5),
     };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::{Fit, Model, TagRules, Vote};
+use super::{Fit, Model, TagRules, Vote, VoteNames};
 use crate::histories::git::{Commit, GitRef, Version};
 use crate::histories::steps::RepositoryRole;
 
@@ -27,7 +27,7 @@ pub struct Image {
     pub version_tags: BTreeMap<Version, bool>,
     /// All votes and dissents about the image.
     pub statements: Vec<Vote>,
-    /// The votes and dissents that are neither revoked nor waived.
+    /// The votes and dissents that count.
     pub votes: Vec<Vote>,
     pub tag_rules: TagRules,
 }
@@ -69,12 +69,22 @@ impl Model {
         let (repository, policy) = (self.repository(place), &self.policy);
         let index = repository.find(reference)?;
         let platforms: Vec<&str> = index.children().collect();
-        let statements: Vec<Vote> =
-            votes.into_iter().filter(|vote| platforms.contains(&vote.subject.as_str())).cloned().collect();
+        let signed: Vec<&Vote> =
+            votes.into_iter().filter(|vote| platforms.contains(&vote.subject.as_str())).collect();
+        // A vote without a required log entry is only read if it disagrees with another statement.
+        let is_disputed = |vote: &Vote| {
+            signed
+                .iter()
+                .any(|other| other.is_dissent && other.subject == vote.subject && other.commit == vote.commit)
+        };
+        let statements: Vec<Vote> = signed
+            .iter()
+            .copied()
+            .filter(|vote| !policy.lacks_log(vote) || is_disputed(vote))
+            .cloned()
+            .collect();
         let mut votes = statements.clone();
-        votes.retain(|vote| {
-            !policy.revoked.contains(vote.builder.as_str()) && !policy.waived.contains(&vote.statement)
-        });
+        votes.retain(|vote| policy.counts(vote));
         let supporting: Vec<Vote> = votes.iter().filter(|vote| !vote.is_dissent).cloned().collect();
 
         let tally = Tally { votes: &votes, platforms: &platforms, quorum: policy.setup.quorum };
@@ -153,9 +163,12 @@ impl Tally<'_> {
     fn approve(&self, commit: Commit) -> Option<ApprovedCommit> {
         let votes = || self.votes.iter().filter(move |vote| vote.commit == commit);
         let has_quorum = |counts: &dyn Fn(GitRef) -> bool| {
-            self.platforms.iter().all(|platform| {
-                let counted = votes().filter(|vote| vote.subject == *platform && counts(vote.git_ref));
-                counted.map(|vote| &vote.builder).collect::<BTreeSet<_>>().len() >= self.quorum
+            votes().any(|first| {
+                let agreeing = || votes().filter(|vote| vote.names == first.names && counts(vote.git_ref));
+                self.platforms.iter().all(|platform| {
+                    let counted = agreeing().filter(|vote| vote.subject == *platform);
+                    counted.map(|vote| &vote.builder).collect::<BTreeSet<_>>().len() >= self.quorum
+                })
             })
         };
         if votes().any(|vote| vote.is_dissent) || !has_quorum(&|_| true) {
@@ -191,6 +204,12 @@ impl Image {
     /// The commits that have the quorum of a tag.
     pub fn commits_for(&self, tag: &str) -> &[ApprovedCommit] {
         if tag == "staging" { &self.staged_commits } else { &self.commits }
+    }
+
+    /// The names in the votes for a commit.
+    pub fn list_vote_names(&self, commit: Commit) -> BTreeSet<&VoteNames> {
+        let votes = self.votes.iter().filter(|vote| vote.commit == commit && !vote.is_dissent);
+        votes.map(|vote| &vote.names).collect()
     }
 
     pub fn has_pending_version(&self) -> bool {

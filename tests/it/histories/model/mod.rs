@@ -12,15 +12,18 @@ use std::collections::BTreeSet;
 pub use holder::Holder;
 pub use image::{Completeness, Image};
 use quorate_bed::{Store, StoredRepository};
-pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote};
+pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote, VoteNames};
 pub use tags::{Fit, Position, TagKind, TagRules};
 
+use super::addresses::Addresses;
 use super::git::{Commit, Version};
-use super::steps::{RepositoryRole, Setup};
+use super::steps::{RepositoryRole, SOURCE, Setup};
 
 #[derive(Clone, PartialEq)]
 pub struct Policy {
     pub setup: Setup,
+    /// The source of today's jobs.
+    pub source: &'static str,
     pub revoked: BTreeSet<&'static str>,
     /// The digests of the waived statements.
     pub waived: BTreeSet<String>,
@@ -35,7 +38,27 @@ pub struct Withdrawal {
 
 impl Policy {
     pub fn new(setup: Setup) -> Self {
-        Self { setup, revoked: BTreeSet::new(), waived: BTreeSet::new(), withdrawals: Vec::new() }
+        Self {
+            setup,
+            source: SOURCE,
+            revoked: BTreeSet::new(),
+            waived: BTreeSet::new(),
+            withdrawals: Vec::new(),
+        }
+    }
+
+    /// Whether a statement is waived, or its builder revoked. Nothing else ends a dissent.
+    pub fn has_ended(&self, vote: &Vote) -> bool {
+        self.revoked.contains(vote.builder.as_str()) || self.waived.contains(&vote.statement)
+    }
+
+    /// Whether a vote or dissent counts. Only a vote can need a log.
+    pub fn counts(&self, vote: &Vote) -> bool {
+        !self.has_ended(vote) && (vote.is_dissent || !self.lacks_log(vote))
+    }
+
+    pub fn lacks_log(&self, vote: &Vote) -> bool {
+        self.setup.needs_transparency && !vote.is_logged
     }
 
     /// Adds a withdrawal, unless its image is withdrawn already.
@@ -50,6 +73,7 @@ impl Policy {
 pub struct Model {
     pub store: Store,
     pub policy: Policy,
+    pub addresses: Addresses,
     pub votes: Vec<StoredVote>,
     pub release_log: Vec<LogEntry>,
 }
@@ -67,6 +91,11 @@ impl Model {
                 || stored.place == RepositoryRole::Origin
                 || self.policy.setup.has_second_name
         })
+    }
+
+    /// Whether a vote names the repository of a place.
+    pub fn is_named_by(&self, place: RepositoryRole, vote: &Vote) -> bool {
+        vote.names.repository.ends_with(self.addresses.path(place))
     }
 
     /// The image with this tag or digest, judged by all its votes.

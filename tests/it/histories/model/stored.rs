@@ -12,6 +12,7 @@ use quorate_bed::{Store, StoredManifest};
 use serde_json::Value;
 
 use super::{Model, Policy};
+use crate::histories::addresses::Addresses;
 use crate::histories::git::{Commit, GitRef};
 use crate::histories::steps::RepositoryRole;
 
@@ -29,7 +30,17 @@ pub struct Vote {
     pub subject: String,
     pub commit: Commit,
     pub git_ref: GitRef,
+    pub names: VoteNames,
     pub is_dissent: bool,
+    /// Whether the bundle has a log entry.
+    pub is_logged: bool,
+}
+
+/// The repository and the source in a statement. Only votes with the same names add up.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct VoteNames {
+    pub repository: String,
+    pub source: String,
 }
 
 /// A vote that clients can find.
@@ -63,11 +74,12 @@ impl StoreReader {
         Self { origin, parsed: BTreeMap::new() }
     }
 
-    pub fn read_model(&mut self, store: &Store, policy: &Policy) -> Model {
+    pub fn read_model(&mut self, store: &Store, policy: &Policy, addresses: Addresses) -> Model {
         let votes = RepositoryRole::ALL.into_iter().flat_map(|place| self.read_votes(store, place)).collect();
         Model {
             store: store.clone(),
             policy: policy.clone(),
+            addresses,
             votes,
             release_log: self.read_release_log(store),
         }
@@ -127,7 +139,12 @@ fn parse_vote(manifest: &StoredManifest) -> Option<Vote> {
         subject,
         commit: Commit::from_sequence(build["sequence"].as_u64()?),
         git_ref: GitRef::parse(build["ref"].as_str()?),
+        names: VoteNames {
+            repository: statement["subject"][0]["name"].as_str()?.to_owned(),
+            source: build["sourceUri"].as_str()?.to_owned(),
+        },
         is_dissent,
+        is_logged: bundle["verificationMaterial"]["tlogEntries"][0].is_object(),
     })
 }
 

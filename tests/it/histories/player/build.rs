@@ -2,9 +2,7 @@
 
 use super::{Player, split_arguments};
 use crate::histories::promises::build::{Attestation, check_assemble, check_attest, check_push};
-use crate::histories::steps::{
-    Build, DISSENT_CONTENT, Platform, PushMethod, RepositoryRole, SOURCE, Step, TARGET,
-};
+use crate::histories::steps::{Build, DISSENT_CONTENT, Platform, PushMethod, RepositoryRole, Step, TARGET};
 
 impl Player<'_> {
     pub(super) fn push(&mut self, step: &Step, method: PushMethod) {
@@ -60,20 +58,19 @@ impl Player<'_> {
     }
 
     pub(super) fn vote(&mut self, step: &Step, builder: &str, stated: Build) {
-        self.attest(step, builder, stated, step.build.list_platforms(self.policy.setup));
+        self.attest(step, builder, stated, step.build.list_platforms(self.policy.setup), "");
     }
 
     /// A dissent about one platform is enough to block a release.
-    pub(super) fn dissent(&mut self, step: &Step, builder: &str) {
-        self.attest(
-            step,
-            builder,
-            Build { content: DISSENT_CONTENT, ..step.build },
-            &self.policy.setup.platforms[..1],
-        );
+    pub(super) fn dissent(&mut self, step: &Step, builder: &str, is_logged: bool) {
+        let transparency =
+            if is_logged || self.policy.setup.needs_transparency { "" } else { "--transparency none" };
+        let stated = Build { content: DISSENT_CONTENT, ..step.build };
+        let options = format!("--record-dissent {transparency}");
+        self.attest(step, builder, stated, &self.policy.setup.platforms[..1], &options);
     }
 
-    fn attest(&mut self, step: &Step, builder: &str, stated: Build, platforms: &[Platform]) {
+    fn attest(&mut self, step: &Step, builder: &str, stated: Build, platforms: &[Platform], options: &str) {
         let (fixtures, Build { commit, git_ref, content, .. }) = (self.project.fixtures, stated);
         let attestation = Attestation {
             tag: step.build.commit.candidate_tag(),
@@ -86,12 +83,12 @@ impl Player<'_> {
             is_dissent: content == DISSENT_CONTENT,
         };
         let line = format!(
-            "attest {} --builder {builder} --ref {} --commit {} --sequence {} --source-uri git+{SOURCE} --target {TARGET} --no-infer {}",
+            "attest {} --builder {builder} --ref {} --commit {} --sequence {} --source-uri git+{} --target {TARGET} --no-infer {options}",
             self.project.reference(RepositoryRole::Origin, &attestation.tag),
             git_ref.full_name(),
             commit.hash(),
             commit.sequence(),
-            if attestation.is_dissent { "--record-dissent" } else { "" },
+            self.policy.source,
         );
         let mut arguments = split_arguments(&line, &["--key", &fixtures.path(&format!("{builder}.key"))]);
         for &platform @ (_, system) in platforms {

@@ -97,12 +97,16 @@ impl Player<'_> {
         let line =
             "webhook serve --cluster cluster.toml --keep webhook --listen 127.0.0.1:0 --status 127.0.0.1:0";
         let arguments = split_arguments(line, &["--certificate", &certificate, "--certificate-key", &key]);
-        let process =
-            self.switchboard.spawn_server(self.project.command(&arguments), fault, move |mut command| {
+        let process = self.switchboard.spawn_server(
+            self.project.command(&arguments),
+            self.project.addresses,
+            fault,
+            move |mut command| {
                 let hook = WebhookClient::connect(WebhookProcess::spawn(&mut command), authority.as_ref());
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
                 runtime.block_on(hook.review("/validate", "shop", &pod_with_image(&image))).to_string()
-            });
+            },
+        );
         self.finish(process)
     }
 }

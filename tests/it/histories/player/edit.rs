@@ -2,7 +2,7 @@
 
 use super::Player;
 use crate::histories::model::{Completeness, Model, Withdrawal};
-use crate::histories::steps::{Build, PolicyEdit, RegistryEdit, RepositoryRole};
+use crate::histories::steps::{Build, PolicyEdit, RENAMED_SOURCE, RegistryEdit, RepositoryRole};
 
 impl Player<'_> {
     pub(super) fn edit_policy(&mut self, build: Build, edit: PolicyEdit) {
@@ -26,6 +26,8 @@ impl Player<'_> {
                 });
             }
             PolicyEdit::RaiseQuorum => self.policy.setup.quorum = 2,
+            PolicyEdit::RenameSource => self.policy.source = RENAMED_SOURCE,
+            PolicyEdit::RequireLog(is_required) => self.policy.setup.needs_transparency = is_required,
             PolicyEdit::Revoke(builder) => drop(self.policy.revoked.insert(builder)),
         }
         self.project.write_policy(&self.policy);

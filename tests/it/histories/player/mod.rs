@@ -2,12 +2,15 @@
 
 mod build;
 mod check;
+mod disputes;
 mod edit;
+mod moves;
 mod other_tool;
 mod promote;
 mod wait;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use quorate_bed::Store;
 
@@ -18,13 +21,15 @@ use super::process::{Outcome, Process, RequestRouter};
 use super::project::Project;
 use super::promises::check::KeptVotes;
 use super::promises::{self, CheckResult, Promise, Violation, recovery};
-use super::steps::{Action, Checker, History, PushMethod, RepositoryRole, Step, Tool};
+use super::steps::{Action, Checker, History, PushMethod, RepositoryRole, Setup, Step, Tool};
 
 /// The factors for the time limits. A history is played again with the next factor if a command that broke a
 /// promise also reached a time limit. So a busy machine only makes the test slower.
 const TIME_LIMIT_FACTORS: [u64; 3] = [1, 4, 16];
 /// The `--timeout` of commands that must not reach it, in seconds.
 const LONG_TIMEOUT: u64 = 600;
+/// These tags sort before all others, so a page of 1,000 ends with the first version.
+const OLD_TAGS: usize = 999;
 
 /// The result of a history.
 #[derive(Default)]
@@ -78,7 +83,7 @@ impl<'a> Player<'a> {
         let (switchboard, policy) = (RequestRouter::start(), Policy::new(history.setup));
         let project = Project::new(fixtures, switchboard.host(), &policy);
         Self {
-            store: Store::new(history.setup.registry, &RepositoryRole::ALL.map(RepositoryRole::path)),
+            store: create_store(history.setup),
             reader: StoreReader::new(project.repository(RepositoryRole::Origin)),
             project,
             switchboard,
@@ -97,8 +102,11 @@ impl<'a> Player<'a> {
     fn play(mut self, steps: &[Step]) -> Playback {
         for (index, step) in steps.iter().enumerate() {
             (self.step, self.has_timed_out) = (index, false);
+            let before = self.read_model();
             self.perform(step);
+
             let model = self.read_model();
+            self.check_disputes(&before, &model);
             self.record_violation(promises::build::check_vote_tags(&model));
             for (place, digest) in self.releases.clone() {
                 self.record_violation(recovery::check_release_lasts(&model, place, &digest));
@@ -118,12 +126,13 @@ impl<'a> Player<'a> {
                 self.vote_with_other_tool(step.build, builder, *stated);
             }
             Action::Vote { builder, stated, tool: Tool::Quorate } => self.vote(step, builder, *stated),
-            Action::Dissent { builder } => self.dissent(step, builder),
+            Action::Dissent { builder, is_logged } => self.dissent(step, builder, *is_logged),
             Action::Promote(promotion) => self.promote(step, promotion),
             Action::Check { checker, place, tag } => self.check(*checker, *place, tag, step.fault),
             Action::CheckPinned { checker, tag } => self.check_pinned(*checker, step.build, tag),
             Action::EditPolicy(edit) => self.edit_policy(step.build, *edit),
             Action::EditRegistry(edit) => self.edit_registry(step.build, edit),
+            Action::MoveRegistry => self.move_registry(),
         }
     }
 
@@ -160,7 +169,7 @@ impl<'a> Player<'a> {
         let home = command.get_envs().find(|(name, _)| *name == "HOME").and_then(|(_, home)| home).unwrap();
         let _ = std::fs::remove_dir_all(std::path::Path::new(home).join(".local/state/quorate/new-images"));
 
-        self.switchboard.spawn(command, fault)
+        self.switchboard.spawn(command, self.project.addresses, fault)
     }
 
     fn finish(&mut self, process: Process) -> Outcome {
@@ -176,7 +185,7 @@ impl<'a> Player<'a> {
     }
 
     fn read_model(&mut self) -> Model {
-        self.reader.read_model(&self.store, &self.policy)
+        self.reader.read_model(&self.store, &self.policy, self.project.addresses)
     }
 
     /// Records a violation, unless an earlier step has left the same one.
@@ -199,6 +208,19 @@ impl<'a> Player<'a> {
             line.replace(&format!("{}/", self.project.host), "").replace(&self.project.fixtures.path(""), "");
         self.playback.transcript.push(line);
     }
+}
+
+fn create_store(setup: Setup) -> Store {
+    let paths = RepositoryRole::ALL.map(RepositoryRole::path);
+    let mut store = Store::new(setup.registry, &paths);
+
+    if setup.has_long_tag_lists {
+        let old_tags: Arc<[String]> = (0..OLD_TAGS).map(|number| format!("0-old-{number:03}")).collect();
+        for path in paths {
+            store.repository_mut(path).dangling_tags = old_tags.clone();
+        }
+    }
+    store
 }
 
 /// Splits a command line at its spaces. The words of `more` can contain spaces.

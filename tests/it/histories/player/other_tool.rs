@@ -9,8 +9,8 @@ use quorate_bed::image::{MANIFEST, digest};
 use serde_json::{Value, json};
 
 use super::Player;
-use crate::histories::model::{BUNDLE, VOTE_PREDICATE};
-use crate::histories::steps::{Build, Platform, RepositoryRole, SOURCE, TARGET};
+use crate::histories::model::{BUNDLE, VOTE_PREDICATE, VoteNames};
+use crate::histories::steps::{Build, Platform, RepositoryRole, TARGET};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const STATEMENT: &str = "application/vnd.in-toto+json";
@@ -63,21 +63,40 @@ impl Player<'_> {
         let Some(index) = self.store.repository(RepositoryRole::Origin.path()).find(&tag).cloned() else {
             return;
         };
+        let names = self.choose_vote_names(&tag, stated);
+
         for (child, &platform) in index.children().zip(build.list_platforms(self.policy.setup)) {
             let config = self.project.fixtures.image(stated.content, platform).config_digest.as_str();
             let image = self.store.repository(RepositoryRole::Origin.path()).find(child).cloned();
             if let Some(image) = image.filter(|image| image.config() == Some(config)) {
-                let bundle = self.sign_vote(&image, platform, builder, stated);
+                let bundle = self.sign_vote(&image, platform, builder, stated, &names);
                 self.attach_vote(&image, builder, &bundle);
             }
         }
     }
 
+    /// The names of the earlier votes for the commit, or else today's names.
+    fn choose_vote_names(&mut self, tag: &str, stated: Build) -> VoteNames {
+        let image = self.read_model().find_image(RepositoryRole::Origin, tag);
+        let earlier = image.and_then(|image| image.list_vote_names(stated.commit).pop_first().cloned());
+        earlier.unwrap_or_else(|| VoteNames {
+            repository: self.project.repository(RepositoryRole::Origin),
+            source: format!("git+{}", self.policy.source),
+        })
+    }
+
     /// Returns a bundle without a log entry or a timestamp.
-    fn sign_vote(&self, image: &StoredManifest, platform: Platform, builder: &str, stated: Build) -> String {
+    fn sign_vote(
+        &self,
+        image: &StoredManifest,
+        platform: Platform,
+        builder: &str,
+        stated: Build,
+        names: &VoteNames,
+    ) -> String {
         let fixtures = self.project.fixtures;
         let subject = json!({
-            "name": self.project.repository(RepositoryRole::Origin),
+            "name": names.repository,
             "digest": {"sha256": image.digest.trim_start_matches("sha256:")},
         });
         let predicate = json!({
@@ -87,7 +106,7 @@ impl Player<'_> {
             "builder": {"id": builder},
             "configDigest": image.config(),
             "sequence": stated.commit.sequence(),
-            "sourceUri": format!("git+{SOURCE}"),
+            "sourceUri": names.source,
             "target": TARGET,
             "ref": stated.git_ref.full_name(),
         });

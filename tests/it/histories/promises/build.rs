@@ -93,6 +93,27 @@ pub fn check_attest(
         });
         require!(is_stored, VoteIsStored, "the registry has no statement of `{builder}` about `{tag}`");
     }
+    check_vote_names(before, after, attestation)
+}
+
+fn check_vote_names(
+    before: &Model,
+    after: &Model,
+    Attestation { tag, builder, stated, .. }: &Attestation<'_>,
+) -> CheckResult {
+    let [Some(before), Some(after)] =
+        [before, after].map(|model| model.find_image(RepositoryRole::Origin, tag))
+    else {
+        return Ok(());
+    };
+
+    let [earlier, now] = [&before, &after].map(|image| image.list_vote_names(stated.commit));
+    require!(
+        earlier.is_empty() || earlier == now,
+        VotesAddUp,
+        "`{builder}` voted with {:?}, but the release has {earlier:?}",
+        &now - &earlier
+    );
     Ok(())
 }
 

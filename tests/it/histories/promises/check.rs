@@ -111,7 +111,10 @@ impl KeptVotes {
 impl Question<'_> {
     /// Whether the fault only hides the mirror from an origin whose own votes approve the image.
     fn must_ignore(&self, model: &Model, fault: Option<Fault>) -> bool {
-        let own_votes = self.select_votes(model, |stored| stored.place == self.place);
+        // After a move, the origin is only a mirror for the votes that name the former repository.
+        let own_votes = self.select_votes(model, |stored| {
+            stored.place == self.place && model.is_named_by(self.place, &stored.vote)
+        });
         self.place == RepositoryRole::Origin
             && fault.is_some_and(Fault::only_affects_mirror)
             && self.judge(model, own_votes.iter()) == Answer::Approved
@@ -131,7 +134,9 @@ impl Question<'_> {
         // Only `promote` must look for unlisted votes if the listed ones have a quorum.
         let mut readable = vec![self.select_votes(model, |stored| !stored.is_unlisted), stored];
         let is_outage = fault.is_some_and(Fault::is_outage);
-        if is_outage || fault.is_some() && self.place == RepositoryRole::Origin {
+        let is_an_origin =
+            model.list_votes(self.place).any(|stored| model.is_named_by(self.place, &stored.vote));
+        if is_outage || fault.is_some() && is_an_origin {
             // An origin does not need its mirror. During an outage, a mirror with a quorum does not need its origin.
             readable
                 .push(self.select_votes(model, |stored| stored.place == self.place && !stored.is_unlisted));

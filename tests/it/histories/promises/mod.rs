@@ -15,6 +15,7 @@ macro_rules! require {
 
 pub mod build;
 pub mod check;
+pub mod disputes;
 pub mod promote;
 pub mod recovery;
 pub mod tag_writes;
@@ -26,6 +27,9 @@ use super::process::Outcome;
 pub enum Promise {
     /// An approval needs a quorum, no dissent or withdrawal, and a tag that fits (invariants 1, 2 and 32).
     NoWrongApproval,
+    /// A disputed release stays refused until a waiver, the revocation of its builder, or the deletion of the dissent
+    /// (invariant 37).
+    DisputesLast,
     /// A command has the exit code that the state requires. After a fault, it can also give up (invariant 30).
     RightExitCode,
     /// A tag is only written for an approved image that it accepts (invariants 7 and 16).
@@ -40,6 +44,8 @@ pub enum Promise {
     PushKeepsTag,
     /// `attest` stores its vote, with at most one tag (invariants 13 and 34).
     VoteIsStored,
+    /// After a move, `attest` signs the names of the release's earlier votes, so that the votes add up.
+    VotesAddUp,
     /// `--wait` waits for the requested commit and for no other, also through an outage (invariant 34).
     WaitingWorks,
     /// `--wait` downloads each manifest and blob once (invariant 27).
