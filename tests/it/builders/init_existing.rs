@@ -217,8 +217,9 @@ fn each_platform_needs_an_image_of_its_own() {
 
 #[test]
 fn a_command_is_no_way_to_run_nix() {
-    let init =
-        |options: &[&str]| project_with(&[("README", "")]).run(&[&["init", "--dry-run", "--build"], options].concat());
+    let init = |options: &[&str]| {
+        project_with(&[("README", "")]).run(&[&["init", "--dry-run", "--build"], options].concat())
+    };
     init(&["nix-build -o \"$RESULT\""]).exits(0).notes("`--build` runs Nix");
     assert!(!init(&["make unix"]).exits(0).stderr.contains("runs Nix"));
     init(&["make", "--package", "./deploy#app"]).exits(2).fails_with("only a name");

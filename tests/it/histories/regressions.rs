@@ -182,7 +182,7 @@ fn a_dissent_about_one_commit_does_not_hide_the_unlisted_votes_for_another() {
     assert_keeps_all_promises(&History { setup: simple_setup(), steps });
 }
 
-/// The index under `latest` is approved as the hotfix, because they share an image. On this tie, the promoted index wins.
+/// The index under `latest` is approved as the hotfix too, because they share an image. Its disputed version keeps the tag.
 #[test]
 fn a_promotion_judges_the_image_under_a_tag_before_its_own_writes() {
     let disputed = build_of(0, "refs/tags/v2.0.0", 'A');

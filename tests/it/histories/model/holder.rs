@@ -32,7 +32,7 @@ impl Image {
                 && self.tag_rules.accepts_ref(tag, vote.git_ref)
         });
 
-        match best {
+        match best.filter(|fit| !self.is_withdrawal_disputed && !self.has_newer_dispute(tag, *fit)) {
             Some(fit) if matches!(fit, Fit::Accepted(_)) || !has_waiting_version => Holder::Release(fit),
             _ => self.find_former_position(tag).map_or(Holder::Stranger, Holder::Former),
         }
@@ -44,6 +44,16 @@ impl Image {
             Holder::Release(fit) if self.is_intact() => fit,
             _ => Fit::Refused,
         }
+    }
+
+    /// Whether a version tag shows that the index was released as a disputed commit, which is newer than `fit`.
+    fn has_newer_dispute(&self, tag: &str, fit: Fit) -> bool {
+        let mut disputed = self.commits_with_quorum.iter().filter(|commit| !self.commits.contains(commit));
+        disputed.any(|commit| {
+            let has_tag =
+                commit.list_versions().any(|version| self.version_tags.get(&version) == Some(&true));
+            has_tag && self.fit_existing_tag(tag, commit) > fit
+        })
     }
 
     fn find_former_position(&self, tag: &str) -> Option<Position> {

@@ -12,6 +12,8 @@ pub struct Image {
     pub digest: String,
     pub completeness: Completeness,
     pub is_withdrawn: bool,
+    /// Whether the image is only withdrawn by too few votes for a withdrawn commit, while others state another commit.
+    pub is_withdrawal_disputed: bool,
     /// Whether the release log has the image, or the policy needs no log.
     pub is_logged: bool,
     /// Whether the release log has another image for one of its commits.
@@ -100,6 +102,17 @@ impl Model {
             platforms.iter().filter_map(|digest| repository.find(digest)?.config()).collect();
         let (own_entries, other_entries): (Vec<_>, Vec<_>) =
             self.release_log.iter().partition(|entry| entry.image == index.digest);
+
+        let is_withdrawn_commit =
+            |commit: Commit| policy.withdrawals.iter().any(|entry| entry.commit == Some(commit));
+        let mut withdrawn_configs = policy.withdrawals.iter().flat_map(|entry| &entry.configs);
+        let is_withdrawn_image = withdrawn_configs.any(|config| configs.contains(&config.as_str()));
+        let is_withdrawn =
+            is_withdrawn_image || supporting.iter().any(|vote| is_withdrawn_commit(vote.commit));
+        let is_withdrawal_confirmed = is_withdrawn_image
+            || supporting.iter().all(|vote| vote.commit == supporting[0].commit)
+            || commits_with_quorum.iter().any(|approved| is_withdrawn_commit(approved.commit));
+
         Some(Image {
             digest: index.digest.clone(),
             completeness: match configs.len() {
@@ -107,10 +120,8 @@ impl Model {
                 count if count < platforms.len() => Completeness::Some,
                 _ => Completeness::All,
             },
-            is_withdrawn: policy.withdrawals.iter().any(|withdrawal| {
-                withdrawal.configs.iter().any(|config| configs.contains(&config.as_str()))
-                    || supporting.iter().any(|vote| Some(vote.commit) == withdrawal.commit)
-            }),
+            is_withdrawn,
+            is_withdrawal_disputed: is_withdrawn && !is_withdrawal_confirmed,
             is_logged: !policy.setup.has_release_log || !own_entries.is_empty(),
             is_contradicted: other_entries.iter().any(|other| {
                 is_approved(other.commit) || own_entries.iter().any(|own| own.commit == other.commit)

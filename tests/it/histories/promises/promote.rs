@@ -163,7 +163,8 @@ impl<'a> Request<'a> {
             _ if current.digest == release.digest => NamesTheRelease,
             _ if kind == TagKind::Immutable => Blocked,
             _ if current.completeness == Completeness::Some => Unspecified,
-            _ if !current.is_intact() => NamesTheRelease,
+            _ if current.completeness == Completeness::None => NamesTheRelease,
+            _ if current.is_withdrawn && !current.is_withdrawal_disputed => NamesTheRelease,
             Holder::Stranger | Holder::Former(_) if is_adopted => NamesTheRelease,
             Holder::Former(_) | Holder::Release(_) if may_move_back => NamesTheRelease,
             Holder::Former(held)
