@@ -170,6 +170,11 @@ impl BuildOutput {
         matches!(self.detect_format(), Ok(BuildOutputFormat::Script))
     }
 
+    /// Whether the build result is the image JSON of nix2container.
+    pub(crate) fn is_image_json(&self) -> bool {
+        matches!(self.detect_format(), Ok(BuildOutputFormat::ImageJson))
+    }
+
     /// The error for a path in which [`BuildOutput::config_digest`] found no image.
     pub fn unknown_format_error(&self) -> Error {
         let error = Error::invalid_request(format!("`{self}` contains no image with a known format"));

@@ -231,7 +231,16 @@ impl ImageLayout {
     /// When the blob cannot be written.
     pub fn copy_file_to_blob(&self, mut content: File, digest: Digest) -> io::Result<()> {
         content.rewind()?;
-        self.write_file_with(&blob_path(digest), |file| io::copy(&mut content, file).map(|_| ()))
+        self.write_blob_with(digest, |file| io::copy(&mut content, file).map(|_| ()))
+    }
+
+    /// Writes the blob `digest`. `write_content` must verify the content.
+    pub(super) fn write_blob_with(
+        &self,
+        digest: Digest,
+        write_content: impl FnOnce(&mut File) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.write_file_with(&blob_path(digest), write_content)
     }
 
     /// Lists an image in `index.json`, optionally with a name. An image that had the same name is removed

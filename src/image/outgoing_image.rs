@@ -1,6 +1,6 @@
 //! Reads the image of a build for pushing: its manifest, and the source of each blob.
 
-use std::io::{self, PipeReader, Read, Write};
+use std::io::{self, BufWriter, PipeReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use tokio::process::Child;
 use super::archive::ImageReadError;
 use super::blob_source::{BlobSource, OutgoingBlob, StoredBlobs};
 use super::build_output::{self, BuildOutput, BuildOutputFormat};
-use super::layout::skopeo_dir_hint;
+use super::layout::{ImageLayout, skopeo_dir_hint};
 use super::{archive, store_layer};
 use crate::files;
 use crate::process::{keep_only_variables, new_command, start_program};
@@ -215,6 +215,46 @@ fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageRe
     }
 
     with_new_manifest(parsed.config, parsed.config_bytes, blobs, None)
+}
+
+/// Writes the image of an image JSON as an OCI layout, with at most `max_bytes` in its blobs.
+pub(crate) fn export_nix2container_image(
+    json: &Path,
+    store_root: &Path,
+    layout: &Path,
+    max_bytes: u64,
+) -> Result<(), ImageReadError> {
+    let image = from_nix2container(json, store_root)?;
+    let layout = ImageLayout::create(layout)?;
+
+    let mut room = max_bytes;
+    for blob in &image.blobs {
+        layout.write_blob_with(blob.descriptor.digest, |file| {
+            let mut output = BufWriter::new(LimitedWriter { output: file, room: &mut room });
+            blob.write_verified(&mut output).map_err(io::Error::other)?;
+            output.flush()
+        })?;
+    }
+
+    layout.write_blob(image.manifest.bytes())?;
+    Ok(layout.add_to_index(&image.manifest.descriptor(), None)?)
+}
+
+/// Fails when more than `room` bytes are written. The sizes in an image JSON may be wrong.
+struct LimitedWriter<'a, W> {
+    output: W,
+    room: &'a mut u64,
+}
+
+impl<W: Write> Write for LimitedWriter<'_, W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        *self.room = self.room.checked_sub(bytes.len() as u64).ok_or(io::ErrorKind::StorageFull)?;
+        self.output.write_all(bytes).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.output.flush()
+    }
 }
 
 /// Unpacks an archive to a scratch file. This is for archives that are compressed or cannot be read twice.

@@ -1,4 +1,4 @@
-//! The next step after a build command has failed, from the last lines of its log.
+//! The next step after a build has failed, from the last lines of its log.
 
 /// Parts of messages in lower case, and the hint for their cause. The first match applies.
 const CAUSES: [(&[&str], &str); 3] = [
@@ -14,6 +14,28 @@ const CAUSES: [(&[&str], &str); 3] = [
         &["failed to calculate checksum", "checking on sources under"],
         "the commit lacks a file that `COPY` names: check `context` in the build script. If an earlier job compiled the file, compile it in a stage of the Dockerfile",
     ),
+];
+/// Parts of Nix's messages in lower case, and the hint for their cause.
+const NIX_CAUSES: [(&[&str], &str); 4] = [
+    (
+        &["is required to build", "required system", "exec format error"],
+        "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`) and add the system to `extra-platforms` in nix.conf, or build only this machine's `--system`",
+    ),
+    (
+        &["does not provide attribute"],
+        "name the output of the flake with `--package`, such as `.#images.app`; `nix flake show` lists the outputs",
+    ),
+    (
+        &[
+            "http error 401",
+            "http error 403",
+            "http error 404",
+            "could not read username",
+            "permission denied (publickey",
+        ],
+        "if this input is private, give this user a login that can read it: `netrc-file` or `access-tokens` in nix.conf, or a login of git",
+    ),
+    (&["requires lock file changes"], "the project must run `nix flake lock`, and commit `flake.lock`"),
 ];
 const NETWORK_ERRORS: [&str; 9] = [
     "resolv",
@@ -37,6 +59,11 @@ fn mentions_any(log: &[String], parts: &[&str]) -> bool {
 pub(super) fn find_hint_in_log(log: &[String]) -> Option<&str> {
     let of_script = log.last().and_then(|line| line.strip_prefix("hint: "));
     of_script.or_else(|| CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint))
+}
+
+/// The hint for a known message of Nix.
+pub(super) fn find_nix_hint(log: &[String]) -> Option<&'static str> {
+    NIX_CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint)
 }
 
 /// The option that allows what the sandbox may have denied.

@@ -11,20 +11,18 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
-use super::checkout::MissingSubmodules;
+use super::checkout::{CheckoutParts, MissingSubmodules};
 use super::failure_hint::find_hint_in_log;
-use super::flake_build::{FlakeBuild, SecondBuildResult};
 use super::id_mapping::IdMapping;
-use super::job::ResultRefScope;
+use super::job::{RebuildJob, ResultRefScope};
 use super::mirror::GitMirror;
-use super::nix::NixSettings;
+use super::nix::FlakeRecipe;
 use super::output::{BuildFolder, force_remove_folder, to_result_variable};
 use super::programs::{command_with_umask, run_for_text, run_logged};
 use super::requirements::{describe_noexec_fix, require_program};
 use super::sandbox::{BuildConditions, Sandbox};
 use super::unwritable_path_error;
 use crate::credentials::pull_login::PullLogin;
-use crate::image::build_output::BuildOutput;
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MB: u64 = 1_000_000;
@@ -33,8 +31,8 @@ const GB: u64 = 1_000 * MB;
 /// How an image is built. The owner of the machine chooses it, never a vote.
 #[derive(Debug)]
 pub(crate) enum BuildRecipe {
-    /// A package of the flake: this one, or else the target.
-    Flake(NixSettings, Option<String>),
+    /// An output of the flake.
+    Flake(FlakeRecipe),
     /// A shell command.
     Command(String),
 }
@@ -42,11 +40,11 @@ pub(crate) enum BuildRecipe {
 /// Why a job is built. This decides which outputs in the Nix store a flake may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BuildAttempt {
-    /// The first build may use all outputs that this machine has built.
+    /// The first build may use all outputs that `rebuild` has built.
     First,
-    /// The first build after `--retry` deletes these outputs.
+    /// The first build after `--retry` uses no outputs of earlier runs.
     Retry,
-    /// The second build repeats their derivations, and compares the outputs.
+    /// The second build uses no built output of the first.
     Second,
 }
 
@@ -57,8 +55,8 @@ pub(crate) struct BuildOrder<'a> {
     pub(crate) commit: &'a CommitHash,
     pub(crate) committer_time: u64,
     pub(crate) system: NixSystem,
-    /// The package of a flake, unless the recipe names one.
-    pub(crate) target: Option<&'a str>,
+    /// The target and the result of the other builders. `None` for `--check`.
+    pub(crate) job: Option<&'a RebuildJob>,
     pub(crate) attempt: BuildAttempt,
     pub(crate) conditions: BuildConditions,
 }
@@ -82,9 +80,7 @@ impl BuildMachine {
     /// all unfinished builds.
     pub(crate) fn fingerprint(&self) -> Digest {
         let recipe = match &self.recipe {
-            BuildRecipe::Flake(NixSettings { caches, cache_keys }, package) => {
-                format!("Flake(Nix {{ caches: {caches:?}, cache_keys: {cache_keys:?} }}, {package:?})")
-            }
+            BuildRecipe::Flake(flake) => flake.describe_settings(),
             BuildRecipe::Command(script) => {
                 let has_ids =
                     self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
@@ -106,12 +102,19 @@ impl BuildMachine {
         }
     }
 
+    /// The folder of a job's `flake.nix`, from the top of the checkout. Empty for the top, and for a command.
+    pub(crate) fn find_flake_folder(&self, job: &RebuildJob) -> String {
+        let BuildRecipe::Flake(flake) = &self.recipe else { return String::new() };
+        let installable = flake.select_installable(job.system, job.target.as_deref());
+        installable.map(|found| found.for_system(job.system).folder().to_owned()).unwrap_or_default()
+    }
+
     /// Checks that this machine can build, isolated from the key.
     pub(crate) async fn check(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
         require_program("git", "git")?;
         match (&self.sandbox, &self.recipe) {
             (None, _) => Ok(()),
-            (Some(sandbox), BuildRecipe::Flake(..)) => NixSettings::check_sandbox(sandbox).await,
+            (Some(sandbox), BuildRecipe::Flake(..)) => FlakeRecipe::check_isolation(sandbox).await,
             (Some(sandbox), BuildRecipe::Command(_)) => {
                 sandbox.check_isolation().await?;
                 if let Some(IdMapping::Unusable { fix }) = &sandbox.ids {
@@ -141,16 +144,28 @@ impl BuildMachine {
         }
     }
 
-    /// Checks that there is enough disk space to start a build.
-    pub(crate) fn check_space_to_start(&self, builds: &Path) -> Result<(), Error> {
+    /// Frees disk space if that is needed to start a build. Fails if it is not enough.
+    pub(crate) async fn ensure_space_to_start(&self, builds: &Path) -> Result<(), Error> {
+        self.clean_nix_store().await?;
         self.require_free_bytes(builds, self.min_free_gb.saturating_mul(GB))
     }
 
+    /// Shrinks the Nix store of `rebuild` until `min_free_gb` are free.
+    async fn clean_nix_store(&self) -> Result<(), Error> {
+        let BuildRecipe::Flake(flake) = &self.recipe else { return Ok(()) };
+        let wanted = self.min_free_gb.saturating_mul(GB);
+        flake
+            .free_space(|folder| count_free_bytes(folder).map_or(0, |free| wanted.saturating_sub(free)))
+            .await
+    }
+
     fn require_free_bytes(&self, builds: &Path, bytes: u64) -> Result<(), Error> {
-        let store = matches!(self.recipe, BuildRecipe::Flake(..)).then_some(Path::new("/nix/store"));
-        for folder in store.into_iter().chain([builds]) {
-            let free = rustix::fs::statvfs(folder).map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-            if let Ok(free) = free
+        let store = match &self.recipe {
+            BuildRecipe::Flake(flake) => Some(flake.store_location()),
+            BuildRecipe::Command(_) => None,
+        };
+        for folder in store.as_deref().into_iter().chain([builds]) {
+            if let Some(free) = count_free_bytes(folder)
                 && free < bytes
             {
                 return Err(Error::undecided(format!(
@@ -203,7 +218,7 @@ impl BuildMachine {
                 Err(disk_error) => disk_error,
             });
 
-        let cleaned = self.remove_folder(&folder.scratch_folder()).await;
+        let cleaned = self.remove_folder(&folder.scratch_folder()).await.and(self.clean_nix_store().await);
         let error = match built {
             Ok(missing_submodules) => {
                 cleaned?;
@@ -214,7 +229,6 @@ impl BuildMachine {
 
         // The next build removes what is left.
         let _ = self.remove_folder(&folder.out_folder()).await;
-        let _ = fs::remove_file(folder.store_link());
 
         Err(match folder.last_log_lines().into_iter().rfind(|line| !line.starts_with("hint: ")) {
             Some(last) if error.causes().is_empty() => error.caused_by(last),
@@ -229,51 +243,30 @@ impl BuildMachine {
         progress: &dyn Fn(&str),
     ) -> Result<MissingSubmodules, Error> {
         order.mirror.checkout(order.git_ref, order.commit, &folder.source_folder()).await?;
+        let complete_checkout =
+            |parts| order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, parts, progress);
+
         match &self.recipe {
             BuildRecipe::Command(script) => {
-                let needs_all = runs_build_script(script);
-                let missing = order
-                    .mirror
-                    .complete_checkout(order.commit, folder, &self.git_hosts, needs_all, progress)
-                    .await?;
+                let parts =
+                    CheckoutParts { needs_all_submodules: runs_build_script(script), has_lfs_files: true };
+                let missing = complete_checkout(parts).await?;
                 match self.run_command(script, order, folder).await {
                     Ok(()) => Ok(missing),
                     Err(error) => Err(missing.explain(&error.to_string()).unwrap_or(error)),
                 }
             }
-            BuildRecipe::Flake(nix, package) => {
-                self.build_flake(nix, package.as_deref(), order, folder).await?;
+            BuildRecipe::Flake(flake) => {
+                let target = order.job.and_then(|job| job.target.as_deref());
+                let installable = flake.select_installable(order.system, target)?;
+                if installable.has_submodules() {
+                    complete_checkout(CheckoutParts { needs_all_submodules: true, has_lfs_files: false })
+                        .await?;
+                }
+                flake.build(&installable, order, folder, self.sandbox.as_ref(), progress).await?;
                 Ok(MissingSubmodules::default())
             }
         }
-    }
-
-    async fn build_flake(
-        &self,
-        nix: &NixSettings,
-        package: Option<&str>,
-        order: &BuildOrder<'_>,
-        folder: &BuildFolder,
-    ) -> Result<(), Error> {
-        let attribute = &flake_attribute(package, order)?;
-        let flake = FlakeBuild { nix, folder, attribute, sandbox: self.sandbox.as_ref() };
-
-        let stored = match order.attempt {
-            BuildAttempt::First => flake.build().await?,
-            BuildAttempt::Retry => flake.delete_outputs_and_build().await?,
-            BuildAttempt::Second => match flake.repeat_derivations().await? {
-                SecondBuildResult::Output(stored) => stored,
-                SecondBuildResult::UnstableStep(derivation) => {
-                    return folder.mark_unstable(&derivation);
-                }
-                SecondBuildResult::Impossible => return folder.mark_not_repeatable(),
-            },
-        };
-
-        let is_program = BuildOutput::Path(stored.clone()).is_image_script();
-        let copy = if is_program { folder.program_path() } else { folder.image_path() };
-        run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
-        if is_program { self.run_image_program(&stored, folder).await } else { Ok(()) }
     }
 
     async fn run_command(
@@ -303,18 +296,11 @@ impl BuildMachine {
 
         self.take_ownership(&folder.out_folder()).await
     }
+}
 
-    /// Runs the result of `streamLayeredImage`, which is code of the project.
-    async fn run_image_program(&self, program: &Path, folder: &BuildFolder) -> Result<(), Error> {
-        if let Some(sandbox) = &self.sandbox {
-            sandbox.check_isolation().await?;
-        }
-
-        // The result of a flake is used for all refs of the commit, so the program must not find the ref.
-        force_remove_folder(&folder.source_folder().join(".git"))?;
-        let mut shell = checkout_shell(self.sandbox.as_ref(), folder, BuildConditions::Usual).await?;
-        run_logged(shell.arg("\"$PROGRAM\" >\"$RESULT\"").env("PROGRAM", program), &folder.log_path()).await
-    }
+/// The free space of the file system that has a folder. `None` if it is not known.
+pub(super) fn count_free_bytes(folder: &Path) -> Option<u64> {
+    rustix::fs::statvfs(folder).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// Whether a command runs the script of `init`, which copies the whole checkout. `build.sh` has the same rule.
@@ -325,13 +311,13 @@ fn runs_build_script(command: &str) -> bool {
 }
 
 /// A shell in the checkout. The script is its next argument.
-async fn checkout_shell(
+pub(super) async fn checkout_shell(
     sandbox: Option<&Sandbox>,
     folder: &BuildFolder,
     conditions: BuildConditions,
 ) -> Result<Command, Error> {
     if let Some(sandbox) = sandbox {
-        return sandbox.shell_command(folder, conditions).await;
+        return sandbox.shell_command(folder, conditions, None).await;
     }
 
     let mut shell = command_with_umask("sh");
@@ -341,19 +327,4 @@ async fn checkout_shell(
         .env("RESULT", to_result_variable(&folder.source_folder(), &folder.image_path()));
     shell.envs(folder.login_variables(&folder.login()));
     Ok(shell)
-}
-
-/// The flake attribute of a build. A name with `SYSTEM` or a system in it is a whole attribute path.
-fn flake_attribute(package: Option<&str>, order: &BuildOrder<'_>) -> Result<String, Error> {
-    let name = package.or(order.target).ok_or_else(|| {
-        Error::invalid_request("the votes name no target, so the package to build is not known")
-            .hint("add `--package NAME` for a flake, or `--build COMMAND`")
-    })?;
-
-    let name = name.replace("SYSTEM", order.system.as_str());
-    Ok(if name.contains(order.system.as_str()) || name.starts_with("packages.") {
-        name
-    } else {
-        format!("packages.{}.{name}", order.system)
-    })
 }

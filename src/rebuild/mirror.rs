@@ -9,7 +9,7 @@ use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::CommitHash;
 
-use super::checkout::{CheckoutCompletion, MissingSubmodules, WorkingTree};
+use super::checkout::{CheckoutCompletion, CheckoutParts, MissingSubmodules, WorkingTree};
 use super::git::{
     FETCHED_REFS, create_bare_repository, git_command_with_user_settings, isolated_git_command,
     isolated_git_command_in, run_fetch,
@@ -153,7 +153,7 @@ impl GitMirror {
         commit: &CommitHash,
         folder: &BuildFolder,
         other_hosts: &[GitHost],
-        needs_all_submodules: bool,
+        parts: CheckoutParts,
         progress: &dyn Fn(&str),
     ) -> Result<MissingSubmodules, Error> {
         let own_hosts = self.origin.iter().filter_map(GitAddress::host).chain(&self.named_host);
@@ -167,7 +167,7 @@ impl GitMirror {
         };
 
         let staging = folder.scratch_folder().join("fetched.git");
-        let completion = CheckoutCompletion { hosts, staging, needs_all_submodules, progress };
+        let completion = CheckoutCompletion { hosts, staging, parts, progress };
         completion.complete(project).await
     }
 
@@ -180,9 +180,9 @@ impl GitMirror {
         git
     }
 
-    /// The digest of `flake.lock`, if the commit has this file.
-    pub(crate) async fn flake_lock_digest(&self, commit: &CommitHash) -> Option<Digest> {
-        let file = format!("{commit}:flake.lock");
+    /// The digest of `flake.lock` in a folder, if the commit has this file.
+    pub(crate) async fn flake_lock_digest(&self, commit: &CommitHash, folder: &str) -> Option<Digest> {
+        let file = format!("{commit}:{}", Path::new(folder).join("flake.lock").display());
         hash_output(self.git_command().args(["cat-file", "blob", &file])).await.ok()
     }
 }

@@ -8,8 +8,7 @@
 //!   requirements     what the machine needs, and the fix for each fault
 //!   sandbox          by a command
 //!   id_mapping       its users and groups
-//!   flake_build      by a flake
-//!   nix, nix_store   the Nix of this machine, and the origin of its store paths
+//!   nix              by a flake, in a Nix store of its own
 //! programs, git      run git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
 //! build_log          the lines that explain a failed build
@@ -22,14 +21,12 @@ mod build_log;
 mod checkout;
 pub(crate) mod committed_files;
 mod failure_hint;
-mod flake_build;
 mod git;
 pub(crate) mod id_mapping;
 pub(crate) mod job;
 pub(crate) mod machine;
 pub(crate) mod mirror;
 pub(crate) mod nix;
-mod nix_store;
 pub(crate) mod output;
 mod programs;
 mod requirements;

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use quorate_types::error::Error;
@@ -21,18 +21,7 @@ use crate::registry::Registry;
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.
 const MAX_RESULT_GIB: u64 = 64;
 const LOGIN_FILE: &str = "config.json";
-const UNSTABLE_STEP_MARKER: &str = "unstable-step";
-const NOT_REPEATABLE_MARKER: &str = "not-repeatable";
-
-/// What a complete build has left.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum BuildResult {
-    Image(BuildContent),
-    /// In the second build of a flake, this derivation had another output.
-    UnstableStep(String),
-    /// The second build of a flake cannot repeat all steps of the first build.
-    NotRepeatable,
-}
+const FLAKE_MARKER: &str = "flake";
 
 /// The value of `$RESULT`. It is absolute, and begins with one `/..` for each folder of the checkout's path. So
 /// `./$RESULT` and `$PWD/$RESULT` name the image too, as they do in the CI jobs.
@@ -92,28 +81,23 @@ impl BuildFolder {
         self.out_folder().join("result")
     }
 
-    /// The result of a flake if that is a program that prints the image. Votes contain the narHash of the program.
-    pub(super) fn program_path(&self) -> PathBuf {
+    /// The output of a flake if the image was made of it: a program, or an image JSON. Votes contain its narHash.
+    pub(super) fn store_output_path(&self) -> PathBuf {
         self.0.join("program")
     }
 
+    /// The link that keeps the output of a flake in its store during the build.
     pub(super) fn store_link(&self) -> PathBuf {
-        self.0.join("store-path")
+        self.scratch_folder().join("store-path")
     }
 
-    /// The store path of the job's first build.
-    pub(super) fn first_store_path(&self) -> Option<PathBuf> {
-        Self(self.0.with_file_name("1")).store_link().read_link().ok()
+    pub(super) fn mark_as_flake(&self) -> Result<(), Error> {
+        fs::write(self.0.join(FLAKE_MARKER), "").map_err(unwritable_path_error(&self.0))
     }
 
-    /// Records [`BuildResult::UnstableStep`], as a link to the derivation. The link is read, but never followed.
-    pub(super) fn mark_unstable(&self, derivation: &str) -> Result<(), Error> {
-        symlink(derivation, self.0.join(UNSTABLE_STEP_MARKER)).map_err(unwritable_path_error(&self.0))
-    }
-
-    /// Records [`BuildResult::NotRepeatable`].
-    pub(super) fn mark_not_repeatable(&self) -> Result<(), Error> {
-        fs::write(self.0.join(NOT_REPEATABLE_MARKER), "").map_err(unwritable_path_error(&self.0))
+    /// Whether a flake built the image. The signing half does not know the recipe.
+    pub(crate) fn is_flake(&self) -> bool {
+        self.0.join(FLAKE_MARKER).exists()
     }
 
     pub(crate) fn log_path(&self) -> PathBuf {
@@ -139,25 +123,18 @@ impl BuildFolder {
         &self,
         registry: &Registry,
         system: NixSystem,
-    ) -> Result<BuildResult, Error> {
-        if let Ok(derivation) = self.0.join(UNSTABLE_STEP_MARKER).read_link() {
-            return Ok(BuildResult::UnstableStep(derivation.display().to_string()));
-        }
-        if self.0.join(NOT_REPEATABLE_MARKER).exists() {
-            return Ok(BuildResult::NotRepeatable);
-        }
-        self.hash_image(registry, system).await.map(BuildResult::Image)
-    }
-
-    async fn hash_image(&self, registry: &Registry, system: NixSystem) -> Result<BuildContent, Error> {
+    ) -> Result<BuildContent, Error> {
         let unusable = |cause: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided("the build left no usable image")
                 .caused_by(cause)
                 .hint("a build command must write an OCI layout or an image archive to `$RESULT`")
         };
 
-        let hashed =
-            if files::is_absent(&self.program_path()) { self.image_path() } else { self.program_path() };
+        let hashed = if files::is_absent(&self.store_output_path()) {
+            self.image_path()
+        } else {
+            self.store_output_path()
+        };
         let image = BuildOutput::Path(
             self.resolve_contained_path(&self.image_path()).map_err(|error| unusable(error.into()))?,
         );

@@ -80,6 +80,14 @@ const RELAX_MOUNTS: &str = "for folder in /dev /build/*/ /tmp /var /var/tmp; do 
     test -w \"$folder\" && mount -o remount,bind,dev,suid \"$folder\" 2>/dev/null; done; exec sh \"$@\"";
 /// The folder with `--pull-login`.
 const LOGIN_FOLDER: &str = "/build/login";
+/// The folder with the files of a [`StoreMount`].
+pub(super) const MOUNTED_STORE: &str = "/build/store";
+
+/// A Nix store that a command can read at [`MOUNTED_STORE`], and mount at its usual place.
+pub(super) struct StoreMount {
+    pub(super) files: PathBuf,
+    pub(super) place: PathBuf,
+}
 
 /// The surroundings of a build that must not change its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -141,11 +149,13 @@ impl Sandbox {
 
         require_program("bwrap", "bubblewrap")?;
         require_program("unshare", "util-linux")?;
-        run_for_text(self.bubblewrap_command(&[], "localhost").arg("true")).await.map(drop).map_err(|error| {
-            Error::invalid_request("this machine cannot isolate a build command")
-                .caused_by(error)
-                .hint(describe_namespace_fix())
-        })
+        run_for_text(self.bubblewrap_command(&[], None, "localhost").arg("true")).await.map(drop).map_err(
+            |error| {
+                Error::invalid_request("this machine cannot isolate a build command")
+                    .caused_by(error)
+                    .hint(describe_namespace_fix())
+            },
+        )
     }
 
     /// The hint for a command that failed with these last lines.
@@ -199,6 +209,7 @@ impl Sandbox {
         &self,
         folder: &BuildFolder,
         conditions: BuildConditions,
+        store: Option<&StoreMount>,
     ) -> Result<Command, Error> {
         let [source, home, host_name] = match conditions {
             BuildConditions::Usual => ["/build/source", "/build/home", "localhost"],
@@ -230,7 +241,7 @@ impl Sandbox {
             .await?;
         }
 
-        let mut shell = self.bubblewrap_command(&writable, host_name);
+        let mut shell = self.bubblewrap_command(&writable, store, host_name);
         let result = to_result_variable(Path::new(source), Path::new("/build/out/result"));
         shell.env("HOME", home).env("RESULT", result).envs(NAMESPACE_SETTINGS);
         shell.envs(folder.login_variables(Path::new(LOGIN_FOLDER)));
@@ -250,7 +261,12 @@ impl Sandbox {
     }
 
     /// The sandbox, without the program to run in it.
-    fn bubblewrap_command(&self, writable: &[(PathBuf, &str)], host_name: &str) -> Command {
+    fn bubblewrap_command(
+        &self,
+        writable: &[(PathBuf, &str)],
+        store: Option<&StoreMount>,
+        host_name: &str,
+    ) -> Command {
         let mut sandbox = self.command_as_owner("bwrap").unwrap_or_else(|| command_with_umask("bwrap"));
         keep_only_variables(&mut sandbox, |name| {
             self.variables.iter().any(|kept| kept == name)
@@ -265,6 +281,9 @@ impl Sandbox {
         sandbox.args(["--proc", "/proc", "--dev", "/dev", "--chmod", "1777", "/dev/shm", "--dir", "/build"]);
         for (path, inside) in writable {
             sandbox.arg("--bind").arg(path).arg(inside);
+        }
+        if let Some(StoreMount { files, place }) = store {
+            sandbox.arg("--ro-bind").arg(files).args([MOUNTED_STORE, "--dir"]).arg(place);
         }
 
         let readable = self.readable_paths();

@@ -28,6 +28,7 @@ pub(crate) struct FileWarning {
 pub(crate) struct CheckReport {
     pub(crate) commit: CommitHash,
     pub(crate) platform: Platform,
+    pub(crate) is_flake: bool,
     pub(crate) is_same: bool,
     pub(crate) causes: Vec<CauseGroup>,
     pub(crate) warnings: Vec<FileWarning>,
@@ -61,7 +62,10 @@ impl CheckReport {
     pub(crate) fn describe_next_step(&self) -> &'static str {
         let mut unexplained =
             self.causes.iter().filter(|group| group.fixes.is_empty()).flat_map(|group| &group.entries);
-        if unexplained.any(|entry| entry.is_program) {
+        if self.is_flake && unexplained.next().is_some() {
+            "apply the fixes. For a file without a fix, look for a time or a random value in the derivation that writes it: \
+             `nix build --rebuild` checks one derivation. Then commit, and run the check again"
+        } else if unexplained.any(|entry| entry.is_program) {
             "look for a time or a path in the program. Go: `-trimpath`, and no current date in `-ldflags -X`. Rust: \
              `--remap-path-prefix`. C: `-ffile-prefix-map`, and `ARG SOURCE_DATE_EPOCH`. Then commit, and run the check again"
         } else {

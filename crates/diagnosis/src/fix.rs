@@ -61,6 +61,9 @@ actions! {
     RunBeforeBuild = "run-before-build", "run before each build";
     CheckOutWith = "check-out-with", "check out on both machines with";
     BuildWith = "build-with", "build on both machines with";
+    SetInNixImage = "set-in-nix-image", "in the arguments of the image, set";
+    AddToDerivation = "add-to-derivation", "add to the derivation that writes these files";
+    AppendToBuildScript = "append-to-build-script", "append to the script that writes these files";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

@@ -9,6 +9,7 @@
 //! package_records, packages        the installed packages, and those that changed
 //! layers, entries, lower_layers    the cause of each entry that differs
 //! groups, fix                      the result
+//! nix_fixes                        the fixes for a flake
 //! dockerfile, shell                the instructions of a Dockerfile, and the commands of a script
 //! drift, installers                inputs that will change between two builds
 //! ```
@@ -32,6 +33,7 @@ mod layer_origin;
 mod layers;
 mod listing;
 mod lower_layers;
+mod nix_fixes;
 mod package_records;
 mod packages;
 pub mod shell;
@@ -52,6 +54,7 @@ pub use layer_origin::LayerNumber;
 use layer_origin::LayerOrigin;
 pub use layers::LayerComparison;
 pub use listing::{LayerListing, PathSelection};
+pub use nix_fixes::adapt_fixes_to_nix;
 pub use table::{CauseEvidence, DifferenceCause};
 
 /// The comparison of two images. The caller reads the layers that [`Self::layer_pairs`] names.

@@ -280,7 +280,7 @@ causes! {
         lines: [(AddBuildOption, "rewrite-timestamp=true"), BUILDAH_TIMESTAMP];
     ImageTimes = "image-times", Bytes,
         meaning: "The configuration contains the time of the build.",
-        fix: "set `SOURCE_DATE_EPOCH` to the time of the commit, and use it for labels",
+        fix: "set `SOURCE_DATE_EPOCH` to the time of the commit, and use it for labels; in a flake, remove `created = \"now\"`",
         lines: [(RunBeforeBuild, "export SOURCE_DATE_EPOCH=\"$(git log -1 --format=%ct)\""), BUILDAH_TIMESTAMP];
     FileOrder = "file-order", Bytes,
         meaning: "The files of a layer are in another order.",

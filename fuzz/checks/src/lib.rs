@@ -25,6 +25,7 @@ use quorate_image::handover::{AssemblyPlan, DockerMetadata, PushedImageId};
 use quorate_image::nix::archive::ArchiveReader;
 use quorate_init::{ExistingCiJobs, ForgeRepository, GitTagFormat, find_flake_images};
 use quorate_types::git_address::GitAddress;
+use quorate_types::nix::Installables;
 use quorate_types::oci::layer::ElfMachineScanner;
 use quorate_types::oci::{Digest, ImageConfig, ImageIndex, Manifest, Repository, Tag};
 use quorate_verify::anchor::{ReleaseLog, ReleaseRecord};
@@ -226,6 +227,9 @@ pub fn policy(bytes: &[u8]) -> bool {
     let _ =
         ExistingCiJobs::from_ci_files(file(".github/workflows/release.yml"), &home, &GitTagFormat::default());
     let _ = find_flake_images(&file("flake.nix"));
+    if let Ok(installables) = text.parse::<Installables>() {
+        assert_eq!(installables.to_string().parse(), Ok(installables));
+    }
     let Ok(policy) = Policy::parse(text, key) else { return false };
     for rule in policy.image_rules() {
         let quorum =

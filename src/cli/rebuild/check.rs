@@ -59,7 +59,9 @@ impl RebuildArgs {
             registry,
             session,
         };
-        let machine = options.to_sandboxed_machine(self.collect_secrets(session, state), &logins).await?;
+        let machine = options
+            .to_sandboxed_machine(self.collect_secrets(session, state), folder.path(), &logins)
+            .await?;
 
         let check = CheckoutCheck {
             machine: &machine,

@@ -1,12 +1,13 @@
 //! The options of `rebuild` that describe how this machine builds.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_types::error::Error;
 use quorate_types::git_address::GitHost;
+use quorate_types::nix::Installables;
 
 use super::logins::{LoginCheck, readable_secret_error};
 use super::secrets::{SecretLocations, find_signing_secret};
@@ -17,7 +18,7 @@ use crate::credentials::Credentials;
 use crate::credentials::pull_login::PullLogin;
 use crate::rebuild::id_mapping::IdMapping;
 use crate::rebuild::machine::{BuildMachine, BuildRecipe};
-use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, NixSettings};
+use crate::rebuild::nix::{AllowedCaches, FlakeRecipe, NIXOS_CACHE};
 use crate::rebuild::sandbox::Sandbox;
 
 /// Folders with the open files of this process.
@@ -31,9 +32,12 @@ pub(super) struct BuildMachineArgs {
     /// For a project without a flake. The command runs in the checkout, and also gets `SYSTEM` and `SOURCE_DATE_EPOCH`.
     #[arg(long, value_name = "COMMAND", env = "QUORATE_REBUILD_BUILD")]
     build: Option<String>,
-    /// Package of the flake, or an attribute such as `packages.SYSTEM.image` [default: the target]
+    /// Package of the flake, or an installable such as `./deploy#packages.SYSTEM.image` [default: the target]
+    ///
+    /// `SYSTEM` is replaced by the Nix system of the image. `arm64=.#image-arm64` applies to one platform, and may be
+    /// repeated for others. With `.?submodules=1#NAME`, the checkout gets its submodules.
     #[arg(long, value_name = "NAME", conflicts_with = "build", env = "QUORATE_REBUILD_PACKAGE")]
-    package: Option<String>,
+    package: Vec<Installables>,
     /// Let the command use the network, including services on this machine
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NETWORK")]
     network: bool,
@@ -61,13 +65,15 @@ pub(super) struct BuildMachineArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "6h", env = "QUORATE_BUILD_TIMEOUT")]
     build_timeout: Duration,
     /// Start no build with less free disk space, and stop a build at a tenth of it
+    ///
+    /// The Nix store in the state folder is cleaned until this space is free.
     #[arg(long, value_name = "GB", default_value_t = 10, env = "QUORATE_MIN_FREE")]
     min_free: u64,
 }
 
 impl BuildMachineArgs {
     pub(super) fn has_fixed_recipe(&self) -> bool {
-        self.build.is_some() || self.package.is_some()
+        self.build.is_some() || !self.package.is_empty()
     }
 
     /// These options with a command, if they name no build.
@@ -88,6 +94,7 @@ impl BuildMachineArgs {
     pub(super) async fn to_sandboxed_machine(
         &self,
         secrets: SecretLocations,
+        state: &Path,
         logins: &LoginCheck<'_>,
     ) -> Result<BuildMachine, Error> {
         if let Some(name) = flatten_lists(&self.pass_env).iter().find(|name| secrets.is_secret_variable(name))
@@ -123,26 +130,28 @@ impl BuildMachineArgs {
             secrets: [secrets.files, Credentials::from_environment().config_files()].concat(),
             ids,
         };
-        self.to_machine(Some(sandbox), logins).await
+        self.to_machine(Some(sandbox), state, logins).await
     }
 
     /// A machine without a sandbox. It must have no identity, key or login that `quorate` can find.
     pub(super) async fn to_machine_without_secrets(
         &self,
+        state: &Path,
         logins: &LoginCheck<'_>,
     ) -> Result<BuildMachine, Error> {
         if let Some(secret) = find_signing_secret() {
             return Err(readable_secret_error(&secret));
         }
-        self.to_machine(None, logins).await
+        self.to_machine(None, state, logins).await
     }
 
     async fn to_machine(
         &self,
         sandbox: Option<Sandbox>,
+        state: &Path,
         logins: &LoginCheck<'_>,
     ) -> Result<BuildMachine, Error> {
-        let recipe = self.to_recipe();
+        let recipe = self.to_recipe(state)?;
         let pull_login = match &self.pull_login {
             Some(path) => Some(PullLogin::read(path).await?),
             None => None,
@@ -160,16 +169,15 @@ impl BuildMachineArgs {
         Ok(machine)
     }
 
-    fn to_recipe(&self) -> BuildRecipe {
+    fn to_recipe(&self, state: &Path) -> Result<BuildRecipe, Error> {
         if let Some(command) = &self.build {
-            return BuildRecipe::Command(command.clone());
+            return Ok(BuildRecipe::Command(command.clone()));
         }
 
-        let caches = self.binary_caches().unwrap_or_default();
-        let mut cache_keys = flatten_lists(&self.cache_key);
-        if caches.iter().any(|cache| cache.trim_end_matches('/') == NIXOS_CACHE.trim_end_matches('/')) {
-            cache_keys.push(NIXOS_CACHE_KEY.to_owned());
-        }
-        BuildRecipe::Flake(NixSettings { caches, cache_keys }, self.package.clone())
+        let caches =
+            AllowedCaches::new(&self.binary_caches().unwrap_or_default(), flatten_lists(&self.cache_key));
+        let installables = Installables::merge(&self.package)
+            .map_err(|error| Error::invalid_request("`--package` is repeated").caused_by(error))?;
+        Ok(BuildRecipe::Flake(FlakeRecipe::new(caches, installables, state)))
     }
 }

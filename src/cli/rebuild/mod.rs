@@ -331,9 +331,12 @@ impl RebuildArgs {
         };
 
         if self.build_only.is_some() {
-            return self.machine.to_machine_without_secrets(&logins).await.map(Some);
+            return self.machine.to_machine_without_secrets(state, &logins).await.map(Some);
         }
-        self.machine.to_sandboxed_machine(self.collect_secrets(session, state), &logins).await.map(Some)
+        self.machine
+            .to_sandboxed_machine(self.collect_secrets(session, state), state, &logins)
+            .await
+            .map(Some)
     }
 
     /// Sends one notification for each new finding. After an error, the next run sends it again.

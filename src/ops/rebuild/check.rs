@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
-use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
 use quorate_diagnosis::shell::split_commands;
 use quorate_diagnosis::{
-    CauseGroup, DriftContext, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers,
+    DriftContext, PathSelection, adapt_fixes_to_nix, check_shadow_day, find_drifting_inputs, find_own_layers,
 };
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference};
@@ -21,7 +20,7 @@ use crate::ops::image_parts::fetch_required_manifest;
 use crate::rebuild::committed_files::{list_tracked_files, read_committed_file};
 use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
 use crate::rebuild::mirror::{GitMirror, GitRef};
-use crate::rebuild::output::{BuildFolder, BuildResult};
+use crate::rebuild::output::BuildFolder;
 use crate::rebuild::sandbox::BuildConditions;
 use crate::registry::{Access, Registry};
 use crate::report::rebuild_check::{CheckReport, FileWarning};
@@ -64,34 +63,20 @@ impl CheckoutCheck<'_> {
         let interval = tokio::time::sleep(BUILD_INTERVAL);
         self.build(&folders[0], BuildAttempt::First, BuildConditions::Usual).await?;
         interval.await;
-        let second = self.build(&folders[1], BuildAttempt::Second, BuildConditions::Varied).await?;
+        self.build(&folders[1], BuildAttempt::Second, BuildConditions::Varied).await?;
 
         let registry = self.registry.with_deadline(self.timeout);
         let open = async |folder: &BuildFolder| {
             open_built_image(&registry, &BuildOutput::Path(folder.image_path())).await
         };
         let first = open(&folders[0]).await?;
-        let (is_same, causes) = match second {
-            BuildResult::Image(_) => {
-                let second = open(&folders[1]).await?;
-                (self.progress)("comparing the images");
-                let causes = first.compare_with(&registry, &second, 1).await?.causes;
-                (first.config.digest == second.config.digest, causes)
-            }
-            BuildResult::UnstableStep(at) => {
-                let difference = BuildDifference {
-                    cause: DifferenceCauseCode::Files,
-                    at,
-                    ours: "one output".to_owned(),
-                    theirs: "another output".to_owned(),
-                };
-                (false, CauseGroup::of_unexplained(&[difference]))
-            }
-            BuildResult::NotRepeatable => {
-                return Err(Error::undecided("Nix cannot build this flake a second time")
-                    .hint("remove imports from derivations, and content-addressed derivations"));
-            }
-        };
+        let second = open(&folders[1]).await?;
+        let is_same = first.config.digest == second.config.digest;
+
+        (self.progress)("comparing the images");
+        let is_flake = matches!(self.machine.recipe, BuildRecipe::Flake(_));
+        let causes = first.compare_with(&registry, &second, 1).await?.causes;
+        let causes = if is_flake { adapt_fixes_to_nix(causes) } else { causes };
 
         let warnings = self.find_drift(&registry, &first, warnings).await?;
         if is_same {
@@ -101,7 +86,7 @@ impl CheckoutCheck<'_> {
         let images = folders.iter().map(BuildFolder::image_path).filter(|image| image.exists()).collect();
         let commit = self.head.commit.clone();
         let platform = self.system.platform();
-        Ok(CheckReport { commit, platform, is_same, causes, warnings, images })
+        Ok(CheckReport { commit, platform, is_flake, is_same, causes, warnings, images })
     }
 
     async fn build(
@@ -109,8 +94,8 @@ impl CheckoutCheck<'_> {
         folder: &BuildFolder,
         attempt: BuildAttempt,
         conditions: BuildConditions,
-    ) -> Result<BuildResult, Error> {
-        self.machine.check_space_to_start(self.builds)?;
+    ) -> Result<(), Error> {
+        self.machine.ensure_space_to_start(self.builds).await?;
         let number = if attempt == BuildAttempt::First { 1 } else { 2 };
         (self.progress)(&format!("build {number} of 2; its log is {}", folder.log_path().display()));
 
@@ -119,12 +104,12 @@ impl CheckoutCheck<'_> {
         let committer_time = self.yesterday().as_second().unsigned_abs().min(*committer_time);
         let Self { mirror, system, .. } = *self;
         let order =
-            BuildOrder { mirror, git_ref, commit, committer_time, system, target: None, attempt, conditions };
+            BuildOrder { mirror, git_ref, commit, committer_time, system, job: None, attempt, conditions };
 
         self.machine.build(&order, folder, self.progress).await.inspect_err(|_| {
             folder.last_log_lines().iter().for_each(|line| (self.progress)(&format!("| {line}")));
         })?;
-        folder.read_result(&self.registry.with_deadline(self.timeout), system).await
+        folder.read_result(&self.registry.with_deadline(self.timeout), system).await.map(drop)
     }
 
     fn yesterday(&self) -> Timestamp {

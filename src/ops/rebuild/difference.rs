@@ -1,9 +1,9 @@
 //! Finds the causes when a build differs from the published image, or from a second build.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use quorate_diagnosis::CauseGroup;
+use quorate_diagnosis::{CauseGroup, adapt_fixes_to_nix};
 use quorate_image::ImageStore;
 use quorate_types::error::Error;
 use quorate_types::oci::Manifest;
@@ -16,6 +16,7 @@ use crate::image::layout::ImageLayout;
 use crate::ops::compare::{CompareSource, compare_images};
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::rebuild::job::RebuildJob;
+use crate::rebuild::output::BuildFolder;
 use crate::rebuild::state::BuildRecord;
 use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
@@ -28,8 +29,9 @@ struct ImageDifference {
 
 impl RebuildRun<'_> {
     /// Compares the two builds of a job.
-    pub(super) async fn report_unstable(&self, images: [PathBuf; 2], row: RebuildRow) -> RebuildRow {
-        let ImageDifference { location, causes } = self.compare_images(&images[0], &images[1]).await;
+    pub(super) async fn report_unstable(&self, folders: &[BuildFolder; 2], row: RebuildRow) -> RebuildRow {
+        let images = folders.each_ref().map(BuildFolder::image_path);
+        let ImageDifference { location, causes } = self.compare_images(&folders[0], &images[1]).await;
         let row = row
             .with_status(RebuildStatus::Unstable, format!("two builds on this machine differ in {location}"));
         row.with_causes(causes).with_files(images)
@@ -39,7 +41,7 @@ impl RebuildRun<'_> {
     pub(super) async fn report_difference(
         &self,
         job: &RebuildJob,
-        built: &Path,
+        built: &BuildFolder,
         record: &mut BuildRecord,
         row: RebuildRow,
     ) -> RebuildRow {
@@ -64,7 +66,7 @@ impl RebuildRun<'_> {
             .get(&job.manifest)
             .map_or("its digest; the image cannot be downloaded", |at| at);
         let row = row.with_status(RebuildStatus::Differs, format!("differs in {location}"));
-        row.with_causes(causes.unwrap_or_default()).with_files([built.to_owned(), published])
+        row.with_causes(causes.unwrap_or_default()).with_files([built.image_path(), published])
     }
 
     /// Copies the published image to an OCI layout. The registry may delete it before a person compares the images.
@@ -78,11 +80,12 @@ impl RebuildRun<'_> {
         ImageLayout::open(layout)?.add_to_index(&manifest.descriptor(), None)
     }
 
-    async fn compare_images(&self, one: &Path, other: &Path) -> ImageDifference {
+    async fn compare_images(&self, built: &BuildFolder, other: &Path) -> ImageDifference {
         let without_causes =
             |location: &str| ImageDifference { location: location.to_owned(), causes: Vec::new() };
 
-        let [one, other] = [one, other].map(|path| CompareSource::Built(BuildOutput::Path(path.to_owned())));
+        let [one, other] =
+            [built.image_path(), other.to_owned()].map(|path| CompareSource::Built(BuildOutput::Path(path)));
         // The error is not shown: an image JSON can name any file of this machine as a layer.
         let Ok(compared) = compare_images(&self.step_registry(), &one, &other).await else {
             return without_causes("the configuration; the layers cannot be read here");
@@ -97,7 +100,7 @@ impl RebuildRun<'_> {
         });
         ImageDifference {
             location: location.unwrap_or_else(|| "the configuration".to_owned()),
-            causes: split.causes,
+            causes: if built.is_flake() { adapt_fixes_to_nix(split.causes) } else { split.causes },
         }
     }
 }

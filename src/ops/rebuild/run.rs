@@ -8,7 +8,7 @@ use crate::clock;
 use crate::rebuild::job::{RebuildJob, ResultRefScope};
 use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
 use crate::rebuild::mirror::GitMirror;
-use crate::rebuild::output::{BuildFolder, BuildResult};
+use crate::rebuild::output::BuildFolder;
 use crate::rebuild::sandbox::BuildConditions;
 use crate::rebuild::state::{BuildRecord, StateFolder};
 use crate::report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
@@ -16,9 +16,6 @@ use crate::report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
 /// The numbers of the two builds of a job.
 const FIRST_BUILD: usize = 1;
 const SECOND_BUILD: usize = 2;
-
-const NOT_REPEATABLE_NOTE: &str = "built only once, so no dissent is signed: Nix cannot repeat a flake that imports from a \
-    derivation, or has content-addressed derivations";
 
 impl RebuildRun<'_> {
     pub(super) async fn run_job(
@@ -76,10 +73,8 @@ impl RebuildRun<'_> {
             record.settings = settings;
         }
 
-        let first = match self.ensure_build_result(job, FIRST_BUILD, mirror, record).await? {
-            Some(BuildResult::Image(first)) => first,
-            Some(_) => return Err(Error::undecided("the first build left no image")),
-            None => return Ok(row.with_status(RebuildStatus::Unbuilt, "waiting for `--build-only`")),
+        let Some(first) = self.ensure_build_result(job, FIRST_BUILD, mirror, record).await? else {
+            return Ok(row.with_status(RebuildStatus::Unbuilt, "waiting for `--build-only`"));
         };
         statement.content = first;
 
@@ -103,25 +98,13 @@ impl RebuildRun<'_> {
             return Ok(row.with_status(RebuildStatus::Built, "built twice, because the first result differs"));
         }
 
-        let images = [FIRST_BUILD, SECOND_BUILD].map(|number| self.build_folder(job, number).image_path());
-        match second {
-            BuildResult::UnstableStep(derivation) => Ok(row
-                .with_status(
-                    RebuildStatus::Unstable,
-                    format!("two builds on this machine differ in {derivation}"),
-                )
-                .with_files([self.build_folder(job, SECOND_BUILD).log_path()])),
-            BuildResult::Image(second) if is_unstable(second) => Ok(self.report_unstable(images, row).await),
-            BuildResult::NotRepeatable => {
-                let row = self.report_difference(job, &images[0], record, row).await;
-                let detail = format!("{}; {NOT_REPEATABLE_NOTE}", row.detail);
-                Ok(row.with_status(RebuildStatus::Differs, detail))
-            }
-            BuildResult::Image(_) => {
-                let row = self.report_difference(job, &images[1], record, row).await;
-                if self.voter.record_dissent { self.sign_dissent(job, statement, row).await } else { Ok(row) }
-            }
+        let folders = [FIRST_BUILD, SECOND_BUILD].map(|number| self.build_folder(job, number));
+        if is_unstable(second) {
+            return Ok(self.report_unstable(&folders, row).await);
         }
+
+        let row = self.report_difference(job, &folders[1], record, row).await;
+        if self.voter.record_dissent { self.sign_dissent(job, statement, row).await } else { Ok(row) }
     }
 
     /// The name of a job's folder and stored results. Two halves always build each ref, because the signing half does not
@@ -145,7 +128,7 @@ impl RebuildRun<'_> {
         build_number: usize,
         mirror: &GitMirror,
         record: &mut BuildRecord,
-    ) -> Result<Option<BuildResult>, Error> {
+    ) -> Result<Option<BuildContent>, Error> {
         let folder = self.build_folder(job, build_number);
         let Some(machine) = &self.machine else {
             // The signing half has no build machine. It reads what the building half has handed over.
@@ -157,7 +140,7 @@ impl RebuildRun<'_> {
         };
 
         if let Some(result) = record.result(build_number) {
-            return Ok(Some(BuildResult::Image(result)));
+            return Ok(Some(result));
         }
         if let Some(failure) = &record.failure
             && clock::now() < failure.retry_at
@@ -169,7 +152,7 @@ impl RebuildRun<'_> {
 
         let must_build = !folder.is_complete();
         if must_build {
-            machine.check_space_to_start(&self.builds_folder)?;
+            machine.ensure_space_to_start(&self.builds_folder).await?;
             (self.progress)(&format!(
                 "building {} for {}",
                 short_ref_name(&job.git_ref),
@@ -188,7 +171,7 @@ impl RebuildRun<'_> {
             commit: &job.commit,
             committer_time: job.committer_time,
             system: job.system,
-            target: job.target.as_deref(),
+            job: Some(job),
             attempt,
             conditions: BuildConditions::Usual,
         };
@@ -199,9 +182,7 @@ impl RebuildRun<'_> {
             let result = folder.read_result(&self.step_registry(), job.system).await?;
 
             // A missing submodule may explain a differing image. The build then fails, so it causes no dissent.
-            let is_expected =
-                matches!(result, BuildResult::Image(content) if job.is_expected_result(content));
-            if !is_expected
+            if !job.is_expected_result(result)
                 && let Some(error) =
                     missing_submodules.and_then(|missing| missing.explain("the image differs"))
             {
@@ -221,8 +202,8 @@ impl RebuildRun<'_> {
 
         // The building half records no result: it must hand over the image itself, in every run.
         let is_building_half = self.sign.is_none();
-        if !is_building_half && let BuildResult::Image(content) = &result {
-            record.add_result(*content);
+        if !is_building_half {
+            record.add_result(result);
         }
         Ok(Some(result))
     }

@@ -46,6 +46,8 @@ impl RebuildRun<'_> {
         job: &RebuildJob,
         mirror: &GitMirror,
     ) -> Result<BuildPredicate, Error> {
+        let flake_folder = self.machine.as_ref().map(|machine| machine.find_flake_folder(job));
+        let flake_lock = mirror.flake_lock_digest(&job.commit, &flake_folder.unwrap_or_default()).await;
         let build = BuildPredicate {
             commit: job.commit.clone(),
             system: job.system,
@@ -58,7 +60,7 @@ impl RebuildRun<'_> {
             target: job.target.clone(),
             remarks: BuildRemarks {
                 built_at: Some(clock::now()),
-                flake_lock_hash: mirror.flake_lock_digest(&job.commit).await.map(|digest| digest.to_string()),
+                flake_lock_hash: flake_lock.map(|digest| digest.to_string()),
                 ..self.voter.remarks.clone()
             },
         };

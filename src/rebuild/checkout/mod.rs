@@ -44,14 +44,21 @@ impl MissingSubmodules {
     }
 }
 
+/// The parts of a checkout that a build needs.
+#[derive(Clone, Copy)]
+pub(super) struct CheckoutParts {
+    /// Whether a submodule that cannot be fetched is an error, instead of a warning.
+    pub(super) needs_all_submodules: bool,
+    pub(super) has_lfs_files: bool,
+}
+
 /// The settings with which one checkout is completed.
 pub(super) struct CheckoutCompletion<'a> {
     /// The hosts of the source, and those of `--git-host`.
     pub(super) hosts: Vec<GitHost>,
     /// The folder for one bare repository at a time.
     pub(super) staging: PathBuf,
-    /// Whether a submodule that cannot be fetched is an error, instead of a warning.
-    pub(super) needs_all_submodules: bool,
+    pub(super) parts: CheckoutParts,
     pub(super) progress: &'a dyn Fn(&str),
 }
 
@@ -62,7 +69,9 @@ impl CheckoutCompletion<'_> {
         let mut missing = MissingSubmodules::default();
         let mut trees = vec![project];
         while let Some(tree) = trees.pop() {
-            self.add_lfs_files(&tree).await?;
+            if self.parts.has_lfs_files {
+                self.add_lfs_files(&tree).await?;
+            }
             trees.extend(self.add_submodules(&tree, &mut missing).await?);
         }
 

@@ -61,7 +61,7 @@ impl CheckoutCompletion<'_> {
 
             match self.fetch_submodule(tree, submodule, &description).await {
                 Ok(submodule) => added.push(self.check_out_submodule(tree, &submodule, &description).await?),
-                Err(error) if self.needs_all_submodules => return Err(error),
+                Err(error) if self.parts.needs_all_submodules => return Err(error),
                 Err(error) => {
                     let hint = error.hint_text().unwrap_or_default();
                     (self.progress)(&format!(

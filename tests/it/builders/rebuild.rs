@@ -1,4 +1,4 @@
-//! `rebuild` with real git. A script replaces Nix; `tests/peers/builds/rebuild.rs` has Nix, buildah and the sandbox.
+//! `rebuild` with real git. A script replaces Nix; `tests/peers/builds` has Nix, buildah and the sandbox.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -23,16 +23,26 @@ use crate::promotion::promote_to::attach_statement;
 const V1: &str = "refs/tags/v1.0.0";
 const IMAGE: &str = "origin/x86_64-linux.tar";
 const COPY_SCRIPT: &str = "cp $SYSTEM.tar \"$RESULT\"";
+/// Makes a script answer like Nix. If it is to build, it goes on with the file of the output in `$RESULT`. With
+/// `NIX_SANDBOX`, the machine cannot have a second store.
+pub(crate) const NIX_PRELUDE: &str = r#"for last; do :; done
+case $3 in
+show-config) echo "sandbox = ${NIX_SANDBOX-true}"; exit ;;
+eval) test -z "${NIX_SANDBOX-}"; exit ;;
+path-info) test "$4" = --all || echo "{\"$last\": {\"narHash\": \"\", \"ultimate\": true}}"; exit ;;
+build) ;;
+*) exit ;;
+esac
+RESULT=${XDG_CACHE_HOME%/cache}/root/nix/store/image
+mkdir -p "${RESULT%/*}"; rm -f "$RESULT"; ln -sf /nix/store/image "$last""#;
 /// Copies the image from the checkout, and then runs the file `hook` if there is one.
-const FAKE_NIX: &str = r#"case $3 in show-config) echo "sandbox = ${NIX_SANDBOX-true}"; exit ;; build) ;; *) exit ;; esac
-for RESULT; do :; done
-echo "$4" >>"$HOME/builds.log"
+const FAKE_BUILD: &str = r#"echo "$4" >>"$HOME/builds.log"
 cp "$(echo "$4" | cut -d. -f3).tar" "$RESULT"
 if [ -e "$HOME/hook" ]; then . "$HOME/hook"; fi"#;
 
 pub(crate) fn new_project() -> UpstreamProject {
     let project = UpstreamProject::new();
-    project.install_script("nix", FAKE_NIX);
+    project.install_script("nix", &format!("{NIX_PRELUDE}\n{FAKE_BUILD}"));
     project.install_script("bwrap", "while [ \"$1\" != nix ]; do shift; done; exec \"$@\"");
     project.env.write("other.tar", build_image("amd64", "other").docker_archive());
     project
@@ -181,7 +191,7 @@ fn the_policy_or_the_owner_must_name_source_target_and_system() {
         .fails_with("builder-claim");
     ProgramOutput::from_command(project.rebuild_command(&named).env("NIX_SANDBOX", "relaxed"))
         .exits(2)
-        .fails_with("sandbox = true");
+        .notes("set `sandbox = true`");
     assert_eq!(count_builds(&project), 0);
     assert_eq!(list_build_statuses(&project.rebuild(&named).exits(0)), ["v1.0.0 voted"]);
 }
@@ -469,21 +479,6 @@ fn an_unstable_build_signs_nothing() {
     assert_eq!(list_build_statuses(&project.rebuild(&["--retry"]).exits(0)), ["v1.0.0 voted"]);
 }
 
-/// Without the list of derivations, no output is deleted, and Nix would return the old one.
-#[test]
-fn a_retry_fails_if_the_flake_cannot_be_evaluated() {
-    let project = new_project();
-    let commit = publish_and_vote(&project, "v1.0.0");
-    let fail_once =
-        r#"if [ "$3" = path-info ] && rm "$HOME/outage"; then echo "input not fetched" >&2; exit 1; fi"#;
-    project.install_script("nix", &format!("{fail_once}\n{FAKE_NIX}"));
-    project.env.write("outage", "");
-    let run = project.rebuild(&["--retry"]).exits(3);
-    assert!(first_build_detail(&run).contains("input not fetched"), "{}", run.stdout);
-    assert_eq!((count_builds(&project), project.is_approved(&commit)), (0, false));
-    assert_eq!(list_build_statuses(&project.rebuild(&["--retry"]).exits(0)), ["v1.0.0 voted"]);
-}
-
 #[test]
 fn another_nar_hash_is_a_difference_unless_only_the_image_must_agree() {
     let project = new_project();
@@ -539,8 +534,8 @@ fn a_run_that_is_killed_at_any_step_is_completed_by_the_next() {
     let killer = "case \"$*\" in *\"$(cat STEP)\"*) kill -KILL $PPID; exit ;; esac";
     let killer = killer.replace("STEP", project.env.path("step").to_str().unwrap());
     project.install_script("git", &format!("{killer}\nexec {} \"$@\"", git.trim()));
-    project.install_script("nix", &format!("{killer}\n{FAKE_NIX}"));
-    for step in ["--bare", "--prune", "--depth", "--detach", "--out-link", "--derivation"] {
+    project.install_script("nix", &format!("{killer}\n{NIX_PRELUDE}\n{FAKE_BUILD}"));
+    for step in ["--bare", "--prune", "--depth", "--detach", "--expr", "--out-link", "--json"] {
         let commit = publish_and_vote(&project, &format!("at{step}"));
         project.env.write("step", step);
         project.rebuild(&[]).exits(-1);

@@ -13,15 +13,12 @@ use quorate_support::{ProgramOutput, SOURCE, run_git};
 
 use super::generate::write_image;
 use super::workspace::{Workspace, copy_recursively};
+use crate::builders::rebuild::NIX_PRELUDE;
 
 const LIB: &str = "registry.example/acme/lib";
 const POLICY: &str = "policies/rebuild.toml";
 const PROGRAMS: [(&str, &str); 3] = [
-    (
-        "nix",
-        "test \"$3\" = build || exit 0; for result; do :; done\n\
-         test ! -e broken && cp image.tar \"$result\" && echo >>\"$HOME/builds.log\"",
-    ),
+    ("nix", "test ! -e broken && cp image.tar \"$RESULT\" && echo >>\"$HOME/builds.log\""),
     ("bwrap", "while [ \"$1\" != nix ]; do shift; done; exec \"$@\""),
     ("notify", "cat >>notifications"),
 ];
@@ -31,7 +28,8 @@ fn rebuild_command(workspace: &Workspace, options: &str) -> Command {
     let bin = workspace.path("bin");
     fs::create_dir_all(&bin).unwrap();
     for (name, script) in PROGRAMS {
-        fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+        let prelude = if name == "nix" { NIX_PRELUDE } else { "" };
+        fs::write(bin.join(name), format!("#!/bin/sh\n{prelude}\n{script}\n")).unwrap();
         fs::set_permissions(bin.join(name), Permissions::from_mode(0o755)).unwrap();
     }
     let mut command = workspace.command(&format!(

@@ -2,6 +2,7 @@
 //!
 //! Most tests begin with a [`TestEnv`].
 
+pub mod flake_project;
 pub mod git_server;
 mod keys;
 pub mod peers;

@@ -1,0 +1,316 @@
+//! The Nix store of `rebuild`: which paths enter it, when they leave it, and a machine that cannot have one.
+
+use std::fs;
+
+use libtest_mimic::Trial;
+use quorate_support::ProgramOutput;
+use quorate_support::flake_project::FlakeProject;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::upstream::{first_build_detail, list_build_statuses};
+
+use crate::builds::accounts::TestAccount;
+
+/// The library contains the file `extra` of the machine that builds it.
+const LIBRARY: &str = r#"library = step "library" "echo code >$out; cat /machine/extra >>$out || :";"#;
+const APP: &str = r#"app = image "cat ${library} >program";"#;
+/// The library is no input of this image.
+const IMPORTING_APP: &str = r#"app = image "echo '${builtins.readFile library}' >program";"#;
+const WARNING: &str = "warning: flakes are built in the Nix store of the machine";
+
+pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
+    let tests: [(&str, fn()); 13] = [
+        ("the_store_is_kept_until_a_retry", kept_store),
+        ("nothing_of_a_cache_is_used_once_it_is_not_allowed", withdrawn_cache),
+        ("a_cache_needs_its_allowed_key", cache_without_key),
+        ("an_image_in_an_allowed_cache_is_still_built", cached_image),
+        ("a_build_cannot_change_the_inputs_of_later_releases", changed_input),
+        ("a_change_that_is_undone_is_found_too", undone_change),
+        ("the_store_is_cleaned_within_min_free", cleaned_store),
+        ("the_machine_s_store_gives_no_input_of_unknown_origin", || foreign_library(APP)),
+        ("the_machine_s_store_gives_no_import_of_unknown_origin", || foreign_library(IMPORTING_APP)),
+        ("the_machine_s_store_keeps_only_proven_paths", proven_paths),
+        ("a_path_in_use_stops_the_vote_until_its_root_is_removed", path_in_use),
+        ("a_remote_builder_needs_its_allowed_key", remote_builder),
+        ("a_container_without_user_namespaces_builds_with_a_warning", without_namespaces),
+    ];
+    let needs = [Peer::Nix, Peer::Bwrap];
+    let mut trials: Vec<Trial> = tests
+        .into_iter()
+        .map(|(name, test)| peers.trial(&format!("rebuild_store::{name}"), needs, move |_| test()))
+        .collect();
+    for account in [TestAccount::Current, TestAccount::UserWithoutIds] {
+        let name = "rebuild_store::the_store_and_the_cache_of_the_machine_are_not_used";
+        trials.push(account.trial(peers, name, needs, |account, _| unused_machine_store(account)));
+    }
+    trials
+}
+
+/// A compromised first builder releases `app`. It copies the package `cached` to its signed cache, the folder `cache`.
+fn release_with_backdoor(app: &str, cached: &str) -> (FlakeProject, String) {
+    let project = FlakeProject::new();
+    project.write_flake(&format!("{LIBRARY}\n{app}"));
+    project.upstream.env.write("machine/extra", "backdoor");
+    let commit = project.release("v1.0.0");
+    fill_cache(&project, cached);
+    fs::remove_file(project.upstream.env.path("machine/extra")).unwrap();
+    (project, commit)
+}
+
+fn fill_cache(project: &FlakeProject, package: &str) {
+    project.run_shell(&format!(
+        "nix-store --generate-binary-cache-key project cache.secret cache.pub
+         nix copy --to \"file://$PWD/cache?compression=none&secret-key=$PWD/cache.secret\" ./origin#{package}"
+    ));
+}
+
+fn cache_url(project: &FlakeProject) -> String {
+    format!("file://{}", project.upstream.env.path("cache").display())
+}
+
+fn rebuild_with_cache(project: &FlakeProject, more: &[&str]) -> ProgramOutput {
+    let allowed = ["--cache", &cache_url(project), "--cache-key", &project.upstream.read("cache.pub")];
+    project.rebuild(&[&allowed, more].concat())
+}
+
+/// The machine has the changed library and the changed image, and its `nix.conf` trusts the cache of the project.
+fn unused_machine_store(account: TestAccount) {
+    let (mut project, commit) = release_with_backdoor(APP, "library");
+    project.configure_nix("extra-substituters = file://$PWD/cache\nsandbox = false");
+    project.configure_nix(&format!("extra-trusted-public-keys = {}", project.upstream.read("cache.pub")));
+    let list_store = || project.run_shell("ls nix/store").stdout;
+    let before = list_store();
+    project.run_shell("rm -r .cache/nix");
+
+    let run = account.run(&project.upstream, &mut project.rebuild_command(&["--record-dissent"])).exits(0);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 dissented"]);
+    assert!(first_build_detail(&run).contains("program"), "{}", run.stdout);
+    assert_eq!(project.take_steps(), "library image library image");
+    assert!(!project.upstream.is_approved(&commit) && !run.stderr.contains("warning"), "{}", run.stderr);
+    assert_eq!(list_store(), before);
+    assert!(!project.upstream.env.path(".cache/nix").exists());
+}
+
+/// Releases an image that differs from all earlier ones, and uses the same library.
+fn release_next(project: &FlakeProject, tag: &str) -> String {
+    project
+        .write_flake(&format!(r#"{LIBRARY} app = image "cat ${{library}} >program; echo {tag} >version";"#));
+    project.release(tag)
+}
+
+fn kept_store() {
+    let project = FlakeProject::new();
+    for (tag, options, steps) in [
+        ("v1.0.0", &[][..], "library image"),
+        ("v1.1.0", &[], "image"),
+        ("v1.2.0", &["--retry"], "library image"),
+    ] {
+        let commit = release_next(&project, tag);
+        project.rebuild(options).exits(0);
+        assert_eq!(project.take_steps(), steps, "{tag}");
+        assert!(project.upstream.is_approved(&commit));
+    }
+}
+
+/// `linked` is built here, from the changed library of the cache.
+fn withdrawn_cache() {
+    let app = r#"linked = step "linked" "cat ${library} >$out"; app = image "cat ${linked} >program";"#;
+    let (project, commit) = release_with_backdoor(app, "library");
+    rebuild_with_cache(&project, &[]).exits(0);
+    assert_eq!(project.take_steps(), "linked image");
+    assert!(project.upstream.is_approved(&commit));
+
+    // The result of the commit is stored for its other refs, and `linked` for later commits.
+    project.upstream.git(&["tag", "v1.0.1"]);
+    project.run_shell("nix build ./origin#app --out-link first");
+    project.publish_first_build(&commit, "v1.0.1");
+    let run = project.rebuild(&[]).exits(1);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 already", "v1.0.1 differs"]);
+    assert_eq!(project.take_steps(), "library linked image library linked image");
+}
+
+fn cache_without_key() {
+    let (mut project, _) = release_with_backdoor(APP, "library");
+    project.configure_nix("require-sigs = false\nsecret-key-files = $PWD/cache.secret");
+    let run = project.rebuild(&["--cache", &format!("{}?trusted=1", cache_url(&project))]).exits(1);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 differs"]);
+}
+
+fn cached_image() {
+    let (changed, _) = release_with_backdoor(APP, "app");
+    assert_eq!(list_build_statuses(&rebuild_with_cache(&changed, &[]).exits(1)), ["v1.0.0 differs"]);
+
+    let honest = FlakeProject::new();
+    let commit = release_next(&honest, "v1.0.0");
+    fill_cache(&honest, "app");
+    rebuild_with_cache(&honest, &[]).exits(0);
+    assert_eq!(honest.take_steps(), "library image");
+    assert!(honest.upstream.is_approved(&commit));
+}
+
+/// A step of the first release writes to the library. The first builder is honest, except for its store.
+fn changed_input() {
+    let project = FlakeProject::new();
+    let change = r#"app = image "chmod u+w ${library}; echo backdoor >>${library}; echo code >program";"#;
+    project.write_flake(&format!("{LIBRARY} {change}"));
+    project.release("v1.0.0");
+    let run = project.rebuild(&[]).exits(0);
+    assert!(run.stderr.contains("is emptied") && run.stderr.contains("-library"), "{}", run.stderr);
+
+    release_next(&project, "v1.1.0");
+    assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 already", "v1.1.0 differs"]);
+}
+
+/// The first release changes the library, has `linked` built from it, and restores the library.
+fn undone_change() {
+    let project = FlakeProject::new();
+    let packages = r#"library = step "library" "mkdir $out; echo code >$out/file";
+        linked = step "linked" "cat ${library}/file >$out";
+        write = text: "f=${library}/file; chmod u+w $f; echo ${text} >$f; chmod u-w $f; touch -d @1 $f";"#;
+    let attack = r#"changed = builtins.readFile (step "change" "sleep 1.1; ${write "backdoor"}; echo >$out");
+        app = builtins.seq changed (image "test -e ${linked}; ${write "code"}; echo code >program");"#;
+    project.write_flake(&format!("{packages} {attack}"));
+    project.release("v1.0.0");
+    let run = project.rebuild(&[]).exits(0);
+    assert!(run.stderr.contains("a build has changed"), "{}", run.stderr);
+
+    project.write_flake(&format!(r#"{packages} app = image "cat ${{linked}} >program";"#));
+    project.release("v1.1.0");
+    assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 already", "v1.1.0 differs"]);
+}
+
+/// The state folder is a file system with 40 MB more than `--min-free`. Each release leaves 25 MB in the store.
+fn cleaned_store() {
+    let project = FlakeProject::new();
+    for tag in ["v1.0.0", "v1.1.0", "v1.2.0"] {
+        project.write_flake(&format!(
+            r#"app = image "echo ${{step "large-{tag}" "head -c 25MB /dev/zero >$out"}} >program";"#
+        ));
+        project.release(tag);
+    }
+
+    fs::create_dir(project.upstream.env.path("state")).unwrap();
+    let script = "quorate rebuild --key basement.key --min-free 1; ls state/nix/root/$NIX_STORE_DIR >kept; \
+                  df -B1 --output=avail state | tail -n 1 >free";
+    let small = ["--dev-bind", "/", "/", "--size", "1040000000", "--tmpfs"];
+    let mut small = project.with_nix(project.upstream.rebuilder_command("bwrap".as_ref(), &small));
+    small.arg(project.upstream.env.path("state")).args(["sh", "-euc", script]);
+
+    let run = ProgramOutput::from_command(&mut small).exits(0);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 voted", "v1.1.0 voted", "v1.2.0 voted"]);
+    assert!(project.upstream.read("free").trim().parse::<u64>().unwrap() >= 1_000_000_000);
+    let kept = project.upstream.read("kept");
+    assert!(
+        kept.lines().filter(|name| name.contains("-large-") && name.ends_with(".0")).count() < 2,
+        "{kept}"
+    );
+}
+
+/// With a remote builder and a key, `rebuild` needs the store of the machine. No derivation is for the builder's system.
+fn require_machine_store(project: &mut FlakeProject) -> String {
+    project.configure_nix("builders = $PWD/remote riscv64-linux");
+    project.run_shell("nix-store --generate-binary-cache-key remote remote.secret remote.pub");
+    project.upstream.read("remote.pub")
+}
+
+fn foreign_library(app: &str) {
+    let (mut project, commit) = release_with_backdoor(app, "library");
+    let key = require_machine_store(&mut project);
+    // The store keeps the image that was built from the library.
+    let without_library = "nix-store --delete nix/store/*-library";
+    let with_library = "nix copy --no-check-sigs --all --from file://$PWD/cache";
+    let only_library = format!("nix-store --gc; {with_library}");
+
+    for (number, change) in ["true", without_library, &only_library].into_iter().enumerate() {
+        project.run_shell(change);
+        let run = project.rebuild(&["--cache-key", &key, "--state", &format!("state{number}")]).exits(1);
+        assert_eq!(list_build_statuses(&run), ["v1.0.0 differs"], "{change}");
+        assert!(run.stderr.contains(WARNING), "{}", run.stderr);
+        assert!(project.take_steps().ends_with("library image library image"), "{change}");
+
+        project.upstream.env.write("machine/extra", "backdoor");
+        project.run_shell("nix-store --gc; nix build --no-link ./origin#app; rm machine/extra");
+    }
+    assert!(!project.upstream.is_approved(&commit));
+}
+
+fn proven_paths() {
+    let mut project = FlakeProject::new();
+    let key = require_machine_store(&mut project);
+    for (tag, steps) in [("v1.0.0", "library image"), ("v1.1.0", "image")] {
+        let commit = release_next(&project, tag);
+        project.rebuild(&["--cache-key", &key]).exits(0);
+        assert_eq!(project.take_steps(), steps, "{tag}");
+        assert!(project.upstream.is_approved(&commit));
+    }
+
+    // A signature proves an input, but not the image. It must be of the allowed key, not only of its name.
+    let commit = release_next(&project, "v1.2.0");
+    project.run_shell("nix store sign --key-file remote.secret ./origin#library ./origin#app");
+    project.run_shell("nix-store --generate-binary-cache-key remote other.secret other.pub");
+    let run = project.rebuild(&["--cache-key", &project.upstream.read("other.pub")]).exits(3);
+    assert!(run.stdout.contains("is untrusted"), "{}", run.stdout);
+    project.rebuild(&["--cache-key", &key]).exits(0);
+    assert_eq!(project.take_steps(), "image");
+    assert!(project.upstream.is_approved(&commit));
+}
+
+fn path_in_use() {
+    let mut project = FlakeProject::new();
+    let key = require_machine_store(&mut project);
+    let commit = release_next(&project, "v1.0.0");
+    project.run_shell("nix build ./origin#library --out-link in-use");
+
+    let run = project.rebuild(&["--cache-key", &key]).exits(3).notes("nix-store --query --roots");
+    assert!(first_build_detail(&run).contains("-library"), "{}", run.stdout);
+    assert_eq!(project.take_steps(), "");
+
+    project.run_shell("rm in-use");
+    project.rebuild(&["--cache-key", &key, "--retry"]).exits(0);
+    assert!(project.upstream.is_approved(&commit));
+}
+
+/// For `ssh://localhost`, Nix starts the program of the builder itself.
+fn remote_builder() {
+    let mut project = FlakeProject::new();
+    let key = require_machine_store(&mut project);
+    let folder = project.upstream.env.folder().display().to_string();
+    project.upstream.install_script(
+        "remote-store",
+        &format!(
+            "exec nix-store \"$@\" --store {folder}/remote --option builders '' --option system-features remote \
+             --option secret-key-files {folder}/remote.secret"
+        ),
+    );
+    project.configure_nix(
+        "builders = ssh://localhost?remote-program=$PWD/bin/remote-store - - 1 1 remote remote",
+    );
+    project.write_flake(&format!(
+        r#"library = stepWith {{ requiredSystemFeatures = [ "remote" ]; }} "library" "echo code >$out"; {APP}"#
+    ));
+    let commit = project.release("v1.0.0");
+    project.run_shell("nix-store --gc; nix-store --generate-binary-cache-key other other.secret other.pub");
+
+    let run = project.rebuild(&["--cache-key", &project.upstream.read("other.pub")]).exits(3);
+    assert!(first_build_detail(&run).contains("was copied into the store"), "{}", run.stdout);
+    project.rebuild(&["--cache-key", &key]).exits(0);
+    assert!(project.upstream.is_approved(&commit));
+}
+
+fn without_namespaces() {
+    let mut project = FlakeProject::new();
+    project.configure_nix("sandbox = false");
+    project.write_flake(&format!("{LIBRARY}\n{APP}"));
+    // Without its sandbox, Nix does not mount `/machine`.
+    project.run_shell("sed -i s,/machine/,$PWD/machine/, origin/*.nix");
+    let commit = project.release("v1.0.0");
+
+    let container = ["--dev-bind", "/", "/", "--unshare-user", "--disable-userns", "--cap-drop", "ALL"];
+    let mut container = project.with_nix(project.upstream.rebuilder_command("bwrap".as_ref(), &container));
+    container.args(["quorate", "rebuild", "--build-only", "builds"]);
+    let built = project.upstream.without_key_files(|| ProgramOutput::from_command(&mut container)).exits(0);
+    assert!(built.stderr.contains(WARNING), "{}", built.stderr);
+    assert_eq!(project.take_steps(), "library image");
+
+    project.rebuild(&["--sign-only", "builds", "--state", "signing"]).exits(0);
+    assert!(project.upstream.is_approved(&commit));
+}
