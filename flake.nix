@@ -36,6 +36,8 @@
         inherit nix2container;
       };
 
+      nixosModules.rebuilder = import ./nix/rebuilder-module.nix { quorate = self; };
+
       overlays.default = final: _: { quorate = package final; };
 
       packages = eachSystem (pkgs: rec {
