@@ -27,7 +27,7 @@ use crate::http::service::ServiceClient;
 use crate::image::store_origin::describe_downloaded_paths;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
-    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_joining, needs_contract_signature,
+    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_under_policy, needs_contract_signature,
 };
 use crate::ops::context::JudgingContext;
 use crate::ops::sign::{SigningSetup, slot_for_builder};
@@ -239,7 +239,7 @@ impl AttestArgs {
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
         let warn = |text: &str| session.warn(text);
         let reports =
-            attest_joining(registry, &signing, &request, policy.as_ref(), load_trusts, warn).await?;
+            attest_under_policy(registry, &signing, &request, policy.as_ref(), load_trusts, warn).await?;
 
         let has_failed = |report: &AttestOutcome| {
             matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))

@@ -243,7 +243,7 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     if reasons.contains(&Reason::VersionMissing) {
         "some builders have not voted for the git tag of this version: run `quorate attest` there with `--ref`"
     } else if reasons.contains(&Reason::OtherGroup) {
-        "have all builders attest one build, with the same commit, sequence, source and target"
+        "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy"
     } else if reasons.is_empty() {
         "have these builders attest this image, then try again"
     } else {

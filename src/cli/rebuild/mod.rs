@@ -478,7 +478,12 @@ impl RebuildArgs {
             return Err(uncounted_vote_error(rejection));
         }
 
-        attest::attest_under_policy(&registry, &signing, &request, policy, |text| session.warn(text)).await
+        let load_trusts =
+            async |policy: &Policy| self.rules.trust.load_policy_trusts(policy, &registry, session).await;
+        attest::attest_under_policy(&registry, &signing, &request, policy, load_trusts, |text| {
+            session.warn(text)
+        })
+        .await
     }
 }
 

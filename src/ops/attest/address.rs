@@ -155,6 +155,6 @@ fn advise_on_other_address(
         ),
     };
     format!(
-        "this vote will not count together with the other votes for this commit: they name {difference}. {advice}"
+        "other votes for this commit name {difference}, so they do not count together with this vote. {advice}"
     )
 }

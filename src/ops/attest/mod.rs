@@ -96,14 +96,14 @@ pub async fn attest_builds(
     request: &AttestRequest,
     warn: impl Fn(&str),
 ) -> Result<Vec<AttestOutcome>, Error> {
-    attest_joining(registry, signing, request, None, async |_: &Policy| Ok(NamedTrusts::default()), warn)
+    attest_under_policy(registry, signing, request, None, async |_: &Policy| Ok(NamedTrusts::default()), warn)
         .await
 }
 
 /// Like [`attest_builds`]. It also applies the waivers of `policy`, and warns if the policy will not count a vote.
 /// After a move, the votes get the repository and source that the existing votes name. `load_trusts` returns the trusts of
 /// the policy, which verify these votes.
-pub(crate) async fn attest_joining(
+pub(crate) async fn attest_under_policy(
     registry: &Registry,
     signing: &SigningSetup<'_>,
     request: &AttestRequest,
@@ -315,16 +315,4 @@ fn to_signed_vote_report(
         time: attestation.earliest_time(),
         attached,
     }
-}
-
-/// Like [`attest_joining`], for a caller that cannot verify the votes of other builders.
-pub(crate) async fn attest_under_policy(
-    registry: &Registry,
-    signing: &SigningSetup<'_>,
-    request: &AttestRequest,
-    policy: Option<&Policy>,
-    warn: impl Fn(&str),
-) -> Result<Vec<AttestOutcome>, Error> {
-    attest_joining(registry, signing, request, policy, async |_: &Policy| Ok(NamedTrusts::default()), warn)
-        .await
 }

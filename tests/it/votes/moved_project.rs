@@ -1,7 +1,9 @@
 //! After a project has moved its images or its source, new votes and dissents count for its earlier releases.
 
+use quorate_support::upstream::list_build_statuses;
 use quorate_support::{AMD64, ARM64, ProgramOutput, Release, SOURCE, TestEnv, describe_cell};
 
+use crate::builders::rebuild::{new_project, publish_and_vote};
 use crate::promotion::former_release::edit_policy;
 
 const NEW_SOURCE: &str = "git+https://git.example/acme/app";
@@ -54,7 +56,7 @@ fn a_new_vote_joins_the_votes_from_before_the_move() {
     env.quorate(&["verify", &release.reference]).exits(1);
 
     let run = vote(&env, &release, "basement", NEW_SOURCE);
-    assert!(!run.stderr.contains("will not count"), "{}", run.stderr);
+    assert!(!run.stderr.contains("warning"), "{}", run.stderr);
     env.quorate(&["verify", &release.reference]).exits(0);
 
     env.bed.registry.clear_requests();
@@ -110,7 +112,7 @@ fn only_github_ignores_the_letter_case_of_a_source() {
         vote(&env, &release, "github", first);
 
         let run = vote(&env, &release, "garnix", second);
-        assert_eq!(run.stderr.contains("will not count"), exit_code == 1, "{}", run.stderr);
+        assert_eq!(run.stderr.contains("warning"), exit_code == 1, "{}", run.stderr);
         env.quorate(&["verify", &release.reference]).exits(exit_code);
     }
 }
@@ -126,4 +128,38 @@ fn the_advice_for_a_source_that_the_policy_lacks_works() {
     set_sources(&env, &[SOURCE, NEW_SOURCE]);
     vote(&env, &release, "garnix", NEW_SOURCE);
     env.quorate(&["verify", &release.reference]).exits(0);
+}
+
+#[test]
+fn rebuild_joins_the_votes_for_a_former_source() {
+    for is_former_source_fetched in [false, true] {
+        let project = new_project();
+        let commit = publish_and_vote(&project, "v1.0.0");
+        project.edit_policy(&format!("[{SOURCE:?}]"), &format!("[{SOURCE:?}, {NEW_SOURCE:?}]"));
+        let new_address = NEW_SOURCE.trim_start_matches("git+");
+        project.env.write(".gitconfig", format!("{}insteadOf = {new_address}\n", project.read(".gitconfig")));
+
+        let options = if is_former_source_fetched { &[][..] } else { &["--source", NEW_SOURCE] };
+        assert_eq!(list_build_statuses(&project.rebuild(options).exits(0)), ["v1.0.0 voted"]);
+        assert!(project.is_approved(&commit));
+        assert_eq!(list_build_statuses(&project.rebuild(options).exits(0)), ["v1.0.0 already"]);
+    }
+}
+
+#[test]
+fn rebuild_joins_the_votes_for_a_former_repository() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let former = project.env.repository();
+    let moved = format!("{former}-moved");
+    project.edit_policy(&format!("{former:?}"), &format!("{moved:?}\nnames = [{former:?}, {moved:?}]"));
+
+    project.edit_policy("quorum = 2", "quorum = 1");
+    project.env.quorate(&["promote", &project.candidate(&commit), "--to", &moved]).exits(0);
+    project.edit_policy("quorum = 1", "quorum = 2");
+    let verify = || project.env.quorate(&["verify", &format!("{moved}:1.0.0")]);
+    verify().exits(1);
+
+    assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(0)), ["v1.0.0 voted"]);
+    verify().exits(0);
 }
