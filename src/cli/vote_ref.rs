@@ -39,7 +39,7 @@ impl VoteRefFinder<'_> {
     pub(super) async fn find_tag_of_candidate(&self, candidate: &Tag) -> Option<String> {
         let tags = self.list_version_tags().await;
         list_versions_in_candidate_tag(candidate).iter().find_map(|version| {
-            tags.iter().find(|tag| self.git_tags.parse_version_name(tag).as_ref() == Some(version)).cloned()
+            tags.iter().find(|tag| self.git_tags.parse_version(tag).as_ref() == Some(version)).cloned()
         })
     }
 
@@ -80,7 +80,7 @@ impl VoteRefFinder<'_> {
 
     async fn list_version_tags(&self) -> Vec<String> {
         let mut tags = git::list_tags_of_head(self.commit).await;
-        tags.retain(|tag| self.git_tags.parse_version_name(tag).is_some());
+        tags.retain(|tag| self.git_tags.parse_version(tag).is_some());
         tags
     }
 

@@ -1,6 +1,6 @@
 //! The git tags that release a project.
 
-use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
+use quorate_verify::policy::model::version::ReleaseVersion;
 
 /// How many of the newest git tags with a version are searched for the usual forms `v1.4.2` and `1.4.2`.
 const MAX_COMPARED_TAGS: usize = 10;
@@ -9,7 +9,7 @@ const MAX_COMPARED_TAGS: usize = 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GitTagFormat {
     prefix: String,
-    /// Whether a policy must state this, because it would read no version from such tags.
+    /// Whether a policy must state this, because checks would not compare the versions of such tags.
     is_unusual: bool,
     /// The highest version in the existing git tags.
     highest_version: Option<ReleaseVersion>,
@@ -39,7 +39,7 @@ impl GitTagFormat {
     }
 
     fn from_tag(tag: &str) -> Option<Self> {
-        let (at, _) = ReleaseVersion::find_in_name(tag)?;
+        let (at, parsed) = ReleaseVersion::find_in_name(tag)?;
         let (prefix, version) = tag.split_at_checked(at)?;
 
         // `build-17` and `nightly-20260316` are not releases.
@@ -50,7 +50,7 @@ impl GitTagFormat {
             return None;
         }
 
-        let is_unusual = GitTagTemplate::default().parse_version(&format!("refs/tags/{tag}")).is_none();
+        let is_unusual = !matches!(prefix, "" | "v") || !parsed.to_final_release().is_semver();
         Some(Self { prefix: prefix.to_owned(), is_unusual, highest_version: None })
     }
 
@@ -66,11 +66,11 @@ impl GitTagFormat {
 
     /// A git tag for the next release. Its version is higher than all existing versions.
     pub fn next_tag(&self) -> String {
-        let highest = self.highest_version.as_ref().map(ToString::to_string).unwrap_or_default();
-        if let Some((release, _prerelease)) = highest.split_once('-') {
-            return self.format_tag(release);
+        if let Some(prerelease) = self.highest_version.as_ref().filter(|version| version.is_prerelease()) {
+            return self.format_tag(&prerelease.to_final_release().to_string());
         }
 
+        let highest = self.highest_version.as_ref().map(ToString::to_string).unwrap_or_default();
         let next = highest.rsplit_once('.').and_then(|(line, last)| {
             let number = last.parse::<u64>().ok()?.checked_add(1)?;
             let width = last.len();
@@ -105,6 +105,7 @@ mod tests {
             (&[][..], "v1.0.0"),
             (&["v1.9.4", "v2.3.9", "nightly"], "v2.3.10"),
             (&["0.6.0-rc.1", "0.5.0"], "0.6.0"),
+            (&["v1.8.0rc1", "v1.7.0"], "v1.8.0"),
             (&["2026.03"], "2026.04"),
         ] {
             assert_eq!(GitTagFormat::from_existing_tags(tags.iter().copied()).next_tag(), next, "{tags:?}");

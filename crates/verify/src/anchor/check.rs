@@ -198,6 +198,15 @@ impl<'a> ReleaseLogQuery<'a> {
             .max()
             .flatten();
 
+        // The tags that 0.3.0 wrote stay valid. So a release must also be newer by the versions that are binding.
+        let to_binding_order = |(version, sequence): ReleaseOrder| {
+            (version.filter(|version| rules.iter().any(|rule| rule.git_tags.is_binding(version))), sequence)
+        };
+        let current_binding_order = [self.verdict, verdict]
+            .into_iter()
+            .filter_map(|verdict| verdict.approval()?.release_order_under(tag).map(to_binding_order))
+            .max();
+
         // Releases in other repositories, such as staging, do not count here.
         let is_mirror = self.is_mirror(log);
         let mut by_image: BTreeMap<Digest, NewerLogEntry<'l>> = BTreeMap::new();
@@ -215,6 +224,7 @@ impl<'a> ReleaseLogQuery<'a> {
             let quorum = release.quorum().into();
             let order =
                 rules.iter().find_map(|rule| rule.release_order_for(tag, build, release.sequence(), quorum));
+            let order = order.filter(|order| Some(to_binding_order(order.clone())) > current_binding_order);
             let order_to_beat = by_image
                 .get(&release.index_digest())
                 .map(|entry| &entry.release_order)

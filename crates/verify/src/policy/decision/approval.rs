@@ -7,6 +7,7 @@ use std::num::NonZeroU32;
 use jiff::Timestamp;
 use quorate_types::oci::{Digest, Repository, Tag};
 
+use super::ownership::derive_version_tags;
 use super::release::{Release, ReleasePosition};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
@@ -173,6 +174,23 @@ impl Approval {
         self.position_for_tag(tag).ok().map(|position| position.release_order())
     }
 
+    /// As [`Self::release_order_for`], if `tag` names the release already.
+    pub(crate) fn release_order_under(&self, tag: &Tag) -> Option<ReleaseOrder> {
+        self.position_under_tag(tag).ok().map(|position| position.release_order())
+    }
+
+    /// The tags that have a version of the approved releases in their names.
+    pub(crate) fn list_version_tags(&self) -> Vec<Tag> {
+        let mut tags = Vec::new();
+        for Release { group, confirmed, .. } in self.also_named.iter().chain([&self.release]) {
+            for version in &confirmed.versions {
+                let rules = confirmed.by_rule.iter().map(|facts| &*facts.rule);
+                tags.extend(derive_version_tags(rules, group.target.as_deref(), version));
+            }
+        }
+        tags
+    }
+
     /// The version of the image that counts for `tag`.
     #[doc(hidden)]
     pub fn version_for(&self, tag: &Tag) -> Option<&ReleaseVersion> {
@@ -246,6 +264,13 @@ impl Approval {
                 _ if other_rule.feed.has_disjoint_targets(&rule.feed) => false,
                 None => scope == TagSearchScope::AllTags,
                 Some(version) if own_version.is_some_and(|ours| !version.may_name_newer_than(ours)) => false,
+                // Projects with other versions use such tags for nightly builds.
+                Some(version)
+                    if version.is_dashed_date()
+                        && !own_version.is_some_and(ReleaseVersion::is_dashed_date) =>
+                {
+                    false
+                }
                 // `2` takes releases of another line than `1`.
                 Some(version) if rule.derive_tag(Some(version)).is_some_and(|own| own != *tag) => false,
                 // A tag that is not named by a template may have any release.
@@ -274,7 +299,9 @@ impl Approval {
     /// highest comes first. If the votes state no version, the `requested` tags show it.
     #[doc(hidden)]
     pub fn list_higher_version_tags(&self, tag: &Tag, requested: &[Tag], listed: &BTreeSet<Tag>) -> Vec<Tag> {
-        let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
+        let Some(rule) = self.rule_for_tag(tag).filter(|rule| rule.feed.accepts_git_tags()) else {
+            return Vec::new();
+        };
         let version_in = |tag: &Tag| {
             self.rule_for_tag(tag)?.guess_version_in_tag(tag).filter(|version| !version.is_single_number())
         };

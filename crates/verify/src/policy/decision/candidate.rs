@@ -11,6 +11,7 @@ use quorate_types::oci::{
 use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 
+use super::approval::Approval;
 use crate::policy::model::ImageRule;
 
 /// How much of an unknown media type a refusal repeats.
@@ -135,6 +136,15 @@ impl Candidate {
     #[doc(hidden)]
     pub fn set_version_tags(&mut self, tags: BTreeMap<Tag, BTreeSet<Digest>>) {
         self.version_tags = Some(tags);
+    }
+
+    /// Counts the version tags of a promoted release as written. So the plan of a promotion is the same before and after its
+    /// own writes.
+    #[doc(hidden)]
+    pub fn assume_promoted(&mut self, promoted: &Approval) {
+        for tag in promoted.list_version_tags() {
+            self.version_tags.get_or_insert_default().entry(tag).or_default().insert(promoted.digest());
+        }
     }
 
     pub(super) fn version_tags(&self) -> Option<&BTreeMap<Tag, BTreeSet<Digest>>> {

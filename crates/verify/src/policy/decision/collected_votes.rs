@@ -75,7 +75,7 @@ impl<'a> CollectedVotes<'a> {
     /// Why a vote with this git ref does not count, if votes must name a version.
     fn find_version_mismatch(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
         let version = self.required_version?;
-        let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version_name(git_ref));
+        let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref));
         if stated_version.as_ref() == Some(version) {
             return None;
         }

@@ -296,7 +296,7 @@ fn list_other_versions(
                 version: version.clone(),
                 commit: release.group.commit.clone(),
                 is_approved: release.is_approved(),
-                tags: derive_version_tags(rule, release.group.target.as_deref(), version),
+                tags: derive_version_tags(rule.tag_rules(), release.group.target.as_deref(), version),
             });
         }
     }

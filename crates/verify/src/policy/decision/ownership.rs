@@ -10,7 +10,7 @@ use quorate_types::oci::{Repository, Tag};
 use super::candidate::Candidate;
 use crate::attestation::Statement;
 use crate::policy::model::builder::Builder;
-use crate::policy::model::tag::TagPattern;
+use crate::policy::model::tag::{TagPattern, TagRule};
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::ImageEvidence;
@@ -69,7 +69,7 @@ impl<'a> IndexOwnership<'a> {
     }
 
     pub(super) fn find_tag_target(&self, target: Option<&str>, version: &ReleaseVersion) -> VersionTagTarget {
-        let tags = derive_version_tags(self.rule, target, version);
+        let tags = derive_version_tags(self.rule.tag_rules(), target, version);
         let digests: Vec<_> =
             tags.iter().filter_map(|tag| self.candidate.version_tags()?.get(tag)).flatten().collect();
 
@@ -99,7 +99,7 @@ pub fn list_version_tags_to_read(
             if let Some(version) =
                 build.git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref))
             {
-                tags.extend(derive_version_tags(rule, build.target.as_deref(), &version));
+                tags.extend(derive_version_tags(rule.tag_rules(), build.target.as_deref(), &version));
                 versions.insert(version);
             }
         }
@@ -125,22 +125,22 @@ pub(crate) fn list_builder_statements<'a>(
 pub fn list_version_tags_of_ref(policy: &Policy, repository: &Repository, git_ref: &str) -> BTreeSet<Tag> {
     let mut tags = BTreeSet::new();
     for rule in policy.rules_for_repository(repository) {
-        let Some(version) = rule.git_tags.parse_version_name(git_ref) else { continue };
+        let Some(version) = rule.git_tags.parse_version(git_ref) else { continue };
         for target in rule.targets.iter().map(|target| Some(target.as_str())).chain([None]) {
-            tags.extend(derive_version_tags(rule, target, &version));
+            tags.extend(derive_version_tags(rule.tag_rules(), target, &version));
         }
     }
     tags
 }
 
 /// The tags that have a whole version in their names.
-pub(super) fn derive_version_tags(
-    rule: &ImageRule,
+pub(super) fn derive_version_tags<'a>(
+    rules: impl IntoIterator<Item = &'a TagRule>,
     target: Option<&str>,
     version: &ReleaseVersion,
 ) -> Vec<Tag> {
     let mut tags = Vec::new();
-    for tag_rule in rule.tag_rules().iter().filter(|tag_rule| tag_rule.feed.accepts_target(target)) {
+    for tag_rule in rules.into_iter().filter(|tag_rule| tag_rule.feed.accepts_target(target)) {
         let names = match &tag_rule.tags {
             TagPattern::Named(template) => Vec::from_iter(template.format_tag(version)),
             TagPattern::Version | TagPattern::Glob(_) => vec![version.to_string(), format!("v{version}")],

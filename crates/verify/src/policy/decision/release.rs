@@ -11,7 +11,8 @@ use quorate_types::reason::Reason;
 use super::candidate::Refusal;
 use super::tally::GroupOutcome;
 use super::vote::VoteGroup;
-use crate::policy::model::tag::{ReleaseOrder, TagKind, TagMismatch, TagRule, find_tag_rule};
+use crate::policy::model::git_refs::advise_on_short_refs;
+use crate::policy::model::tag::{Glob, ReleaseOrder, TagKind, TagMismatch, TagRule, find_tag_rule};
 use crate::policy::model::version::{ReleaseVersion, fits_version_tag};
 
 /// One commit of an image, as its votes describe it.
@@ -66,8 +67,9 @@ pub(crate) enum Maturity {
     /// The commit has a final version, or no version.
     Regular,
     Prerelease,
-    /// A pre-release that also has a quorum as the build of a branch. It keeps the tags that it got as such a build.
-    PrereleaseOfBranchBuild,
+    /// A pre-release that keeps a tag such as `latest`, but does not get one. It also has a quorum as the build of a
+    /// branch, or its version is not [binding](crate::policy::model::version::GitTagTemplate::is_binding).
+    PrereleaseThatKeepsTags,
 }
 
 /// The position of a release among the releases that one tag accepts.
@@ -126,7 +128,7 @@ impl ReleaseFacts {
     /// The position of the release if `tag` names it already.
     pub(crate) fn position_under_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
         let facts = self.facts_for_tag(tag).ok_or(TagMismatch::NoRule)?;
-        let keeps_tag = facts.maturity == Maturity::PrereleaseOfBranchBuild && !facts.rule.is_template();
+        let keeps_tag = facts.maturity == Maturity::PrereleaseThatKeepsTags && !facts.rule.is_template();
 
         match self.position_for_tag(tag) {
             Err(TagMismatch::Prerelease) if keeps_tag => Ok(facts.position(None, self.sequence)),
@@ -145,7 +147,7 @@ impl ReleaseFacts {
     }
 
     /// The tag names that the rules derive: fixed names, and names for each version. A pre-release gets no name if its
-    /// commit has a higher version.
+    /// commit has a higher version, and neither does a moving git tag such as `v1.4` beside `v1.4.2`.
     pub(super) fn derived_tags(&self) -> BTreeSet<Tag> {
         let mut tags = BTreeSet::new();
         for TagRuleFacts { rule, versions, .. } in &self.by_rule {
@@ -153,7 +155,10 @@ impl ReleaseFacts {
 
             let highest = rule.highest_version(versions);
             for version in versions {
-                if rule.accepts_version(version) && (!version.is_prerelease() || Some(version) == highest) {
+                let is_line =
+                    versions.iter().any(|other| other > version && version.equals_or_is_line_of(other));
+                let is_superseded = is_line || version.is_prerelease() && Some(version) != highest;
+                if rule.accepts_version(version) && !is_superseded {
                     tags.extend(rule.derive_tag(Some(version)));
                 }
             }
@@ -186,10 +191,14 @@ impl ReleaseFacts {
 
         let (reason, detail) = match mismatch {
             TagMismatch::NoRule => return None,
-            TagMismatch::BuildFilter => (
-                Reason::TagFeed,
-                format!("`{tag}` only takes releases of {}, and too few votes state that", facts.rule.feed),
-            ),
+            TagMismatch::BuildFilter => {
+                let feed = &facts.rule.feed;
+                let advice = advise_on_short_refs(feed.refs.iter().map(Glob::as_str), &feed.git_tags);
+                (
+                    Reason::TagFeed,
+                    format!("`{tag}` only takes releases of {feed}, and too few votes state that{advice}"),
+                )
+            }
             TagMismatch::Version => (
                 Reason::TagVersion,
                 format!("`{tag}` needs a release of the version in its name, and the votes state {stated}"),

@@ -233,6 +233,9 @@ impl<'a> ReleaseSelector<'a> {
     }
 
     fn can_own_index(&self, release: &Release) -> bool {
+        if self.is_under_branch_tag() {
+            return self.can_own_index_as(release, &[]);
+        }
         if !release.confirmed.versions.is_empty() {
             return self.can_own_index_as(release, &release.confirmed.versions);
         }
@@ -360,7 +363,7 @@ impl<'a> ReleaseSelector<'a> {
     fn source_version_tag(&self) -> Option<&'a Tag> {
         let tag = self.hints.source_tag.as_ref()?;
         let version = ReleaseVersion::from_tag(tag)?;
-        (!version.is_prerelease() && !version.is_single_number()).then_some(tag)
+        (!version.is_prerelease() && !version.is_single_number() && !version.is_dashed_date()).then_some(tag)
     }
 
     /// A commit can have its quorum before all builders have voted for its git tag.
@@ -421,6 +424,12 @@ impl<'a> ReleaseSelector<'a> {
             .filter(|tag| !release.confirmed.has_version_of_tag(tag))
             .filter_map(|tag| self.rule.find_tag_rule(tag)?.parse_version_in_tag(tag))
             .find(|version| !version.is_release_line())
+    }
+
+    /// Whether the request is about the image under a tag that follows branches. Git tags must not change its position.
+    fn is_under_branch_tag(&self) -> bool {
+        let VerdictPurpose::Leave(tag) = &self.expected.purpose else { return false };
+        self.rule.find_tag_rule(tag).is_some_and(|rule| !rule.feed.accepts_git_tags())
     }
 
     fn is_promotion(&self) -> bool {

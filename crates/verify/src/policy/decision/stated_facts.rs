@@ -22,9 +22,6 @@ pub(super) type VersionedGitRefs<'a> = BTreeSet<(Option<ReleaseVersion>, &'a str
 /// The votes for each commit, after they were counted. The commits are sorted by sequence.
 pub(super) type JudgedCommits<'a> = BTreeMap<VoteGroup, JudgedGroup<'a>>;
 
-/// One of the two ways to read a version from a git ref.
-type VersionParser = fn(&GitTagTemplate, &str) -> Option<ReleaseVersion>;
-
 /// The quorums by which the votes for the images are read.
 #[derive(Clone, Copy)]
 pub(super) struct ReleaseFinder<'a> {
@@ -54,7 +51,7 @@ enum VersionEvidence {
 /// Votes for one commit, by platform.
 pub(super) struct VoteSet<'a> {
     rule: &'a ImageRule,
-    by_platform: Vec<&'a [CountedVote<'a>]>,
+    by_platform: Vec<Vec<&'a CountedVote<'a>>>,
 }
 
 impl<'a> ReleaseFinder<'a> {
@@ -98,7 +95,7 @@ impl<'a> ReleaseFinder<'a> {
     ) -> Release {
         let counted = self.counted_votes(votes);
         let confirmed = ReleaseFacts {
-            versions: counted.confirmed_versions(self.release_quorum, GitTagTemplate::parse_version),
+            versions: counted.confirmed_versions(self.release_quorum),
             sequence: group.sequence,
             by_rule: rules
                 .iter()
@@ -110,7 +107,7 @@ impl<'a> ReleaseFinder<'a> {
         let all_refs = votes.stated_refs();
         let refs = if votes.outcome == GroupOutcome::Met { counted.git_refs() } else { all_refs.clone() };
         let stated = ReleaseFacts {
-            versions: parse_versions(self.rule, &refs, GitTagTemplate::parse_version),
+            versions: parse_versions(self.rule, &refs),
             sequence: group.sequence,
             by_rule: rules.iter().map(|(rule, _)| self.stated_facts(rule, group, &refs)).collect(),
         };
@@ -121,9 +118,8 @@ impl<'a> ReleaseFinder<'a> {
             outcome: votes.outcome,
             agreeing_operators: votes.agreeing_operators_if_short(),
             is_sequence_confirmed: counted.has_quorum(self.release_quorum, |vote| vote.states_sequence),
-            version_names: parse_versions(self.rule, &all_refs, GitTagTemplate::parse_version_name),
-            confirmed_version_names: counted
-                .confirmed_versions(self.release_quorum, GitTagTemplate::parse_version_name),
+            version_names: parse_versions(self.rule, &all_refs),
+            confirmed_version_names: counted.confirmed_versions(self.release_quorum),
             has_cast_quorum: cast.has_quorum(self.policy_quorum, |_| true),
             confirmed,
             stated,
@@ -139,18 +135,17 @@ impl<'a> ReleaseFinder<'a> {
         evidence: VersionEvidence,
     ) -> TagRuleFacts {
         let counted = self.counted_votes(votes);
+        let accepted = self.counted_votes(votes).accepted_by(rule);
         let quorum = self.quorum_for_tag_rule(rule, self.raised_quorum);
 
         let quorum_for_refs = self.quorum_for_tag_rule(rule, self.raised_quorum_for_refs);
-        let has_accepted_ref =
-            counted.has_quorum(quorum_for_refs, |vote| rule.feed.accepts_ref(vote.git_ref));
+        let has_accepted_ref = accepted.has_quorum(quorum_for_refs, |_| true);
 
-        let parse_name = GitTagTemplate::parse_version_name;
         let nameable_versions = match evidence {
             VersionEvidence::None => None,
-            VersionEvidence::SomeVotes => Some(counted.stated_versions(parse_name)),
+            VersionEvidence::SomeVotes => Some(accepted.stated_versions()),
             VersionEvidence::Quorum => {
-                Some(counted.confirmed_versions(self.quorum_for_tag_rule(rule, None), parse_name))
+                Some(accepted.confirmed_versions(self.quorum_for_tag_rule(rule, None)))
             }
         };
 
@@ -158,8 +153,8 @@ impl<'a> ReleaseFinder<'a> {
             rule: rule.clone(),
             has_quorum: counted.has_quorum(rule.bar.quorum.get() as usize, |_| true),
             passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
-            is_sequence_confirmed: counted.has_quorum(quorum, |vote| vote.states_sequence),
-            versions: counted.confirmed_versions(quorum, GitTagTemplate::parse_version),
+            is_sequence_confirmed: accepted.has_quorum(quorum, |vote| vote.states_sequence),
+            versions: accepted.confirmed_versions(quorum),
             maturity: self.find_maturity(rule, votes),
             nameable_versions,
         }
@@ -167,54 +162,64 @@ impl<'a> ReleaseFinder<'a> {
 
     /// The facts as they would be if each of these git refs had the quorum.
     fn stated_facts(&self, rule: &Arc<TagRule>, group: &VoteGroup, refs: &BTreeSet<&str>) -> TagRuleFacts {
-        let has_accepted_ref =
-            rule.feed.accepts_any_ref() || refs.iter().any(|git_ref| rule.feed.accepts_ref(Some(git_ref)));
-        let nameable_versions = if rule.tags == TagPattern::Version {
-            Some(parse_versions(self.rule, refs, GitTagTemplate::parse_version_name))
-        } else {
-            None
-        };
+        let accepted: BTreeSet<&str> =
+            refs.iter().copied().filter(|git_ref| rule.feed.accepts_ref(Some(git_ref))).collect();
+        let has_accepted_ref = rule.feed.accepts_any_ref() || !accepted.is_empty();
+        let versions = parse_versions(self.rule, &accepted);
 
         TagRuleFacts {
             rule: rule.clone(),
             has_quorum: true,
             passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
             is_sequence_confirmed: true,
-            versions: parse_versions(self.rule, refs, GitTagTemplate::parse_version),
+            nameable_versions: (rule.tags == TagPattern::Version).then(|| versions.clone()),
+            versions,
             maturity: Maturity::Regular,
-            nameable_versions,
         }
     }
 
     /// How well the votes for a commit state a version, for the default rule of version tags.
     fn version_evidence(&self, rule: &TagRule, votes: &JudgedGroup<'_>) -> VersionEvidence {
         let (votes, quorum) = self.votes_that_restrict_tags(rule, votes);
+        // 0.3.0 allowed any version tag for a release of `v1.5.0rc1`, and these tags stay valid.
+        let has_version =
+            |versions: Vec<ReleaseVersion>| versions.iter().any(|version| !version.is_python_prerelease());
 
         if rule.tags != TagPattern::Version
             || !votes.has_quorum(quorum, |_| true)
-            || votes.stated_versions(GitTagTemplate::parse_version_name).is_empty()
+            || !has_version(votes.stated_versions())
         {
             VersionEvidence::None
-        } else if votes.confirmed_versions(quorum, GitTagTemplate::parse_version_name).is_empty() {
-            VersionEvidence::SomeVotes
-        } else {
+        } else if has_version(votes.confirmed_versions(quorum)) {
             VersionEvidence::Quorum
+        } else {
+            VersionEvidence::SomeVotes
         }
     }
 
     fn find_maturity(&self, rule: &TagRule, votes: &JudgedGroup<'_>) -> Maturity {
         let (votes, quorum) = self.votes_that_restrict_tags(rule, votes);
+        let votes = votes.accepted_by(rule);
+        let git_tags = &self.rule.git_tags;
 
-        let versions = votes.confirmed_versions(quorum, GitTagTemplate::parse_version);
-        if versions.is_empty() || versions.iter().any(|version| !version.is_prerelease()) {
+        let versions = votes.confirmed_versions(quorum);
+        let is_prerelease = if versions.is_empty() {
+            let refs = votes.confirmed_refs(quorum);
+            let tags: Vec<&str> =
+                refs.iter().filter_map(|(_, name)| name.strip_prefix("refs/tags/")).collect();
+            !tags.is_empty() && tags.into_iter().all(GitTagTemplate::ends_in_prerelease)
+        } else {
+            versions.iter().all(ReleaseVersion::is_prerelease)
+        };
+        if !is_prerelease {
             return Maturity::Regular;
         }
 
-        let is_branch_build = votes.has_quorum(quorum, |vote| {
-            let version = vote.git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref));
-            version.is_none() && rule.feed.accepts_ref(vote.git_ref)
+        let may_have_tags = votes.has_quorum(quorum, |vote| {
+            let version = vote.git_ref.and_then(|git_ref| git_tags.parse_version(git_ref));
+            version.is_none_or(|version| !git_tags.is_binding(&version))
         });
-        if is_branch_build { Maturity::PrereleaseOfBranchBuild } else { Maturity::Prerelease }
+        if may_have_tags { Maturity::PrereleaseThatKeepsTags } else { Maturity::Prerelease }
     }
 
     /// The votes and the quorum for facts that forbid a tag. They ignore dissents, age and options, so that a stricter
@@ -242,14 +247,24 @@ impl<'a> ReleaseFinder<'a> {
         let tallies = self.images.keys().map(|platform| votes.tallies.get(platform));
         VoteSet {
             rule: self.rule,
-            by_platform: tallies.map(|tally| tally.map(select).unwrap_or_default()).collect(),
+            by_platform: tallies
+                .map(|tally| tally.map(select).unwrap_or_default().iter().collect())
+                .collect(),
         }
     }
 }
 
 impl<'a> VoteSet<'a> {
     pub(super) fn iter(&self) -> impl Iterator<Item = &'a CountedVote<'a>> {
-        self.by_platform.iter().copied().flatten()
+        self.by_platform.iter().flatten().copied()
+    }
+
+    /// Only the votes for git refs that a tag rule accepts. So a git tag never changes the order of a branch.
+    fn accepted_by(mut self, rule: &TagRule) -> Self {
+        for votes in &mut self.by_platform {
+            votes.retain(|vote| rule.feed.accepts_ref(vote.git_ref));
+        }
+        self
     }
 
     /// Whether `quorum` operators state a fact, for every platform.
@@ -265,18 +280,27 @@ impl<'a> VoteSet<'a> {
     }
 
     /// The versions that at least one vote states, in ascending order.
-    fn stated_versions(&self, parse: VersionParser) -> Vec<ReleaseVersion> {
-        parse_versions(self.rule, &self.git_refs(), parse)
+    fn stated_versions(&self) -> Vec<ReleaseVersion> {
+        parse_versions(self.rule, &self.git_refs())
     }
 
     /// The versions that `quorum` operators state, in ascending order.
-    fn confirmed_versions(&self, quorum: usize, parse: VersionParser) -> Vec<ReleaseVersion> {
-        let mut versions = self.stated_versions(parse);
+    fn confirmed_versions(&self, quorum: usize) -> Vec<ReleaseVersion> {
+        let mut versions = self.stated_versions();
         versions.retain(|version| {
             self.has_quorum(quorum, |vote| {
-                vote.git_ref.and_then(|git_ref| parse(&self.rule.git_tags, git_ref)).as_ref() == Some(version)
+                vote.git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref)).as_ref()
+                    == Some(version)
             })
         });
+
+        // One builder must not rename 1.4 to 1.4.0, which is equal.
+        let confirmed_refs = self.confirmed_refs(quorum).into_iter().map(|(_, git_ref)| git_ref).collect();
+        for spelling in parse_versions(self.rule, &confirmed_refs) {
+            if let Some(version) = versions.iter_mut().find(|version| **version == spelling) {
+                *version = spelling;
+            }
+        }
         versions
     }
 
@@ -296,10 +320,13 @@ impl<'a> VoteSet<'a> {
     }
 }
 
-/// The versions in these git refs, in ascending order.
-fn parse_versions(rule: &ImageRule, refs: &BTreeSet<&str>, parse: VersionParser) -> Vec<ReleaseVersion> {
-    let versions: BTreeSet<_> = refs.iter().filter_map(|git_ref| parse(&rule.git_tags, git_ref)).collect();
-    Vec::from_iter(versions)
+/// The versions in these git refs, in ascending order. If they have both `v1.4` and `v1.4.0`, the version is 1.4.0.
+fn parse_versions(rule: &ImageRule, refs: &BTreeSet<&str>) -> Vec<ReleaseVersion> {
+    let mut versions: Vec<_> =
+        refs.iter().filter_map(|git_ref| rule.git_tags.parse_version(git_ref)).collect();
+    versions.sort_by(|one, other| one.cmp(other).then_with(|| other.is_semver().cmp(&one.is_semver())));
+    versions.dedup();
+    versions
 }
 
 /// The git ref that represents a commit: the ref with the highest version. Pre-releases come last.

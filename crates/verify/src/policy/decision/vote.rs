@@ -13,7 +13,7 @@ use crate::attestation::{
     Statement, StatementClaim,
 };
 use crate::policy::model::builder::{Builder, BuilderCredential, CommitClaimSource, Revocation};
-use crate::policy::model::git_refs::expand_short_ref;
+use crate::policy::model::git_refs::advise_on_short_refs;
 use crate::policy::model::{ImageRule, OptionalVoteField, Policy};
 use crate::policy::question::VerdictPurpose;
 
@@ -532,8 +532,7 @@ fn check_ref_and_required_fields(fields: &StatedFields<'_>, rule: &ImageRule) ->
     if !rule.allows_ref(fields.git_ref) {
         let stated_ref = fields.git_ref.map_or("absent".to_owned(), |text| format!("{text:?}"));
         let allowed: Vec<&str> = rule.refs.iter().map(String::as_str).collect();
-        let unclear = allowed.iter().find_map(|pattern| expand_short_ref(pattern, &rule.git_tags).err());
-        let advice = unclear.map(|unclear| format!("; {unclear}")).unwrap_or_default();
+        let advice = advise_on_short_refs(allowed.iter().copied(), &rule.git_tags);
         let detail = format!("`ref` is {stated_ref}, and the policy allows {}{advice}", allowed.join(", "));
         return Err((Reason::RefNotAllowed, detail));
     }

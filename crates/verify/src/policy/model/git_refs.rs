@@ -96,7 +96,8 @@ fn is_version_pattern(name: &str) -> bool {
         (false, true) => numbers != "*",
         (false, false) => dots >= 2,
     };
-    is_clear && ReleaseVersion::parse(&version.replace('*', "1")).is_some()
+    let example = ReleaseVersion::parse(&version.replace('*', "1"));
+    is_clear && example.is_some_and(|example| !example.is_python_prerelease())
 }
 
 /// Whether a name could be a git tag with a version, as `web-v*`, `web-1.4.2` and `pkg@*` are.

@@ -251,17 +251,15 @@ impl ImageRule {
         sequence >= self.min_sequence
     }
 
-    /// The version in the name of an immutable `tag`, as far as it has one, and the version in a git ref.
+    /// The version in the name of an immutable `tag`, as far as it has one, and the binding version in a git ref.
     pub fn tag_and_ref_versions(
         &self,
         tag: &Tag,
         git_ref: Option<&str>,
     ) -> Option<(ReleaseVersion, Option<ReleaseVersion>)> {
         let rule = self.find_tag_rule(tag).filter(|rule| rule.kind == TagKind::Immutable)?;
-        Some((
-            rule.parse_version_in_tag(tag)?,
-            git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref)),
-        ))
+        let stated = git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref));
+        Some((rule.parse_version_in_tag(tag)?, stated.filter(|version| self.git_tags.is_binding(version))))
     }
 
     /// The quorum that `purpose` requires. For several tags it is the strictest one. A tag without a rule

@@ -92,8 +92,8 @@ impl TagRule {
         self.applies_to(tag, false)
     }
 
-    fn applies_to(&self, tag: &Tag, allow_short_version: bool) -> bool {
-        let matches = |pattern: &TagPattern| pattern.matches(tag.as_str(), allow_short_version);
+    fn applies_to(&self, tag: &Tag, allow_any_version: bool) -> bool {
+        let matches = |pattern: &TagPattern| pattern.matches(tag.as_str(), allow_any_version);
         matches(&self.tags) && !self.overriding_patterns.iter().any(matches)
     }
 
@@ -199,6 +199,12 @@ impl BuildFilter {
         self.refs.is_empty() && self.versions.is_none()
     }
 
+    /// Whether the tag takes some git tags. Otherwise it follows branches, and versions mean nothing to it.
+    pub(crate) fn accepts_git_tags(&self) -> bool {
+        let git_tags = Glob::new("refs/tags/*");
+        self.refs.is_empty() || self.refs.iter().any(|pattern| pattern.overlaps(&git_tags))
+    }
+
     /// Whether the tag takes a vote with this `ref`.
     pub fn accepts_ref(&self, git_ref: Option<&str>) -> bool {
         let Some(git_ref) = git_ref else { return self.accepts_any_ref() };
@@ -295,11 +301,11 @@ impl TagPattern {
         }
     }
 
-    /// Whether the pattern matches `tag`. With `allow_short_version`, a `{version}` may have fewer than three numbers.
-    fn matches(&self, tag: &str, allow_short_version: bool) -> bool {
+    /// Whether the pattern matches `tag`. With `allow_any_version`, a `{version}` may have any form.
+    fn matches(&self, tag: &str, allow_any_version: bool) -> bool {
         match self {
             Self::Glob(glob) => glob.matches(tag),
-            Self::Named(template) => template.matches(tag, allow_short_version),
+            Self::Named(template) => template.matches(tag, allow_any_version),
             Self::Version => {
                 tag.strip_prefix('v').unwrap_or(tag).bytes().next().is_some_and(|b| b.is_ascii_digit())
             }
@@ -338,14 +344,14 @@ pub(crate) fn is_commit_hash(word: &str) -> bool {
         && word.bytes().any(|b| b.is_ascii_alphabetic())
 }
 
-/// The first of `rules` that applies to `tag`. A tag such as `1.4` is the line of a release. It only counts
-/// as a whole version if no other rule matches.
+/// The first of `rules` that applies to `tag`. A tag such as `1.4` may be a line, and `2026-03-16` a nightly build. Such
+/// tags, and `1.5.0rc1`, only count as a whole version if no other rule matches.
 pub(crate) fn find_tag_rule<'a, T>(
     rules: &'a [T],
     to_rule: impl Fn(&T) -> &TagRule,
     tag: &Tag,
 ) -> Option<&'a T> {
-    let find_first = |short| rules.iter().find(|one| to_rule(one).applies_to(tag, short));
+    let find_first = |any_version| rules.iter().find(|one| to_rule(one).applies_to(tag, any_version));
     find_first(false).or_else(|| find_first(true))
 }
 
@@ -406,7 +412,7 @@ mod tests {
                     None,
                     Some("refs/tags/v2.0.0"),
                     Some("refs/tags/v0.9.9"),
-                    Some("refs/tags/v1.5"),
+                    Some("refs/tags/v2.5"),
                     Some("refs/tags/vv1.5.0"),
                     Some("refs/tags/v1.5.0-rc.1"),
                     Some("refs/heads/v1.5.0"),

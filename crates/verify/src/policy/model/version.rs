@@ -11,34 +11,104 @@ use semver::Prerelease;
 const MAJOR: usize = 0;
 const MINOR: usize = 1;
 
+/// Words with which a suffix names a pre-release, as in `1.5.0-rc.1`. Other suffixes name a variant, as in `1.5.0-alpine`.
+const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
+/// The characters that PEP 440 allows around a word such as `rc`.
+const PYTHON_SEPARATORS: [char; 3] = ['.', '_', '-'];
+
 /// A version: one to four numbers, and an optional pre-release. Build metadata is ignored, because it has no
 /// precedence.
 #[derive(Debug, Clone)]
 pub struct ReleaseVersion {
     /// Each number with its text: the `03` of a calendar version stays `03`.
-    numbers: Vec<(u64, String)>,
+    numbers: Box<[(u64, String)]>,
     prerelease: Prerelease,
+    /// The number of a Python development release, which precedes the same version without it.
+    development: Option<u64>,
+    spelling: Spelling,
+    /// The version as it is written, without build metadata.
+    text: Box<str>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Spelling {
+    /// `1.4`, `2026.03.16` or `1.5.0-rc.1`.
+    Usual,
+    /// `2026-03-16`.
+    DashedDate,
+    /// `1.5.0rc1`, `1.5b1` or `1.5.0.dev1`.
+    Python,
 }
 
 impl ReleaseVersion {
     /// The maximum count of numbers. Debian and Chromium use four.
     const MAX_NUMBERS: usize = 4;
 
-    /// Reads `1.4.2`, `1.4`, `2026.03.16` or `1.5.0-rc.1+build`.
+    /// Reads `1.4.2`, `1.4`, `2026.03.16`, `2026-03-16`, `1.5.0-rc.1+build` or `1.5.0rc1`.
     pub fn parse(text: &str) -> Option<Self> {
         let (text, build) = text.split_once('+').map_or((text, None), |(text, build)| (text, Some(build)));
         if build.is_some_and(|build| semver::BuildMetadata::new(build).map_or(true, |b| b.is_empty())) {
             return None;
         }
 
+        let version = Self::parse_dashed_date(text)
+            .or_else(|| Self::parse_usual(text))
+            .or_else(|| Self::parse_python(text))?;
+        Some(Self { text: text.into(), ..version })
+    }
+
+    fn parse_usual(text: &str) -> Option<Self> {
         let (numbers, pre) = text.split_once('-').map_or((text, None), |(text, pre)| (text, Some(pre)));
         let prerelease = match pre {
             Some(pre) => Prerelease::new(pre).ok().filter(|pre| !pre.is_empty())?,
             None => Prerelease::EMPTY,
         };
 
-        let numbers: Vec<_> = numbers.split('.').map(Self::parse_number).collect::<Option<_>>()?;
-        (numbers.len() <= Self::MAX_NUMBERS).then_some(Self { numbers, prerelease })
+        let numbers: Box<[_]> = numbers.split('.').map(Self::parse_number).collect::<Option<_>>()?;
+        let version =
+            Self { numbers, prerelease, development: None, spelling: Spelling::Usual, text: text.into() };
+        (version.numbers.len() <= Self::MAX_NUMBERS).then_some(version)
+    }
+
+    fn parse_dashed_date(text: &str) -> Option<Self> {
+        if !matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', _, _, ..]) {
+            return None;
+        }
+
+        let version = Self::parse_usual(&text.replacen('-', ".", 2))?;
+        let digits = version.numbers.iter().map(|(_, text)| text.len());
+        digits.take(3).eq([4, 2, 2]).then_some(Self { spelling: Spelling::DashedDate, ..version })
+    }
+
+    /// Reads the pre-releases and development releases of PEP 440. `1.5rc1` is equal to `1.5-rc.1`.
+    fn parse_python(text: &str) -> Option<Self> {
+        let numbers = text[..find_end_of_numbers(text)].trim_end_matches('.');
+        let suffix = text[numbers.len()..].to_ascii_lowercase();
+        let (stage, development) = match suffix.split_once("dev") {
+            Some((stage, number)) => {
+                (stage.strip_suffix(PYTHON_SEPARATORS).unwrap_or(stage), Some(parse_python_number(number)?))
+            }
+            None => (suffix.as_str(), None),
+        };
+
+        let stage = stage.strip_prefix(PYTHON_SEPARATORS).unwrap_or(stage);
+        let (word, number) =
+            stage.split_at(stage.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(stage.len()));
+        // `1.1.1c` is a final release, and `12b3456` is a commit hash.
+        if word.len() == 1 && (number.is_empty() || !numbers.contains('.')) {
+            return None;
+        }
+
+        let prerelease = match word {
+            // A number precedes each word.
+            "" if stage.is_empty() && development.is_some() => "0".to_owned(),
+            "a" | "alpha" => format!("alpha.{}", parse_python_number(number)?),
+            "b" | "beta" => format!("beta.{}", parse_python_number(number)?),
+            "c" | "rc" | "pre" | "preview" => format!("rc.{}", parse_python_number(number)?),
+            _ => return None,
+        };
+        let version = Self::parse_usual(&format!("{numbers}-{prerelease}"))?;
+        Some(Self { development, spelling: Spelling::Python, ..version })
     }
 
     /// Parses one number of a version, and keeps its spelling.
@@ -55,20 +125,33 @@ impl ReleaseVersion {
         Self::parse(tag.as_str().strip_prefix('v').unwrap_or(tag.as_str()))
     }
 
-    /// Reads `MAJOR.MINOR.PATCH`, as in Semantic Versioning.
-    fn parse_semver(text: &str) -> Option<Self> {
-        semver::Version::parse(text).ok().and_then(|_| Self::parse(text))
+    /// Whether the version is valid in Semantic Versioning.
+    #[doc(hidden)]
+    pub fn is_semver(&self) -> bool {
+        semver::Version::parse(&self.text).is_ok()
+    }
+
+    pub(crate) fn is_dashed_date(&self) -> bool {
+        self.spelling == Spelling::DashedDate
+    }
+
+    pub(crate) fn is_python_prerelease(&self) -> bool {
+        self.spelling == Spelling::Python
+    }
+
+    /// The final release that follows a pre-release: 1.5.0 for `1.5.0rc1`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn to_final_release(&self) -> Self {
+        let length = self.numbers.iter().map(|(_, text)| text.len() + 1).sum::<usize>() - 1;
+        Self::parse(&self.text[..length]).unwrap_or_else(|| self.clone())
     }
 
     /// The version at the end of a name such as `web-v1.4.0`, and where it begins. If there are several
     /// candidates, the one with the most numbers: `1.4.0` in `s3-proxy-1.4.0`, not `3`.
     #[doc(hidden)]
     pub fn find_in_name(name: &str) -> Option<(usize, Self)> {
-        let starts = name.char_indices().filter(|(at, c)| {
-            let before = name[..*at].chars().next_back();
-            c.is_ascii_digit() && !before.is_some_and(|c| c.is_ascii_digit() || matches!(c, '.' | '+'))
-        });
-        let versions = starts.filter_map(|(at, _)| Some((at, Self::parse(&name[at..])?)));
+        let versions = list_number_starts(name).filter_map(|at| Some((at, Self::parse(&name[at..])?)));
         versions.max_by_key(|(at, version)| (version.numbers.len(), Reverse(*at)))
     }
 
@@ -122,10 +205,7 @@ impl ReleaseVersion {
 
 impl fmt::Display for ReleaseVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, (_, text)) in self.numbers.iter().enumerate() {
-            write!(f, "{}{text}", if at > 0 { "." } else { "" })?;
-        }
-        if self.is_prerelease() { write!(f, "-{}", self.prerelease) } else { Ok(()) }
+        f.write_str(&self.text)
     }
 }
 
@@ -139,7 +219,13 @@ impl Ord for ReleaseVersion {
             }
             numbers
         };
-        numbers(self).cmp(&numbers(other)).then_with(|| self.prerelease.cmp(&other.prerelease))
+        let development = |version: &Self| (version.development.is_none(), version.development);
+
+        (numbers(self), &self.prerelease, development(self)).cmp(&(
+            numbers(other),
+            &other.prerelease,
+            development(other),
+        ))
     }
 }
 
@@ -156,9 +242,6 @@ impl PartialEq for ReleaseVersion {
 }
 
 impl Eq for ReleaseVersion {}
-
-/// Words with which a suffix names a pre-release, as in `1.5.0-rc.1`. Other suffixes name a variant, as in `1.5.0-alpine`.
-const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
 
 /// Whether a tag that begins like a version may name a commit with these versions, if the policy has no tag rules.
 ///
@@ -190,9 +273,7 @@ pub(crate) fn list_versions_in_tag(tag: &Tag) -> Vec<ReleaseVersion> {
     let mut versions = Vec::new();
     for end in [name.len()].into_iter().chain(suffix_starts).chain([find_end_of_numbers(name)]) {
         let (version, suffix) = name.split_at(end);
-        let mut words = suffix.trim_start_matches(['-', '_']).split(|c: char| !c.is_ascii_alphabetic());
-        let word = words.next().unwrap_or_default();
-        if !PRERELEASE_WORDS.iter().any(|known| word.eq_ignore_ascii_case(known)) {
+        if !begins_with_prerelease_word(suffix) {
             versions.extend(ReleaseVersion::parse(version));
         }
     }
@@ -201,12 +282,35 @@ pub(crate) fn list_versions_in_tag(tag: &Tag) -> Vec<ReleaseVersion> {
 
 /// The ways to read the version in a tag such as `git-v1.4.2` or `git-v1.4.2-amd64`, the longest first.
 pub fn list_versions_in_candidate_tag(tag: &Tag) -> Vec<ReleaseVersion> {
-    let name = tag.as_str();
-    let from_version = ReleaseVersion::find_in_name(name).and_then(|(at, _)| name[at..].parse().ok());
-    let mut versions = from_version.map(|tag| list_versions_in_tag(&tag)).unwrap_or_default();
+    let endings = list_number_starts(tag.as_str()).filter_map(|at| tag.as_str()[at..].parse().ok());
+    let versions = endings.flat_map(|ending| list_versions_in_tag(&ending));
     // The digits in a commit hash or a build number are no version.
-    versions.retain(|version| version.numbers.len() > 1);
-    versions
+    versions.filter(|version| version.numbers.len() > 1).collect()
+}
+
+/// The positions in a name at which a version can begin.
+fn list_number_starts(name: &str) -> impl Iterator<Item = usize> {
+    let is_start = |(at, c): &(usize, char)| {
+        let before = name[..*at].chars().next_back();
+        c.is_ascii_digit() && !before.is_some_and(|c| c.is_ascii_digit() || matches!(c, '.' | '+'))
+    };
+    name.char_indices().filter(is_start).map(|(at, _)| at)
+}
+
+/// Whether a suffix such as `-rc.1` begins with a word for pre-releases.
+fn begins_with_prerelease_word(suffix: &str) -> bool {
+    let mut words = suffix.trim_start_matches(['-', '_']).split(|c: char| !c.is_ascii_alphabetic());
+    let word = words.next().unwrap_or_default();
+    PRERELEASE_WORDS.iter().any(|known| word.eq_ignore_ascii_case(known))
+}
+
+/// The number after a word such as `rc`. Without digits, it is 0.
+fn parse_python_number(text: &str) -> Option<u64> {
+    if text.is_empty() {
+        return Some(0);
+    }
+    let (number, _) = ReleaseVersion::parse_number(text.strip_prefix(PYTHON_SEPARATORS).unwrap_or(text))?;
+    Some(number)
 }
 
 fn find_end_of_numbers(name: &str) -> usize {
@@ -232,36 +336,41 @@ impl GitTagTemplate {
         Some(Self(Some((before.to_owned(), after.to_owned()))))
     }
 
-    /// The version in a git ref. By default only `v1.4.2` and `1.4.2` have one, so that the git tag of one
-    /// image does not release another.
+    /// The version in a git ref. By default, only a `v` may precede it, so that the git tag of one image does not
+    /// release another. A build number such as `57`, and `2026-03-16`, only count if the policy sets this form.
     pub fn parse_version(&self, git_ref: &str) -> Option<ReleaseVersion> {
         let tag = git_ref.strip_prefix("refs/tags/")?;
         match &self.0 {
             Some((before, after)) => {
                 ReleaseVersion::parse(tag.strip_prefix(before.as_str())?.strip_suffix(after.as_str())?)
             }
-            None => ReleaseVersion::parse_semver(tag.strip_prefix('v').unwrap_or(tag)),
+            None => ReleaseVersion::parse(tag.strip_prefix('v').unwrap_or(tag))
+                .filter(|version| version.numbers.len() > 1 && !version.is_dashed_date()),
         }
     }
 
-    /// The version that restricts the version tags of a release. By default, `v1.4` and `v2026.03.16` have one too,
-    /// although they give the release no tag and no position.
-    #[doc(hidden)]
-    pub fn parse_version_name(&self, git_ref: &str) -> Option<ReleaseVersion> {
-        if self.0.is_some() {
-            return self.parse_version(git_ref);
-        }
+    /// Whether a check may refuse a mutable tag because of this version. 0.3.0 ordered releases only by these
+    /// versions, and the tags that it wrote stay valid.
+    pub(crate) fn is_binding(&self, version: &ReleaseVersion) -> bool {
+        if self.0.is_some() { !version.is_python_prerelease() } else { version.is_semver() }
+    }
 
-        let tag = git_ref.strip_prefix("refs/tags/")?;
-        ReleaseVersion::parse(tag.strip_prefix('v').unwrap_or(tag))
-            .filter(|version| version.numbers.len() > 1)
+    /// Whether a git tag ends in a pre-release, whatever precedes it: `web-v1.5.0-rc.1` does, and `web-1.5.0-2` does not.
+    pub(crate) fn ends_in_prerelease(git_tag: &str) -> bool {
+        ReleaseVersion::find_in_name(git_tag).is_some_and(|(_, version)| {
+            let suffix = version.prerelease.as_str();
+            version.is_python_prerelease()
+                || begins_with_prerelease_word(suffix)
+                || suffix.starts_with("dev") && version.numbers.len() > 1
+        })
     }
 
     /// Whether a short name or pattern means git tags of the form that the policy sets.
     pub(super) fn is_meant_by(&self, name: &str) -> bool {
         let Some((before, after)) = &self.0 else { return false };
 
-        let is_tag = self.parse_version(&format!("refs/tags/{}", name.replace('*', "1"))).is_some();
+        let version = self.parse_version(&format!("refs/tags/{}", name.replace('*', "1")));
+        let is_tag = version.is_some_and(|version| !version.is_python_prerelease());
         is_tag && !name.starts_with('*') || Glob::new(name).matches(&format!("{before}1.0.0{after}"))
     }
 
@@ -269,7 +378,12 @@ impl GitTagTemplate {
     pub(crate) fn suggest_setting(git_ref: &str) -> Option<String> {
         let tag = git_ref.strip_prefix("refs/tags/")?;
         let (at, _) = ReleaseVersion::find_in_name(tag)?;
-        Some(format!("git_tags = \"{}{}\"", &tag[..at], Self::VERSION_PLACEHOLDER))
+        let prefix = &tag[..at];
+
+        // With the prefix `v1.8.0.post`, that git tag would be version 1, and no other would have a version.
+        let has_version =
+            (prefix.as_bytes().windows(3)).any(|bytes| matches!(bytes, [b'0'..=b'9', b'.', b'0'..=b'9']));
+        (!has_version).then(|| format!("git_tags = \"{prefix}{}\"", Self::VERSION_PLACEHOLDER))
     }
 }
 
@@ -404,9 +518,9 @@ impl TagTemplate {
         ReleaseVersion::parse(&numbers.join("."))
     }
 
-    /// Whether a tag matches the template. A `{version}` has at least three numbers, unless
-    /// `allow_short_version` is set.
-    pub(super) fn matches(&self, tag: &str, allow_short_version: bool) -> bool {
+    /// Whether a tag matches the template. A `{version}` has at least three numbers and the usual spelling, unless
+    /// `allow_any_version` is set.
+    pub(super) fn matches(&self, tag: &str, allow_any_version: bool) -> bool {
         let mut rest = tag;
         for (at, part) in self.0.iter().enumerate() {
             match part {
@@ -428,7 +542,9 @@ impl TagTemplate {
                         .get(at + 1)
                         .map_or("", |part| if let TagTemplatePart::Text(text) = part { text } else { "" });
                     let version = rest.strip_suffix(end).and_then(ReleaseVersion::parse);
-                    return version.is_some_and(|version| allow_short_version || version.numbers.len() > 2);
+                    return version.is_some_and(|version| {
+                        allow_any_version || version.numbers.len() > 2 && version.spelling == Spelling::Usual
+                    });
                 }
             }
         }
@@ -455,6 +571,8 @@ impl fmt::Display for TagTemplate {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     #[test]
@@ -485,15 +603,24 @@ mod tests {
     fn versions_have_semantic_precedence() {
         let rising = [
             "0.9",
+            "1.0.0.dev1",
+            "1.0.dev2",
             "1.0.0-alpha",
+            "1.0a1.dev1",
             "1.0.0-alpha.1",
+            "1.0.0a2",
+            "1.0.0b1",
+            "1.0.0.RC1",
             "1.0.0-rc.2",
+            "1.0rc9",
             "1.0.0-rc.10",
             "1.0.0",
             "1.0.0.1",
             "1.2.0",
             "1.10.0",
             "2026.03.16",
+            "2026-03-17",
+            "2026-03-17.1",
             "2026.11.2",
         ];
         for (at, one) in rising.iter().enumerate() {
@@ -504,7 +631,19 @@ mod tests {
         assert_eq!(parse_version("1.4"), parse_version("1.4.0+build.7"));
         assert_eq!(parse_version("2026.03.16").to_string(), "2026.03.16");
         assert_eq!(parse_version("1.5.0-rc.1+build").to_string(), "1.5.0-rc.1");
+        assert_eq!(parse_version("1.5rc1"), parse_version("1.5.0-rc.1"));
+        for (text, release) in [("1.5.0rc1", "1.5.0"), ("1.5.dev", "1.5"), ("2026-03-16-rc1", "2026-03-16")] {
+            let version = parse_version(text);
+            assert!(version.is_prerelease() && !version.to_final_release().is_prerelease(), "{text}");
+            assert_eq!([version.to_string(), version.to_final_release().to_string()], [text, release]);
+        }
         for bad in [
+            "1.1.1c",
+            "12b3456",
+            "1.5rc1x",
+            "1.5..rc1",
+            "1.5.0.post1",
+            "rc1",
             "",
             "1.",
             ".1",
@@ -527,7 +666,13 @@ mod tests {
         for (written, git_ref, read) in [
             ("", "refs/tags/v1.4.3", Some("1.4.3")),
             ("", "refs/tags/1.4.3", Some("1.4.3")),
-            ("", "refs/tags/v1.4", None),
+            ("", "refs/tags/v1.4", Some("1.4")),
+            ("", "refs/tags/v0.2.1.0-rc1", Some("0.2.1.0-rc1")),
+            ("", "refs/tags/v1.8.0rc1", Some("1.8.0rc1")),
+            ("", "refs/tags/2026.03.16", Some("2026.03.16")),
+            ("", "refs/tags/2026-03-16", None),
+            ("{version}", "refs/tags/2026-03-16", Some("2026-03-16")),
+            ("", "refs/tags/v2", None),
             ("", "refs/tags/web-v1.4.3", None),
             ("", "refs/heads/v1.4.3", None),
             ("v{version}", "refs/tags/v1.4", Some("1.4")),
@@ -563,6 +708,8 @@ mod tests {
             ("2026.03.16", Some("git_tags = \"{version}\"")),
             ("v1.4", Some("git_tags = \"v{version}\"")),
             ("s3-proxy-1.4.0", Some("git_tags = \"s3-proxy-{version}\"")),
+            ("web-v1.8.0rc1", Some("git_tags = \"web-v{version}\"")),
+            ("v1.8.0.post1", None),
             ("nightly", None),
         ] {
             let git_ref = format!("refs/tags/{tag}");
@@ -570,6 +717,31 @@ mod tests {
             if let Some(line) = line {
                 let tags = GitTagTemplate::parse(line.split('"').nth(1).unwrap()).unwrap();
                 assert!(tags.parse_version(&git_ref).is_some(), "{tag}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_prerelease_is_known_after_any_prefix() {
+        let is_prerelease = |git_tag: &&str| GitTagTemplate::ends_in_prerelease(git_tag);
+        assert_eq!(
+            "web-v1.5.0-rc.1 v2-rc1 web/1.5b1 pkg@1.5.0-dev.3".split(' ').find(|tag| !is_prerelease(tag)),
+            None
+        );
+        assert_eq!(
+            "web-v1.5.0 web-1.5.0-2 nightly pre-1.5 build-7-devices".split(' ').find(is_prerelease),
+            None
+        );
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_version_keeps_its_text(text in "[0-9]{1,4}([.-][0-9]{1,2}){0,3}([._-]?(a|rc|dev|é)?[._-]?[0-9]?){0,2}") {
+            if let Some(version) = ReleaseVersion::parse(&text) {
+                assert_eq!(version.to_string(), text);
+                assert!(version <= version.to_final_release() && !version.to_final_release().is_prerelease());
             }
         }
     }

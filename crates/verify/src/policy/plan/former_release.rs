@@ -43,10 +43,13 @@ pub(super) fn find_former_release(
     let find_newest = |builds: &[&BuildPredicate]| {
         let ownership = IndexOwnership::new(rule, candidate, builds.iter().map(|build| build.sequence));
         let ranked = builds.iter().map(|build| {
-            let version = build.git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref));
-            let can_own =
-                ownership.can_belong_to(build.sequence, build.target.as_deref(), version.as_slice());
-            let has_accepted_ref = tag_rule.feed.accepts_ref(build.git_ref.as_deref());
+            let git_ref = build.git_ref.as_deref();
+            let stated = git_ref.and_then(|git_ref| rule.git_tags.parse_version(git_ref));
+            let stated = stated.filter(|_| tag_rule.feed.accepts_git_tags());
+            let can_own = ownership.can_belong_to(build.sequence, build.target.as_deref(), stated.as_slice());
+
+            let has_accepted_ref = tag_rule.feed.accepts_ref(git_ref);
+            let version = stated.filter(|_| has_accepted_ref);
             let is_accepted = tag_rule.accepted_version(tag, has_accepted_ref, version.as_slice()).is_ok();
             let order = (is_accepted, ordering_version(&version), build.sequence, build.commit.clone());
             (can_own, order, version)

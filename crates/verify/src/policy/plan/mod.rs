@@ -144,7 +144,8 @@ fn plan_step_by_rules(approval: &Approval, current: &CurrentTag, options: &TagMo
     if let Some(higher) = higher_version_tag
         && matches!(tag_move, Ok(TagMove::Replace) | Err((Reason::TagUnverified, _)))
     {
-        let detail = format!("`{tag}` names the image of `{higher}`, which is newer, but not approved");
+        let detail =
+            format!("`{tag}` names the image of `{higher}`, which is not approved, and may be newer");
         return TagStep::Refuse(Refusal { reason: Reason::TagUnverified, detail });
     }
 

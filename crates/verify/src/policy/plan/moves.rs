@@ -233,7 +233,7 @@ pub fn plan_tag_move(
         Ok(position) => position,
         Err(TagMismatch::NoRule) => approval.position_by_sequence(kind),
         Err(_) => {
-            let version = approval.version().map(ToString::to_string).unwrap_or_default();
+            let version = approval.version().map_or("a pre-release".to_owned(), ToString::to_string);
             return Err((Reason::TagPrerelease, format!("this release is {version}")));
         }
     };

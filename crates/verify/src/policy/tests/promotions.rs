@@ -107,7 +107,8 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
             None => CurrentTagTarget::Absent,
             Some("new") => CurrentTagTarget::Same,
             Some(name) => {
-                let SampleImage { candidate, evidence } = image(name);
+                let SampleImage { mut candidate, evidence } = image(name);
+                candidate.assume_promoted(approval);
                 CurrentTagTarget::judge_tagged_image(&policy, &candidate, &evidence, sample_time(), tag).0
             }
         };

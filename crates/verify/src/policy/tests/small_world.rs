@@ -3,6 +3,8 @@
 //! One image has two or three commits. Each commit has a kind of git ref, and each of three builders votes, dissents or
 //! is absent. The builders are interchangeable, so only their numbers are varied. The quorum is two.
 
+mod tag_holders;
+
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 

@@ -50,6 +50,10 @@ impl<'a> ReleaseSelector<'a> {
 
     /// Whether the index can belong to a release, whichever of the versions without a quorum is true.
     fn owns_index_by_quorum(&self, release: &Release) -> bool {
+        if self.is_under_branch_tag() {
+            return self.can_own_index(release);
+        }
+
         let confirmed = &release.confirmed.versions;
         let mut unconfirmed = release.stated.versions.chunks(1);
         self.can_own_index_as(release, confirmed)
