@@ -340,6 +340,14 @@ impl FromStr for ExpectedTagValue {
 
 /// Why an approved release has no tag.
 fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
+    if report.has_missed_its_version() {
+        let error = Error::refusal(format!(
+            "no tag moved: the votes lack the version of the candidate ({})",
+            Reason::VersionMissing
+        ));
+        return Some(error.hint(report.advise_on_missing_version().unwrap_or_default()));
+    }
+
     let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.find_refused_tag() else {
         let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
         return Some(Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));

@@ -18,7 +18,7 @@ pub use crate::compat::renamed::ops::withdraw::*;
 use crate::image::images;
 use crate::registry::Registry;
 
-/// The most version tags that are read to find the tags of a withdrawn release.
+/// The most version tags that are read to find the tags of an image.
 const MAX_VERSION_TAGS: usize = 16;
 /// The time for reading these tags.
 const VERSION_TAGS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -58,12 +58,12 @@ pub async fn fetch_config_digests(
     Ok((digest, try_join_all(reads).await?))
 }
 
-/// The highest version tags in `tags` that name one of the `withdrawn` images. Tags that cannot be read are left out.
-pub(super) async fn find_tags_on_withdrawn_images(
+/// The highest version tags in `tags` that name one of the `images`. Tags that cannot be read are left out.
+pub(super) async fn find_version_tags_of_images(
     registry: &Registry,
     repository: &Repository,
     tags: &BTreeSet<Tag>,
-    withdrawn: &BTreeSet<Digest>,
+    images: &BTreeSet<Digest>,
 ) -> Vec<Tag> {
     let mut versions: Vec<(ReleaseVersion, &Tag)> =
         tags.iter().filter_map(|tag| Some((ReleaseVersion::from_tag(tag)?, tag))).collect();
@@ -75,7 +75,7 @@ pub(super) async fn find_tags_on_withdrawn_images(
     for (_, tag) in highest {
         reads.push(async move {
             let digest = registry.fetch_current_digest(&repository.at_tag(tag.clone())).await.ok()??;
-            withdrawn.contains(&digest).then(|| tag.clone())
+            images.contains(&digest).then(|| tag.clone())
         });
     }
 

@@ -11,8 +11,9 @@ use quorate_verify::policy::plan::{
     CurrentTag, TagMoveOptions, TagStep, list_needed_searches, needs_higher_version_tag, plan_tags,
     stays_on_newer_release,
 };
-use quorate_verify::policy::{ReleaseExpectations, TagKind, Verdict};
+use quorate_verify::policy::{Approval, ReleaseExpectations, TagKind, Verdict};
 
+use super::blocked_image::RegistryBlock;
 use super::newer_release::{MAX_RIVAL_TAGS, NewerRelease, NewerReleaseSearch, RepositoryTagList};
 use super::version_tags::fetch_tag_digests;
 use super::{ApprovedImage, PromotionRun};
@@ -38,8 +39,22 @@ pub(super) struct CurrentTags {
     pub(super) searches: BTreeMap<Tag, Result<Option<NewerRelease>, Error>>,
 }
 
+/// The tags of a promotion and their images, before the images are judged.
+pub(super) struct FetchedTags {
+    tags: Vec<FetchedTag>,
+    /// The images that mutable tags name, except for the promoted image.
+    images: BTreeMap<Digest, Result<GatheredImage, RegistryBlock>>,
+    tag_list: Option<RepositoryTagList>,
+}
+
+struct FetchedTag {
+    tag: Tag,
+    kind: TagKind,
+    manifest: Option<Arc<RawManifest>>,
+}
+
 /// The tags of the request, if they were read during the verdict.
-pub(super) type EarlyTags = Option<Result<CurrentTags, Error>>;
+pub(super) type EarlyTags = Option<Result<FetchedTags, Error>>;
 
 impl CurrentTags {
     /// The input of the plan.
@@ -64,14 +79,22 @@ impl PromotionRun<'_> {
         image: &ApprovedImage,
         read_early: EarlyTags,
     ) -> Result<CurrentTags, Error> {
-        let mut tags = match read_early {
+        let mut fetched = match read_early {
             Some(tags) => tags?,
             None => self.fetch_tag_targets_and_tag_list(image.manifest(), &self.release_tags(image)).await?,
+        };
+        let mut tags = CurrentTags {
+            tags: self.judge_tagged_images(&mut fetched, &image.approval),
+            tag_list: fetched.tag_list,
+            searches: BTreeMap::new(),
         };
 
         let options = self.request.tag_options();
         Box::pin(self.check_logs_of_kept_releases(image, &mut tags, &options)).await?;
         self.find_higher_version_tags(image, &mut tags, &options).await?;
+
+        let blocks = fetched.images.into_iter().filter_map(|(digest, image)| Some((digest, image.err()?)));
+        Box::pin(self.refuse_blocked_images(&image.approval, &tags, blocks.collect())).await?;
         self.search_newer_releases(image, &mut tags, &options).await;
         Ok(tags)
     }
@@ -121,67 +144,91 @@ impl PromotionRun<'_> {
         &self,
         image: RawManifest,
         tags: &[(Tag, TagKind)],
-    ) -> Result<CurrentTags, Error> {
+    ) -> Result<FetchedTags, Error> {
         let may_search =
             !self.request.allow_rollback && tags.iter().any(|(_, kind)| *kind == TagKind::Newest);
         let list = async { if may_search { Some(self.list_tags().await) } else { None } };
-        let (images, tag_list) = join(self.read_tagged_images(image.clone(), tags), list).await;
-        let mut images = images?;
+        let (fetched, tag_list) = join(self.fetch_tagged_images(image.clone(), tags), list).await;
+        let mut fetched = fetched?;
 
         // Another job may have created a tag between the two reads.
-        if find_unreadable_immutable_tag(&images, tag_list.as_ref()).is_some() {
-            images = Box::pin(self.read_tagged_images(image, tags)).await?;
+        if find_unreadable_immutable_tag(&fetched.tags, tag_list.as_ref()).is_some() {
+            fetched = Box::pin(self.fetch_tagged_images(image, tags)).await?;
         }
-        if let Some(tag) = find_unreadable_immutable_tag(&images, tag_list.as_ref()) {
+        if let Some(tag) = find_unreadable_immutable_tag(&fetched.tags, tag_list.as_ref()) {
             let tag = self.request.destination().at_tag(tag.clone()).to_string();
             return Err(RegistryError::UnreadableTag { tag }.into());
         }
 
-        Ok(CurrentTags { tags: images, tag_list, searches: BTreeMap::new() })
+        Ok(FetchedTags { tag_list, ..fetched })
     }
 
-    /// Reads the images that these tags name. An image with several tags is fetched once.
+    /// Reads and judges the images that these tags name, before they move to `image`.
     pub(super) async fn read_tagged_images(
+        &self,
+        image: &ApprovedImage,
+        tags: &[(Tag, TagKind)],
+    ) -> Result<Vec<ImageUnderTag>, Error> {
+        let mut fetched = self.fetch_tagged_images(image.manifest(), tags).await?;
+        Ok(self.judge_tagged_images(&mut fetched, &image.approval))
+    }
+
+    /// Fetches the images that these tags name. An image with several tags is fetched once.
+    async fn fetch_tagged_images(
         &self,
         promoted: RawManifest,
         tags: &[(Tag, TagKind)],
-    ) -> Result<Vec<ImageUnderTag>, Error> {
+    ) -> Result<FetchedTags, Error> {
         let context = &self.step_context();
         let repository = self.request.destination();
         let promoted_digest = promoted.digest;
         let known_manifests = &HeldManifests::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
 
         let mut reads = Vec::new();
-        for (tag, _) in tags {
-            let reference = repository.at_tag(tag.clone());
-            reads.push(
-                async move { context.registry.fetch_shared_manifest(&reference, known_manifests).await },
-            );
+        for (tag, kind) in tags {
+            reads.push(async move {
+                let reference = repository.at_tag(tag.clone());
+                match context.registry.fetch_shared_manifest(&reference, known_manifests).await {
+                    Ok(manifest) => Ok(FetchedTag { tag: tag.clone(), kind: *kind, manifest }),
+                    Err(error) => Err(self.explain_blocked_tag(error.into(), tag, tags)),
+                }
+            });
         }
-        let manifests = try_join_all(reads).await?;
+        let tags = try_join_all(reads).await?;
 
         let mut seen = BTreeSet::from([promoted_digest]);
         let mut reads = Vec::new();
-        for ((tag, kind), manifest) in tags.iter().zip(&manifests) {
+        for FetchedTag { tag, kind, manifest } in &tags {
             let Some(manifest) = manifest.as_deref() else { continue };
             if *kind == TagKind::Immutable || !seen.insert(manifest.digest) {
                 continue;
             }
             reads.push(async move {
-                Ok::<_, Error>((manifest.digest, self.fetch_image_under_tag(tag, manifest).await?))
+                let image =
+                    self.read_unless_blocked(tag, || self.fetch_image_under_tag(tag, manifest)).await?;
+                Ok::<_, Error>((manifest.digest, image))
             });
         }
-        let old_images: BTreeMap<Digest, GatheredImage> = try_join_all(reads).await?.into_iter().collect();
+        let images = try_join_all(reads).await?.into_iter().collect();
+
+        Ok(FetchedTags { tags, images, tag_list: None })
+    }
+
+    /// Finds out which release each tag names, before it moves to the `promoted` release.
+    fn judge_tagged_images(&self, fetched: &mut FetchedTags, promoted: &Approval) -> Vec<ImageUnderTag> {
+        for image in fetched.images.values_mut().flatten() {
+            image.candidate.assume_promoted(promoted);
+        }
 
         let mut images = Vec::new();
-        for ((tag, kind), manifest) in tags.iter().zip(manifests) {
+        for FetchedTag { tag, kind, manifest } in &fetched.tags {
             let (target, verdict) = match manifest.as_ref().map(|manifest| manifest.digest) {
                 None => (CurrentTagTarget::Absent, None),
-                Some(digest) if digest == promoted_digest => (CurrentTagTarget::Same, None),
-                Some(digest) => match old_images.get(&digest) {
-                    Some(GatheredImage { candidate, evidence, .. }) if *kind != TagKind::Immutable => {
+                Some(digest) if digest == promoted.digest() => (CurrentTagTarget::Same, None),
+                Some(digest) => match fetched.images.get(&digest) {
+                    Some(Ok(GatheredImage { candidate, evidence, .. })) if *kind != TagKind::Immutable => {
                         let (target, verdict) = CurrentTagTarget::judge_tagged_image(
-                            context.policy,
+                            self.context.policy,
                             candidate,
                             evidence,
                             clock::now(),
@@ -194,9 +241,9 @@ impl PromotionRun<'_> {
             };
 
             let current = CurrentTag { tag: tag.clone(), kind: *kind, target, higher_version_tag: None };
-            images.push(ImageUnderTag { current, manifest, verdict });
+            images.push(ImageUnderTag { current, manifest: manifest.clone(), verdict });
         }
-        Ok(images)
+        images
     }
 
     /// Fetches the votes that show the position of the image under a tag.
@@ -286,15 +333,13 @@ impl PromotionRun<'_> {
 
 /// An immutable tag that the registry lists, but does not return. Its image may appear late, so the tag is not free.
 fn find_unreadable_immutable_tag<'a>(
-    images: &'a [ImageUnderTag],
+    tags: &'a [FetchedTag],
     list: Option<&RepositoryTagList>,
 ) -> Option<&'a Tag> {
     let RepositoryTagList::Read(listed) = list? else { return None };
-    let absent = images.iter().filter(|image| image.manifest.is_none()).map(|image| &image.current);
-    absent
-        .filter(|current| current.kind == TagKind::Immutable)
-        .map(|current| &current.tag)
-        .find(|tag| listed.contains(tag))
+    let absent =
+        tags.iter().filter(|fetched| fetched.manifest.is_none() && fetched.kind == TagKind::Immutable);
+    absent.map(|fetched| &fetched.tag).find(|tag| listed.contains(tag))
 }
 
 impl ApprovedImage {

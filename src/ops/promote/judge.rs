@@ -155,6 +155,9 @@ impl PromotionRun<'_> {
         let report = PromoteReport {
             source: source.clone(),
             are_tags_named,
+            unvoted_version: verdict
+                .approval()
+                .and_then(|approval| self.request.find_unvoted_version(approval)),
             copied,
             attachments,
             remarks,

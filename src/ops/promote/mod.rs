@@ -8,12 +8,14 @@
 //! | `judge` | the verdict, and the copy to another repository |
 //! | `version_tags` | the tags that show which commit an index belongs to |
 //! | `current_tags`, `newer_release` | the images that the tags name now, and newer releases that should have them |
+//! | `blocked_image` | an image under a tag that the registry refuses to serve |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `tag_write` | the state of one tag, from its planned step to its report |
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
 //! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
 //! | `untag`, `wait` | the options of these names |
 
+mod blocked_image;
 mod copy;
 mod current_tags;
 mod judge;

@@ -191,9 +191,16 @@ impl NewerReleaseSearch<'_> {
             }
 
             let expected = ReleaseExpectations::for_tagged_release(tag);
-            let JudgedImage { mut gathered, .. } =
-                context.fetch_and_judge(repository.into(), image, &expected).await?;
+            let read = || context.fetch_and_judge(repository.into(), image.clone(), &expected);
+            // No tag can move to a blocked image.
+            let Ok(JudgedImage { mut gathered, .. }) =
+                self.promotion.read_unless_blocked(rival, read).await?
+            else {
+                is_unapproved_by_digest.insert(digest, true);
+                return Ok(RivalImage::Unapproved);
+            };
             self.promotion.read_version_tags(&gathered).await?.add_to(&mut gathered.candidate);
+            gathered.candidate.assume_promoted(self.approval);
             let verdict = context.decide(&gathered, &expected);
 
             let is_withdrawn =

@@ -1,6 +1,6 @@
 //! The inputs of `promote`, and the checks that need no registry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -9,9 +9,10 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
 use quorate_verify::policy::plan::TagMoveOptions;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
-use quorate_verify::policy::{Policy, RequiredQuorum, TagKind};
+use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
 
 use crate::interrupt::Interrupt;
 use crate::ops::anchor::ReleaseLogKeys;
@@ -94,6 +95,29 @@ impl PromoteRequest<'_> {
             waits_for_votes: self.wait.is_some(),
             ..CommitHints::for_image(&image)
         }
+    }
+
+    /// The version that a candidate such as `git-v1.4.2` is to release, if its votes name no git tag.
+    pub(super) fn find_unvoted_version(&self, approval: &Approval) -> Option<ReleaseVersion> {
+        let has_git_tag = approval.git_ref().is_some_and(|git_ref| git_ref.starts_with("refs/tags/"));
+        if has_git_tag || approval.version().is_some() || !self.tags.is_empty() {
+            return None;
+        }
+
+        let candidate = self.commit_hints().source_tag?;
+        let git_tag = candidate.as_str().strip_prefix("git-")?;
+        GitTagTemplate::default().parse_version(&format!("refs/tags/{git_tag}"))
+    }
+
+    /// The main options of this request as a command, with other values for `--tag` and `--adopt`.
+    pub(super) fn format_command(&self, tags: &[Tag], adopt: &BTreeSet<Digest>) -> String {
+        let mut words = vec![format!("quorate promote {}", self.image)];
+        words.extend(self.to.iter().map(|to| format!("--to {to}")));
+        words.extend(self.commit.iter().map(|commit| format!("--expect-commit {commit}")));
+        words.extend(self.evidence_from.iter().map(|repository| format!("--evidence-from {repository}")));
+        words.extend(tags.iter().map(|tag| format!("--tag {tag}")));
+        words.extend(adopt.iter().map(|digest| format!("--adopt {digest}")));
+        words.join(" ")
     }
 
     /// The tags of the request, and how each may move.

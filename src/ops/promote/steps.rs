@@ -20,7 +20,7 @@ use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::files::journal::Journal;
 use crate::ops::anchor::ensure_release_logged;
 use crate::ops::record::sign_and_attach_record;
-use crate::ops::withdraw::find_tags_on_withdrawn_images;
+use crate::ops::withdraw::find_version_tags_of_images;
 use crate::report::promote::{PromoteReport, PromotionRecordOutcome};
 
 /// A release whose tags have a plan that no rule forbids.
@@ -326,7 +326,7 @@ impl PromotionRun<'_> {
     ) -> Result<Option<Digest>, Error> {
         Box::pin(self.sign_record(&newer.image, journal)).await?;
 
-        let tags = self.read_tagged_images(newer.image.manifest(), &[(tag.clone(), TagKind::Newest)]).await?;
+        let tags = self.read_tagged_images(&newer.image, &[(tag.clone(), TagKind::Newest)]).await?;
         let tags = CurrentTags { tags, tag_list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
         let mut plan = TagWritePlan::new(&newer.image, tags, &TagMoveOptions::default());
         let checked = std::slice::from_ref(&newer.checked);
@@ -354,7 +354,7 @@ impl PromotionRun<'_> {
         let Some(listed) = &plan.listed_tags else { return Vec::new() };
 
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
-        find_tags_on_withdrawn_images(
+        find_version_tags_of_images(
             &self.context.registry,
             self.request.destination(),
             &(listed - &own_tags),

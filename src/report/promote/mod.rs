@@ -44,6 +44,8 @@ pub struct PromoteReport {
     pub(crate) source: Repository,
     /// Whether the caller named the tags.
     pub(crate) are_tags_named: bool,
+    /// The version in a candidate tag such as `git-v1.4.2`, if the caller names no tags and the votes no git tag.
+    pub(crate) unvoted_version: Option<ReleaseVersion>,
     /// Whether this was a dry run.
     pub dry_run: bool,
     /// What was copied from another repository.
@@ -260,6 +262,7 @@ impl PromoteReport {
             verdict,
             tags: Vec::new(),
             are_tags_named: false,
+            unvoted_version: None,
             dry_run,
             copied: None,
             attachments: Vec::new(),
@@ -311,6 +314,7 @@ impl PromoteReport {
         } else if self.verdict.approval().is_none()
             || self.tags.iter().any(|tag| tag.action == TagAction::Refused)
             || self.has_no_requested_tag()
+            || self.has_missed_its_version()
         {
             PromotionOutcome::Refused
         } else if self.tags.iter().any(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved)) {
@@ -330,6 +334,13 @@ impl PromoteReport {
     fn has_no_requested_tag(&self) -> bool {
         self.are_tags_named
             && !self.tags.iter().any(|tag| tag.points_to_release() || tag.has_left_withdrawn_release)
+    }
+
+    /// Whether the candidate of a version gets no tag, because its votes do not state the version.
+    pub(crate) fn has_missed_its_version(&self) -> bool {
+        let stays_on_version =
+            |tag: &TagReport| tag.action == TagAction::Skipped && tag.before_version.is_some();
+        self.unvoted_version.is_some() && self.tags.iter().all(stays_on_version)
     }
 
     /// The tags of the request that name the release now.

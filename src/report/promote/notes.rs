@@ -1,6 +1,9 @@
 //! The notes of `promote`: what users should know about the tags, and what to do next.
 
-use quorate_types::oci::Tag;
+use std::collections::BTreeMap;
+
+use quorate_types::oci::{Digest, Tag};
+use quorate_types::reason::Reason;
 use quorate_verify::policy::TagKind;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
@@ -31,7 +34,9 @@ impl PromoteReport {
 
         let has_moved = |tag: &&TagReport| matches!(tag.action, TagAction::Created | TagAction::Moved);
         let moved: Vec<&Tag> = self.tags.iter().filter(has_moved).map(|tag| &tag.tag).collect();
-        if let Some(tag) = moved.iter().find(|tag| approval.is_frozen_line_tag(tag)) {
+        let own_version = approval.version().map(ToString::to_string);
+        let mut lines = moved.iter().filter(|tag| Some(tag.as_str()) != own_version.as_deref());
+        if let Some(tag) = lines.find(|tag| approval.is_frozen_line_tag(tag)) {
             notes.push(format!("`{tag}` will always name this release: {RELEASE_LINE_RULES_HINT}"));
         }
 
@@ -39,7 +44,7 @@ impl PromoteReport {
         let version = self.tags.iter().find_map(|tag| ReleaseVersion::from_tag(&tag.tag));
         if let Some(newest) = newest
             && let Some(version) = version
-            && approval.version_for(newest).is_none()
+            && approval.version().is_none()
         {
             notes.push(format!(
                 "`{newest}` follows the order of commits, because too few votes state a git tag; for the order of \
@@ -63,20 +68,11 @@ impl PromoteReport {
             ));
         }
 
+        notes.extend(self.advise_on_missing_version());
+        notes.extend(self.advise_on_rollbacks());
         notes.extend(self.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
         if self.anchored.is_empty() {
             return notes;
-        }
-
-        // A release log determines which release a tag should name.
-        for tag in self.tags.iter().filter(|tag| tag.allowed == Some("rollback")) {
-            notes.push(format!(
-                "`verify` refuses `{0}` until the newer release is withdrawn: `quorate policy withdraw {1}@{2}` prints \
-                 the lines for the policy",
-                tag.tag,
-                self.verdict.repository,
-                tag.before.map_or_else(String::new, |before| before.to_string())
-            ));
         }
 
         let is_mutable =
@@ -95,5 +91,52 @@ impl PromoteReport {
         }
 
         notes
+    }
+
+    /// The next step if the votes lack the version of the candidate, or if a tag only stays because they have no version.
+    pub(crate) fn advise_on_missing_version(&self) -> Option<String> {
+        let is_outranked = |tag: &TagReport| {
+            matches!(tag.refusal, Some((Reason::TagNotNewest, _))) && tag.before_version.is_some()
+        };
+        let has_no_version = self.verdict.approval().is_some_and(|approval| approval.version().is_none());
+        let version = match &self.unvoted_version {
+            Some(version) => version.to_string(),
+            None if has_no_version && self.tags.iter().any(is_outranked) => "VERSION".to_owned(),
+            None => return None,
+        };
+
+        let git_ref = self.verdict.git_ref.as_deref().unwrap_or("no git ref");
+        Some(format!(
+            "the votes name {git_ref}, and no version. To release a version, each builder must attest again, with its git \
+             tag: `--ref refs/tags/v{version}`"
+        ))
+    }
+
+    /// A registry keeps no record of a rollback, so only a withdrawal makes it last.
+    fn advise_on_rollbacks(&self) -> Vec<String> {
+        let mut tags_by_image: BTreeMap<Digest, Vec<String>> = BTreeMap::new();
+        for tag in self.tags.iter().filter(|tag| tag.allowed == Some("rollback")) {
+            if let Some(before) = tag.before {
+                tags_by_image.entry(before).or_default().push(format!("`{}`", tag.tag));
+            }
+        }
+
+        let advise = |(newer, tags): (Digest, Vec<String>)| {
+            let tags = tags.join(", ");
+            // A release log determines which release a tag should name.
+            let risk = if self.anchored.is_empty() {
+                format!(
+                    "a later promotion, also of a fix for this release, can move {tags} to a newer release again"
+                )
+            } else {
+                format!("`verify` refuses {tags} until the newer release is withdrawn")
+            };
+            format!(
+                "{risk}. To make the rollback last, withdraw each newer release. This command prints the lines for the \
+                 policy:\nquorate policy withdraw {}",
+                self.verdict.repository.at_digest(newer)
+            )
+        };
+        tags_by_image.into_iter().map(advise).collect()
     }
 }

@@ -188,10 +188,10 @@ impl PromoteReport {
         }
     }
 
-    /// Whether the tag names a release with a higher version.
+    /// Whether the tag names a higher version. A release without a version is not known to be older.
     fn is_older_than(&self, tag: &TagReport) -> bool {
         let ours = self.verdict.approval().and_then(|approval| approval.version_for(&tag.tag));
-        tag.before_version.as_ref() > ours
+        ours.is_some() && tag.before_version.as_ref() > ours
     }
 
     /// The verdict under the headline of the promotion.

@@ -164,6 +164,22 @@ fn a_tag_that_names_an_older_release_is_refused() {
     assert_eq!(log_env.verify("latest")["verdict"], "met");
 }
 
+/// 0.3.0 ordered `v2.0` and `v1.9` by their sequences, and did not know that `v2.1rc1` is a pre-release.
+#[test]
+fn a_tag_in_the_order_of_an_earlier_version_stays_valid() {
+    let log_env = ReleaseLogEnv::start();
+    for (version, sequence) in [("1.8", "10"), ("2.0", "20"), ("1.9", "30"), ("2.1rc1", "40")] {
+        log_env.promote(&log_env.approved_release(version, sequence), &[]).exits(0);
+    }
+
+    for valid in ["2.0", "1.9", "2.1rc1"] {
+        log_env.move_tag("latest", valid);
+        assert_eq!(log_env.verify("latest")["verdict"], "met", "{valid}");
+    }
+    log_env.move_tag("latest", "1.8");
+    assert_eq!(log_env.refusal_reason("latest"), "tag-outdated");
+}
+
 #[test]
 fn a_submission_that_stops_names_the_images_that_are_left() {
     let log_env = ReleaseLogEnv::start();
@@ -637,7 +653,7 @@ fn a_rollback_warns_that_the_tag_will_be_refused() {
     assert!(told.contains("the policy also gives this release `latest`"), "{told}");
     log_env.promote(&new, &[]).exits(0);
     let back = log_env.promote(&old, &["--tag", "latest", "--allow-rollback"]).exits(0).stderr;
-    assert!(back.contains("`quorate policy withdraw") && back.contains(&new.digest), "{back}");
+    assert!(back.contains("quorate policy withdraw") && back.contains(&new.digest), "{back}");
     assert_eq!(log_env.refusal_reason("latest"), "tag-outdated");
 }
 

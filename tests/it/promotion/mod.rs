@@ -1,5 +1,6 @@
 //! `promote`, and the tags that it moves.
 
+mod blocked_release;
 pub(crate) mod complete_release;
 pub(crate) mod former_release;
 pub(crate) mod interrupt;
@@ -13,3 +14,4 @@ pub(crate) mod promote_wait;
 pub(crate) mod same_image;
 mod steps;
 pub(crate) mod tags;
+mod versions;

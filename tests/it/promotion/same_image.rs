@@ -124,7 +124,7 @@ fn a_disputed_version_gets_no_tag_and_each_report_lists_the_dissent() {
 }
 
 #[test]
-fn short_and_calendar_versions_restrict_tags_but_derive_none() {
+fn short_and_calendar_versions_derive_and_restrict_tags() {
     for (git_tag, fitting, other) in
         [("v1.4", "1.4,1.4.0,1", "1.4.1"), ("v2026.03.16", "2026.03.16", "2026.04.01")]
     {
@@ -132,8 +132,8 @@ fn short_and_calendar_versions_restrict_tags_but_derive_none() {
         // `attest` expands the short ref.
         let release = voted_build(&env, git_tag, "10");
 
-        let report = promote(&env, &release, &[]).exits(0).json();
-        assert_eq!(report["tags"].as_array().unwrap().len(), 1, "{report}");
+        promote(&env, &release, &[]).exits(0);
+        assert_eq!(env.tag_digest(&git_tag[1..]).as_ref(), Some(&release.digest));
         promote(&env, &release, &["--tag", fitting]).exits(0);
         promote(&env, &release, &["--tag", other]).exits(1).fails_with("tag-version");
     }
