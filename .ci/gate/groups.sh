@@ -18,7 +18,8 @@ declare -rA GROUP_TOOLS=(
     [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
         buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip ssh-keygen'
     [dockerfiles]='golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
-        mount nix skopeo git-lfs mmdebstrap debian-keys base-images go other-go dpkg rpm zip jar ssh-keygen gpg dbus-uuidgen'
+        mount nix nix2container skopeo git-lfs mmdebstrap debian-keys base-images go other-go dpkg rpm zip jar ssh-keygen gpg
+        dbus-uuidgen'
     [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper'
     [page]='clang llvm-ar npm chromium mdbook'
