@@ -50,6 +50,7 @@ const GROUPS: [(&str, &[ListTrials]); 6] = [
             registries::registry_login::trials,
             registries::assemblers::trials,
             builds::nix_caches::trials,
+            builds::installables::trials,
             registries::image_sources::trials,
             signing::signing_program::trials,
             registries::votes_at_once::trials,

@@ -4,6 +4,7 @@ pub(crate) mod accounts;
 mod apt_mirror;
 pub(crate) mod causes;
 pub(crate) mod dockerfiles;
+pub(crate) mod installables;
 pub(crate) mod nar;
 pub(crate) mod nix;
 pub(crate) mod nix_caches;
