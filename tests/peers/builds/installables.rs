@@ -97,7 +97,7 @@ fn release_private_inputs(machines: &NixMachines) {
 
 fn attest_downloads(machines: &NixMachines) {
     write_archives(machines, CHECKOUT);
-    let outputs = r#"library = copy builtins.currentSystem ./amd64.tar; app = copy builtins.currentSystem inputs.self.library;"#;
+    let outputs = "library = copy builtins.currentSystem ./amd64.tar; app = copy builtins.currentSystem inputs.self.library;";
     write_flake(machines, ".", "", outputs);
     machines.commit(CHECKOUT);
     let image = format!("{}/acme/app:candidate", machines.registry.host());

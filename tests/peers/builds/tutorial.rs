@@ -131,7 +131,7 @@ impl WorkflowRun<'_> {
         for step in steps {
             match step["uses"].as_str().and_then(|action| action.split('@').next()) {
                 Some("actions/checkout") => {
-                    self.machines.check_out(step["with"]["ref"].as_str().unwrap_or(GIT_TAG))
+                    self.machines.check_out(step["with"]["ref"].as_str().unwrap_or(GIT_TAG));
                 }
                 // The machine has both programs.
                 Some("cachix/install-nix-action" | "OWNER/quorate/.github/actions/setup") => {}

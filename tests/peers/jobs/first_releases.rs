@@ -85,7 +85,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             &name("forgejo_with_an_external_registry"),
             [Peer::Act, Peer::Buildkit],
             |[act, buildkit]| {
-                release_on_forgejo(forgejo_project(act).with_dockerfile(buildkit), &["--platform", "amd64"])
+                release_on_forgejo(forgejo_project(act).with_dockerfile(buildkit), &["--platform", "amd64"]);
             },
         ),
         peers.trial(&name("docker_hub"), [Peer::Act, Peer::Buildkit], release_on_docker_hub),
