@@ -64,6 +64,7 @@ actions! {
     SetInNixImage = "set-in-nix-image", "in the arguments of the image, set";
     AddToDerivation = "add-to-derivation", "add to the derivation that writes these files";
     AppendToBuildScript = "append-to-build-script", "append to the script that writes these files";
+    FindImport = "find-import", "make the imported derivation reproducible, which this command names";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

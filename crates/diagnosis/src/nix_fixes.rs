@@ -1,8 +1,10 @@
-//! The fixes for an image that a flake builds. A flake has no Dockerfile, and reads no variables of the shell.
+//! The causes and fixes for an image that a flake builds. A flake has no Dockerfile, and reads no variables of the shell.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fix::FixAction::{
     AddToDerivation, AddToGradle, AddToPom, AppendToBuildScript, AppendToStep, BuildWith, ChangeCommand,
-    CheckOutWith, SetInNixImage,
+    CheckOutWith, FindImport, SetInNixImage,
 };
 use crate::fix::SuggestedFix;
 use crate::groups::CauseGroup;
@@ -13,6 +15,7 @@ const FIXED_MTIME: FixLine = (SetInNixImage, r#"mtime = "1970-01-01T00:00:01Z"; 
 
 /// Replaces the fixes for a Dockerfile by those for a flake.
 pub fn adapt_fixes_to_nix(mut groups: Vec<CauseGroup>) -> Vec<CauseGroup> {
+    explain_store_paths(&mut groups);
     for group in &mut groups {
         let own = list_nix_fixes(group.cause).iter().map(|(action, line)| SuggestedFix::new(*action, *line));
         group.fixes = own.chain(group.fixes.iter().filter_map(adapt_fix)).collect();
@@ -20,8 +23,35 @@ pub fn adapt_fixes_to_nix(mut groups: Vec<CauseGroup>) -> Vec<CauseGroup> {
     groups
 }
 
+/// Gives a cause to each unexplained group whose files all belong to packages with two store paths.
+fn explain_store_paths(groups: &mut [CauseGroup]) {
+    let mut hashes: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let entries = groups.iter().flat_map(|group| &group.entries);
+    for (hash, name) in entries.filter_map(|entry| split_store_path(&entry.path)) {
+        hashes.entry(name.to_owned()).or_default().insert(hash.to_owned());
+    }
+
+    let has_two_paths = |path: &str| {
+        split_store_path(path).and_then(|(_, name)| hashes.get(name)).is_some_and(|found| found.len() > 1)
+    };
+    for group in groups.iter_mut().filter(|group| group.cause == DifferenceCause::Unexplained) {
+        if group.entries.iter().all(|entry| has_two_paths(&entry.path)) {
+            group.cause = DifferenceCause::StorePaths;
+        }
+    }
+    groups.sort_by_key(|group| group.cause);
+}
+
+/// The hash and the name of the package that has a file.
+fn split_store_path(path: &str) -> Option<(&str, &str)> {
+    path.strip_prefix("nix/store/")?.split('/').next()?.split_once('-')
+}
+
 fn list_nix_fixes(cause: DifferenceCause) -> &'static [FixLine] {
     match cause {
+        DifferenceCause::StorePaths => {
+            &[(FindImport, "nix build --no-eval-cache --option allow-import-from-derivation false .#NAME")]
+        }
         DifferenceCause::ImageTimes => &[FIXED_CREATED],
         // Older versions of dockerTools also give `created` to the files.
         DifferenceCause::FileTimes => &[FIXED_CREATED, FIXED_MTIME],

@@ -128,6 +128,9 @@ causes! {
         meaning: "Different tools, or versions of a tool, wrote the images.",
         fix: "use one version of one tool on both machines, such as the script `build-image` of `quorate init`",
         lines: [ONE_BUILD_TOOL];
+    StorePaths = "store-paths", Metadata,
+        meaning: "A package has two store paths, so the flake was evaluated with other values. It may import from a derivation whose output changes.",
+        fix: "make each derivation that the flake imports reproducible, and build the same commit with the same submodules";
 
     MissingSubmodule = "missing-submodule", Path,
         meaning: "A folder is empty in one image, as if a submodule was not checked out.",

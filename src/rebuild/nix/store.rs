@@ -121,7 +121,9 @@ impl NixStore<'_> {
 
         if self.kind == StoreKind::Own {
             set("store", &self.own_store_uri());
-            OWN_STORE_SETTINGS.into_iter().for_each(|(name, value)| set(name, value));
+            for (name, value) in OWN_STORE_SETTINGS {
+                set(name, value);
+            }
         } else if self.sandbox.is_some() {
             set("sandbox", "true");
             set("sandbox-fallback", "false");

@@ -46,7 +46,8 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         trials.push(account.trial(peers, name, needs, |account, _| streamed_image(account)));
     }
 
-    let with_tool: [(&str, fn(&Path)); 2] = [
+    let with_tool: [(&str, fn(&Path)); 3] = [
+        ("an_import_that_changes_a_store_path_is_named", changing_import),
         ("the_layers_of_nix2container_are_compared", nix2container_layers),
         ("one_run_builds_the_images_of_the_module_for_two_platforms", module_images),
     ];
@@ -300,6 +301,19 @@ fn nix2container_layers(nix2container: &Path) {
     project.run_shell("chmod -R u+w state; rm -r state; nix-store --gc");
     let run = project.rebuild(&["--sign-only", "builds"]).exits(1);
     assert!(first_build_detail(&run).ends_with("-program"), "{}", run.stdout);
+}
+
+fn changing_import(nix2container: &Path) {
+    let mut project = FlakeProject::new();
+    project.add_nix2container(nix2container);
+    project.write_flake(&format!(
+        r#"{DATED} app = imageJson [ (step "version" "echo '${{builtins.readFile "${{dated}}/built.txt"}}' >$out") ];"#
+    ));
+    let [cause, path, fix] = summarise_cause(&project.check(CHECK).exits(1));
+    assert!(cause == "store-paths" && path.ends_with("-version"), "{cause} {path}");
+
+    let mut find_import = project.shell_command(&format!("cd origin; {}", fix.replace("NAME", "app")));
+    ProgramOutput::from_command(&mut find_import).exits(1).notes("-dated.drv");
 }
 
 /// The derivations for the other system run the programs of this machine, so no emulator is needed.
