@@ -22,6 +22,9 @@ const CHECK: &[&str] = &["--package", "app"];
 const DATED: &str =
     r#"dated = step "dated" "mkdir $out; echo code >$out/program; date -u +%FT%TZ >$out/built.txt";"#;
 
+/// A test that gets the path of nix2container.
+type Nix2containerTest = fn(&Path);
+
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     let tests: [(&str, fn()); 11] = [
         ("the_check_names_the_file_the_cause_and_a_fix_that_works", check_with_dated_file),
@@ -46,7 +49,7 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         trials.push(account.trial(peers, name, needs, |account, _| streamed_image(account)));
     }
 
-    let with_tool: [(&str, fn(&Path)); 3] = [
+    let with_tool: [(&str, Nix2containerTest); 3] = [
         ("an_import_that_changes_a_store_path_is_named", changing_import),
         ("the_layers_of_nix2container_are_compared", nix2container_layers),
         ("one_run_builds_the_images_of_the_module_for_two_platforms", module_images),
