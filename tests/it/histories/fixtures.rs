@@ -7,13 +7,14 @@ use std::process::Command;
 
 use quorate_bed::Tsa;
 use quorate_bed::image::Image;
-use quorate_support::ProgramOutput;
+use quorate_support::{ProgramOutput, run_git};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Signature};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use tempfile::TempDir;
 
+use super::model::TagRules;
 use super::steps::{BUILDERS, Content, DISSENT_CONTENT, PLATFORMS, Platform, SOURCE};
 
 pub struct Fixtures {
@@ -25,8 +26,8 @@ pub struct Fixtures {
     images: BTreeMap<(Content, Platform), (Image, String)>,
     keys: BTreeMap<&'static str, EcdsaKeyPair>,
     pub tsa: Tsa,
-    /// The `[[image]]` rule that `init` writes, from the line after its `quorum`.
-    pub rule_of_init: String,
+    /// The policies that `init` and `policy new` write.
+    generated_policies: Vec<(TagRules, String)>,
 }
 
 impl Fixtures {
@@ -39,7 +40,7 @@ impl Fixtures {
             images,
             keys,
             tsa: Tsa::start(),
-            rule_of_init: String::new(),
+            generated_policies: Vec::new(),
         };
         for content in 'A'..=DISSENT_CONTENT {
             for platform in PLATFORMS {
@@ -50,25 +51,41 @@ impl Fixtures {
             fixtures.add_key(signer);
         }
         fixtures.run(&["webhook", "certificate", "webhook"]);
-        fixtures.rule_of_init = fixtures.run_init();
+        fixtures.generated_policies = vec![
+            (TagRules::Init, fixtures.run_init("tags", &[], None)),
+            (TagRules::InitWithBranch, fixtures.run_init("both", &["--branch", "main"], Some("v1.0.0"))),
+            (TagRules::InitOnlyBranch, fixtures.run_init("branch", &["--branch", "main"], None)),
+            (
+                TagRules::PolicyNew,
+                fixtures.run(&["policy", "new", "registry.test/app", "--public-key", "github.key.pub"]),
+            ),
+        ];
         fixtures
     }
 
-    fn run_init(&self) -> String {
-        let checkout = self.folder.path().join("checkout");
+    /// The lines of the `[[image]]` that `init` or `policy new` writes, from the line after its `quorum`.
+    pub fn list_generated_lines(&self, tag_rules: TagRules) -> impl Iterator<Item = &str> {
+        let policies = self.generated_policies.iter().filter(move |(kind, _)| *kind == tag_rules);
+        let lines = policies.flat_map(|(_, policy)| policy.lines());
+        lines.skip_while(|line| !line.starts_with("quorum")).skip(1).take_while(|line| *line != "[[builder]]")
+    }
+
+    /// The policy that `init` writes in a new checkout, which may have a git tag.
+    fn run_init(&self, folder: &str, options: &[&str], git_tag: Option<&str>) -> String {
+        let checkout = self.folder.path().join(folder);
         fs::create_dir(&checkout).unwrap();
         fs::write(checkout.join("Dockerfile"), "FROM scratch\n").unwrap();
-        for arguments in [&["init", "--quiet"][..], &["remote", "add", "origin", SOURCE]] {
-            ProgramOutput::from_command(Command::new("git").args(arguments).current_dir(&checkout)).exits(0);
+        run_git(&checkout, &["init", "--quiet"]);
+        run_git(&checkout, &["remote", "add", "origin", SOURCE]);
+        if let Some(git_tag) = git_tag {
+            run_git(&checkout, &["commit", "--quiet", "--allow-empty", "--message", "first"]);
+            run_git(&checkout, &["tag", git_tag]);
         }
 
         let mut init = self.command(self.folder.path());
-        init.arg("init").current_dir(&checkout).env("PATH", std::env::var_os("PATH").unwrap());
+        init.arg("init").args(options).current_dir(&checkout).env("PATH", std::env::var_os("PATH").unwrap());
         ProgramOutput::from_command(&mut init).exits(0);
-
-        let policy = fs::read_to_string(checkout.join("quorate.toml")).unwrap();
-        let lines = policy.lines().skip_while(|line| !line.starts_with("quorum")).skip(1);
-        lines.take_while(|line| *line != "[[builder]]").collect::<Vec<_>>().join("\n")
+        fs::read_to_string(checkout.join("quorate.toml")).unwrap()
     }
 
     fn add_image(&mut self, content: Content, platform: Platform) {

@@ -115,15 +115,13 @@ impl<'a> Project<'a> {
         } else if place == RepositoryRole::Mirror {
             writeln!(text, "names = [{:?}]", self.repository(RepositoryRole::Origin))?;
         }
-        if policy.source != SOURCE || tag_rules == TagRules::Init {
+        if policy.source != SOURCE || tag_rules.is_written_by_init() {
             let sources = BTreeSet::from([SOURCE, policy.source].map(|source| format!("git+{source}")));
             writeln!(text, "sources = {:?}", Vec::from_iter(sources))?;
         }
-        if tag_rules == TagRules::Init {
-            let lines = self.fixtures.rule_of_init.lines();
-            lines
-                .filter(|line| !line.starts_with("sources"))
-                .try_for_each(|line| writeln!(text, "{line}"))?;
+        for line in self.fixtures.list_generated_lines(tag_rules).filter(|line| !line.starts_with("sources"))
+        {
+            writeln!(text, "{line}")?;
         }
         for (name, rule, refs) in list_tag_rules(tag_rules) {
             writeln!(text, "[[image.tag]]\nname = {name:?}\nrule = {rule:?}")?;
@@ -168,10 +166,10 @@ fn list_tag_rules(rules: TagRules) -> Vec<(&'static str, &'static str, Option<&'
     let versions =
         [("{version}", "immutable", None), ("{major}.{minor}", "newest", None), ("{major}", "newest", None)];
     let others: &[_] = match rules {
-        TagRules::Default | TagRules::Init => return Vec::new(),
         TagRules::Environments => &[("latest", "newest", None), ("staging", "forward", None)],
         TagRules::OnlyGitTags => &[("latest", "newest", Some("refs/tags/v*"))],
         TagRules::WithEdge => &[("latest", "newest", None), ("edge", "forward", Some("refs/heads/main"))],
+        _ => return Vec::new(),
     };
     [&versions, others].concat()
 }

@@ -244,3 +244,26 @@ fn a_dissent_without_a_log_outlasts_a_stricter_policy() {
         run_jobs(build, [logged_vote, dissent_by(2), Action::EditPolicy(PolicyEdit::RequireLog(true))]);
     assert_keeps_all_promises(&History { setup: simple_setup(), steps });
 }
+
+#[test]
+fn a_git_tag_does_not_stop_a_tag_that_follows_a_branch() {
+    let builds = [(0, "refs/heads/main", 'A'), (0, "refs/tags/v1.5.0", 'A'), (1, "refs/heads/main", 'B')]
+        .map(|(commit, git_ref, content)| build_of(commit, git_ref, content));
+    let steps = builds.map(|build| run_jobs(build, [vote_by(0, build), promote_candidate(build)]));
+    let setup = Setup { tag_rules: TagRules::InitWithBranch, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+}
+
+/// The fix has the image of the disputed release, in another index. Neither index has a time.
+#[test]
+fn a_fix_does_not_take_the_index_of_a_disputed_release_for_its_own() {
+    let release = build_of(0, "refs/tags/v2.0.0", 'A');
+    let fix = Build { has_optional_platforms: true, ..build_of(1, "refs/tags/v1.4.10", 'A') };
+    let dissent = Action::Dissent { builder: BUILDERS[2], is_logged: false };
+    let steps = [
+        run_jobs(release, [vote_by(0, release), promote_candidate(release), dissent]),
+        run_jobs(fix, [vote_by(0, fix), promote_candidate(fix)]),
+    ];
+    let setup = Setup { platforms: &PLATFORMS, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+}

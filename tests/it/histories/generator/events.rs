@@ -169,7 +169,10 @@ impl Generator {
     /// Only one builder is dishonest, so that false votes have no quorum.
     fn vote_falsely(&mut self, build: Build) {
         if self.setup.quorum > 1 && self.setup.tag_rules != TagRules::Environments {
-            let git_ref = GitRef::Tag(Version::parse(FALSE_VERSION).unwrap());
+            let git_ref = match self.setup.tag_rules {
+                TagRules::InitOnlyBranch => GitRef::Main,
+                _ => GitRef::Tag(Version::parse(FALSE_VERSION).unwrap()),
+            };
             let commit = self.random.pick(&[build.commit, FALSE_COMMIT]);
             self.vote(build, BUILDERS[0], Build { commit, git_ref, ..build });
         }

@@ -49,6 +49,9 @@ pub fn generate_history(seed: u64) -> History {
         TagRules::Default,
         TagRules::OnlyGitTags,
         TagRules::Init,
+        TagRules::InitWithBranch,
+        TagRules::InitOnlyBranch,
+        TagRules::PolicyNew,
         TagRules::WithEdge,
         TagRules::Environments,
     ]);
@@ -70,7 +73,7 @@ pub fn generate_history(seed: u64) -> History {
         has_release_log: random.has_chance(20),
         needs_transparency: random.has_chance(5),
     };
-    if tag_rules == TagRules::Init {
+    if tag_rules.is_written_by_init() {
         setup = Setup {
             required_platforms: platforms.len(),
             has_commit_time: true,
@@ -141,7 +144,13 @@ impl Generator {
     }
 
     fn choose_build(&mut self, new_content: char) -> Build {
-        let git_ref = if self.setup.tag_rules != TagRules::Init && self.uses(Feature::Branches, 15) {
+        let is_branch_build = match self.setup.tag_rules {
+            TagRules::Init => false,
+            TagRules::InitWithBranch => self.random.has_chance(60),
+            TagRules::InitOnlyBranch => true,
+            _ => self.uses(Feature::Branches, 15),
+        };
+        let git_ref = if is_branch_build {
             GitRef::Main
         } else {
             GitRef::Tag(self.random.take(&mut self.unused_versions))
@@ -156,7 +165,10 @@ impl Generator {
             return build;
         }
         let earlier = self.pick_build();
-        if self.uses(Feature::SameCommits, 10) {
+        let may_tag_branch = self.setup.tag_rules == TagRules::InitWithBranch && !is_branch_build;
+        if may_tag_branch && self.random.has_chance(60) {
+            Build { git_ref, ..earlier }
+        } else if self.uses(Feature::SameCommits, 10) {
             let second_ref = Build { git_ref, ..earlier };
             let not_reproducible = Build { content: new_content, ..earlier };
             self.random.pick(&[
@@ -219,7 +231,7 @@ impl Generator {
         let mut promotion = Promotion::of_candidate(build);
         if let Some(version) = build.git_ref.version().filter(|_| self.random.has_chance(10)) {
             promotion.source = version.to_string();
-        } else if self.setup.tag_rules == TagRules::Init {
+        } else if self.setup.tag_rules.is_written_by_init() {
             return self.run_release_job(build);
         }
 

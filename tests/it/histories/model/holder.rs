@@ -14,10 +14,19 @@ pub enum Holder {
 }
 
 impl Image {
+    /// The image during the promotion of another index. The promoted versions belong to that index, even before their tags
+    /// exist.
+    pub fn beside_promoted(mut self, promoted: &Self) -> Self {
+        for version in promoted.list_versions() {
+            self.version_tags.entry(version).or_insert(self.digest == promoted.digest);
+        }
+        self
+    }
+
     pub fn as_holder(&self, tag: &str) -> Holder {
         let stated = || self.votes.iter().map(|vote| vote.commit);
-        let has_owner = stated().any(|commit| self.can_belong_to(commit));
-        let counts = |commit: Commit| !has_owner || self.can_belong_to(commit);
+        let has_owner = stated().any(|commit| self.can_belong_to(commit, tag));
+        let counts = |commit: Commit| !has_owner || self.can_belong_to(commit, tag);
 
         let approved = self.commits_for(tag).iter().filter(|approved| counts(approved.commit));
         let best = approved
@@ -63,7 +72,7 @@ impl Image {
 
         let follows_versions = self.tag_rules.classify(tag) == TagKind::Newest;
         let ranked = self.statements.iter().map(|vote| {
-            let version = vote.git_ref.version();
+            let version = vote.git_ref.version().filter(|_| !self.tag_rules.follows_branch(tag));
             let can_own = self.has_signs_of(vote.commit, version.as_slice(), &self.statements);
             let position =
                 Position { version: if follows_versions { version } else { None }, commit: vote.commit };
@@ -72,7 +81,11 @@ impl Image {
         ranked.max().map(|(.., position)| position)
     }
 
-    fn can_belong_to(&self, commit: Commit) -> bool {
+    fn can_belong_to(&self, commit: Commit, tag: &str) -> bool {
+        if self.tag_rules.follows_branch(tag) {
+            return self.has_signs_of(commit, &[], &self.votes);
+        }
+
         let approved = self.commits.iter().filter(|approved| approved.commit == commit);
         let mut versions: Vec<Version> =
             approved.flat_map(super::image::ApprovedCommit::list_versions).collect();

@@ -16,7 +16,7 @@ pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote
 pub use tags::{Fit, Position, TagKind, TagRules};
 
 use super::addresses::Addresses;
-use super::git::{Commit, Version};
+use super::git::{Commit, GitRef, Version};
 use super::steps::{RepositoryRole, SOURCE, Setup};
 
 #[derive(Clone, PartialEq)]
@@ -122,7 +122,7 @@ impl Model {
             })
         };
         versions
-            .filter(|version| version.is_final && (tag == "latest" || version.is_in_line(tag)))
+            .filter(|version| self.policy.setup.tag_rules.accepts_ref(tag, GitRef::Tag(*version)))
             .filter(is_released)
             .max()
     }

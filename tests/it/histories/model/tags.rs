@@ -12,6 +12,12 @@ pub enum TagRules {
     OnlyGitTags,
     /// The image rule that `init` writes. It has these tag rules too, and its jobs only build git tags.
     Init,
+    /// The image rule of `init --branch main` in a project with git tags: `latest` only follows `main`.
+    InitWithBranch,
+    /// The same in a project without git tags. Its only tag is `latest`.
+    InitOnlyBranch,
+    /// The image rule that `policy new` writes. It has the tag rules of `OnlyGitTags`.
+    PolicyNew,
     /// As `OnlyGitTags`, but `latest` also accepts branches, and `edge` follows `main`.
     WithEdge,
     /// As `WithEdge`, but instead of `edge`, the tag `staging` follows all builds, and needs only one vote.
@@ -53,6 +59,15 @@ impl TagKind {
 }
 
 impl TagRules {
+    pub fn is_written_by_init(self) -> bool {
+        matches!(self, Self::Init | Self::InitWithBranch | Self::InitOnlyBranch)
+    }
+
+    /// Whether a tag only accepts builds of `main`. Versions mean nothing to such a tag.
+    pub fn follows_branch(self, tag: &str) -> bool {
+        tag == "edge" || tag == "latest" && matches!(self, Self::InitWithBranch | Self::InitOnlyBranch)
+    }
+
     pub fn classify(self, tag: &str) -> TagKind {
         match tag {
             "latest" => TagKind::Newest,
@@ -79,8 +94,10 @@ impl TagRules {
     pub fn accepts_ref(self, tag: &str, git_ref: GitRef) -> bool {
         match (tag, git_ref) {
             ("staging", _) => true,
-            ("edge", _) => git_ref == GitRef::Main,
-            (_, GitRef::Main) => tag == "latest" && !matches!(self, Self::OnlyGitTags | Self::Init),
+            _ if self.follows_branch(tag) => git_ref == GitRef::Main,
+            (_, GitRef::Main) => {
+                tag == "latest" && !matches!(self, Self::OnlyGitTags | Self::Init | Self::PolicyNew)
+            }
             (_, GitRef::Tag(version)) => version.is_final && (tag == "latest" || version.is_in_line(tag)),
         }
     }
@@ -110,7 +127,8 @@ impl Image {
         let mut versions = approved.list_versions();
         match self.tag_rules.classify(tag) {
             TagKind::Unruled => accept_if(true),
-            TagKind::Forward => accept_if(tag == "staging" || approved.refs.contains(&GitRef::Main)),
+            _ if self.tag_rules.follows_branch(tag) => accept_if(approved.refs.contains(&GitRef::Main)),
+            TagKind::Forward => accept_if(true),
             TagKind::Immutable if self.tag_rules == TagRules::Default => {
                 self.fit_default_version_tag(tag, approved)
             }

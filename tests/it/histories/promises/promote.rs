@@ -132,7 +132,7 @@ impl<'a> Request<'a> {
         }
 
         let place = self.promotion.target;
-        let current = model.find_image(place, tag);
+        let current = model.find_image(place, tag).map(|current| current.beside_promoted(release));
         let change = current.as_ref().map_or(ExpectedTagChange::NamesTheRelease, |current| {
             self.predict_move(model, release, tag, current)
         });
@@ -144,8 +144,9 @@ impl<'a> Request<'a> {
             return change;
         }
 
-        let mut others =
-            model.list_release_tags(place).filter_map(|(_, digest)| model.find_image(place, digest));
+        let mut others = model
+            .list_release_tags(place)
+            .filter_map(|(_, digest)| Some(model.find_image(place, digest)?.beside_promoted(release)));
         let is_behind = model.classify(tag).is_mutable()
             && others.any(|image| image.digest != release.digest && image.fit_as_holder(tag) > fit);
         if is_behind { ExpectedTagChange::Yields } else { change }
@@ -182,6 +183,10 @@ impl<'a> Request<'a> {
 
     /// Whether a tag with a higher version than the release names the `current` image.
     fn has_higher_tag(&self, model: &Model, release: &Image, tag: &str, current: &Image) -> bool {
+        if release.tag_rules.follows_branch(tag) {
+            return false;
+        }
+
         let parse = |tag: &String| {
             Version::parse(tag.trim_start_matches('v')).or_else(|| Version::parse(&format!("{tag}.0")))
         };

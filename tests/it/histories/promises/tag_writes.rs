@@ -30,13 +30,7 @@ pub fn check_tag_write(
     check_approval(model, request, write, &image)?;
 
     let check_move_from = |reference: &str| {
-        let mut holder = model.find_image(*place, reference);
-        // The tags before the promotion decide which release an index is (invariant 16), not those that it has just created.
-        if let Some(holder) = &mut holder {
-            holder
-                .version_tags
-                .retain(|version, _| earlier.iter().all(|write| write.tag != version.to_string()));
-        }
+        let holder = model.find_image(*place, reference).map(|holder| holder.beside_promoted(&image));
         check_move(model, request, tag, holder, &image)
     };
     // A registry has no conditional writes. So in a race, a move only has to fit the value that the process saw.
