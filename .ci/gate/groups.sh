@@ -11,7 +11,7 @@ declare -rA GROUP_TOOLS=(
     [default]="shellcheck mypy pyflakes3 npm golang docker-registry olareg $SIGSTORE_SERVERS cosign python-sigstore
         unit-tests merkle-vectors"
     [lints]='shellcheck mypy pyflakes3 npm'
-    [histories]=''
+    [histories]='docker-registry'
     [peers]="golang npm docker-registry olareg distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
         nix nix2container bwrap just mandoc runc newuidmap"
@@ -97,8 +97,9 @@ run_group_lints() {
 }
 
 run_group_histories() {
-    install_tools
+    prepare_peer_tests
     stage histories play_many_histories
+    stage pairs run_peer_tests --test-threads "$PEER_TEST_THREADS"
     stage small-world expect_result '1 passed' cargo test --lib -- --ignored small_world::
 }
 

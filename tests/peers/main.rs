@@ -23,7 +23,7 @@ use quorate_support::peers::Peers;
 type ListTrials = fn(&Peers) -> Vec<Trial>;
 
 /// The modules that each group of `.ci/run` runs. Tests that mostly wait come first, so that the others fill the time.
-const GROUPS: [(&str, &[ListTrials]); 6] = [
+const GROUPS: [(&str, &[ListTrials]); 7] = [
     (
         "default",
         &[
@@ -35,6 +35,7 @@ const GROUPS: [(&str, &[ListTrials]); 6] = [
             signing::conformance_suite::trials,
         ],
     ),
+    ("histories", &[registries::two_years::pair_trials]),
     (
         "peers",
         &[

@@ -4,18 +4,23 @@ use std::fs;
 
 use quorate_bed::client;
 use quorate_bed::image::Image;
-use quorate_support::{ProgramOutput, SOURCE, TestEnv};
+use quorate_support::{ProgramOutput, SOURCE, TestEnv, build_image};
 use serde_json::Value;
 
-pub(super) struct Project {
-    pub(super) env: TestEnv,
-    pub(super) host: String,
+#[derive(Clone)]
+pub(super) struct Project<'a> {
+    pub(super) env: &'a TestEnv,
+    pub(super) host: &'a str,
+    /// The registry to which the project can move.
+    pub(super) next_host: &'a str,
     pub(super) source: &'static str,
     pub(super) architectures: Vec<&'static str>,
     /// The keys that vote, without `.key`.
     pub(super) keys: Vec<&'static str>,
     /// The releases that must be approved, oldest first.
     pub(super) releases: Vec<Build>,
+    /// The releases that must be refused, oldest first.
+    pub(super) disputes: Vec<Dispute>,
     builds: u64,
 }
 
@@ -23,26 +28,58 @@ pub(super) struct Project {
 #[derive(Clone)]
 pub(super) struct Build {
     pub(super) version: String,
+    /// The tag of the image: that of its candidate, or of its version.
+    pub(super) tag: String,
     /// The options of `attest` that name the commit.
-    pub(super) origin: String,
-    results: String,
+    origin: String,
+    architectures: Vec<&'static str>,
 }
 
-impl Project {
-    pub(super) fn new(host: &str) -> Self {
-        let env = TestEnv::start();
-        env.write("quorate.toml", env.policy_text(2).replace(&env.host(), host));
-        let project = Self {
+/// A release with a quorum and a dissent.
+#[derive(Clone)]
+pub(super) struct Dispute {
+    pub(super) build: Build,
+    pub(super) builder: &'static str,
+}
+
+impl Build {
+    fn archive(&self, architecture: &str) -> String {
+        format!("{}-{architecture}.tar", self.version)
+    }
+}
+
+impl<'a> Project<'a> {
+    /// A project with three releases. An auditor disputes the first, without a log entry.
+    pub(super) fn start(env: &'a TestEnv, host: &'a str, next_host: &'a str) -> Self {
+        let policy = env.policy_text(2).replace(&env.host(), host);
+        env.write("quorate.toml", policy + "\n[trust.default]\ntransparency = \"timestamp\"\n");
+        let mut project = Self {
             env,
-            host: host.to_owned(),
+            host,
+            next_host,
             source: SOURCE,
             architectures: vec!["amd64", "arm64"],
             keys: vec!["github", "garnix"],
             releases: Vec::new(),
+            disputes: Vec::new(),
             builds: 0,
         };
         project.set_field(&format!("sources = [{SOURCE:?}]"));
+        project.add_builder("auditor");
+
+        project.release_next();
+        let disputed = project.releases.pop().unwrap();
+        project.dispute(disputed, "auditor", "--transparency timestamp");
+
+        // A rollback needs two releases.
+        project.release_next();
+        project.release_next_and_check();
         project
+    }
+
+    pub(super) fn play(&mut self, event: fn(&mut Project<'_>)) {
+        event(self);
+        self.release_next_and_check();
     }
 
     pub(super) fn run(&self, line: &str) -> ProgramOutput {
@@ -86,54 +123,94 @@ impl Project {
         self.run("status --policy before.toml --new-policy quorate.toml")
     }
 
-    /// Pushes and assembles the next version.
+    /// Adds a builder that casts no votes.
+    pub(super) fn add_builder(&self, name: &str) {
+        self.run(&format!("key generate {name}.key")).exits(0);
+        let builder =
+            self.run(&format!("policy add-builder {name} --operator {name} --public-key {name}.key.pub"));
+        self.env.write("quorate.toml", format!("{}\n{}\n", self.policy(), builder.exits(0).stdout));
+    }
+
+    /// Builds, pushes and assembles the next version.
     pub(super) fn build(&mut self) -> Build {
         self.builds += 1;
         let number = self.builds;
         let version = format!("1.{number}.0");
-        let candidate = self.image(&format!("git-v{version}"));
-
-        let mut results = Vec::new();
-        for architecture in &self.architectures {
-            let file = format!("{version}-{architecture}.tar");
-            self.env.write(
-                &file,
-                Image::build("linux", architecture, None, &[("version", version.as_bytes(), 0o644)])
-                    .docker_archive(),
-            );
-            self.run(&format!("push {file} {candidate}-{architecture}")).exits(0);
-            results.push(format!("--result {file}"));
-        }
-        self.run(&format!("assemble {candidate}")).exits(0);
-
         let time = 1_700_000_000 + number * 30 * 24 * 3_600;
-        let origin = format!(
-            "--commit {number:040} --sequence {time} --ref refs/tags/v{version} --source-uri {}",
-            self.source
-        );
-        Build { version, origin, results: results.join(" ") }
+        let build = Build {
+            tag: format!("git-v{version}"),
+            origin: format!("--commit {number:040} --sequence {time} --ref refs/tags/v{version}"),
+            architectures: self.architectures.clone(),
+            version,
+        };
+
+        for architecture in &build.architectures {
+            let image =
+                Image::build("linux", architecture, None, &[("version", build.version.as_bytes(), 0o644)]);
+            self.env.write(&build.archive(architecture), image.docker_archive());
+        }
+        self.push_and_assemble(&build);
+        build
     }
 
-    pub(super) fn candidate(&self, build: &Build) -> String {
-        self.image(&format!("git-v{}", build.version))
+    pub(super) fn push_and_assemble(&self, build: &Build) {
+        let candidate = self.image(&format!("git-v{}", build.version));
+        for architecture in &build.architectures {
+            self.run(&format!("push {} {candidate}-{architecture}", build.archive(architecture))).exits(0);
+        }
+        let architectures = build.architectures.join(",");
+        self.run(&format!("assemble {candidate} --arch {architectures}")).exits(0);
+    }
+
+    /// Runs `attest` with today's source, which a builder takes from its checkout.
+    fn attest(&self, build: &Build, key: &str, options: &str) -> ProgramOutput {
+        let Build { tag, origin, .. } = build;
+        let builder = key.trim_end_matches("-2");
+        self.run(&format!(
+            "attest {} --builder {builder} --key {key}.key {origin} --source-uri {} {options}",
+            self.image(tag),
+            self.source
+        ))
     }
 
     pub(super) fn vote(&self, build: &Build, key: &str) -> ProgramOutput {
-        let builder = key.trim_end_matches("-2");
-        self.run(&format!(
-            "attest {} --builder {builder} --key {key}.key {} {}",
-            self.candidate(build),
-            build.origin,
-            build.results
-        ))
+        let results: Vec<_> =
+            build.architectures.iter().map(|name| format!("--result {}", build.archive(name))).collect();
+        self.attest(build, key, &results.join(" "))
+    }
+
+    /// Votes for all earlier releases. So only their dissents keep the disputed ones refused.
+    pub(super) fn vote_again(&self, key: &str) {
+        for build in self.releases.iter().chain(self.disputes.iter().map(|dispute| &dispute.build)) {
+            self.vote(build, key).exits(0);
+        }
+    }
+
+    /// Signs a dissent about amd64, and returns the digest of its statement.
+    pub(super) fn dissent(&self, build: &Build, builder: &str, options: &str) -> String {
+        self.env.write("other.tar", build_image("amd64", "other").docker_archive());
+        self.attest(build, builder, &format!("--result other.tar --record-dissent {options}")).exits(0);
+
+        let report = self.run(&format!("verify {}", self.image(&build.tag))).exits(1).stdout;
+        report.split_once("statement 1").unwrap().1.split_whitespace().next().unwrap().to_owned()
+    }
+
+    pub(super) fn dispute(&mut self, build: Build, builder: &'static str, options: &str) {
+        self.dissent(&build, builder, options);
+        self.disputes.push(Dispute { build, builder });
     }
 
     pub(super) fn release(&mut self, build: Build) {
         for key in &self.keys {
             self.vote(&build, key).exits(0);
         }
-        self.run(&format!("promote {}", self.candidate(&build))).exits(0);
-        self.releases.push(build);
+        self.run(&format!("promote {}", self.image(&build.tag))).exits(0);
+        self.releases.push(Build { tag: build.version.clone(), ..build });
+    }
+
+    fn release_next(&mut self) {
+        let build = self.build();
+        self.release(build);
     }
 
     pub(super) fn newest(&self) -> &Build {
@@ -148,14 +225,17 @@ impl Project {
         assert_eq!(self.verify("latest").exits(0).json()["version"], version);
     }
 
-    /// The next release succeeds and gets `latest`, and the earlier ones are still approved.
+    /// The next release succeeds and gets `latest`. The earlier ones are still approved, or still disputed.
     pub(super) fn release_next_and_check(&mut self) {
-        let build = self.build();
-        self.release(build);
+        self.release_next();
         self.assert_latest(&self.newest().version);
 
         let images: Vec<_> = self.releases.iter().map(|release| self.image(&release.version)).collect();
         self.run(&format!("verify {}", images.join(" "))).exits(0);
+
+        for Dispute { build, .. } in &self.disputes {
+            self.verify(&build.tag).exits(1).notes("a builder disagrees");
+        }
     }
 
     pub(super) fn list_rows(&self) -> Vec<Value> {
@@ -166,7 +246,7 @@ impl Project {
 
     pub(super) fn delete_manifest(&self, digest: &Value) {
         let path = format!("/v2/acme/app/manifests/{}", digest.as_str().unwrap());
-        let status = client::send(&self.host, "DELETE", &path, &[], b"").unwrap().status;
+        let status = client::send(self.host, "DELETE", &path, &[], b"").unwrap().status;
         assert!(matches!(status, 202 | 404), "{path}: {status}");
     }
 }

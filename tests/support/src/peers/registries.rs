@@ -54,6 +54,16 @@ pub enum RegistryAccess<'a> {
 impl RealRegistry {
     /// The registry of the distribution project, 2.8 or 3, which has no referrers API.
     pub fn start_distribution(program: &Path, access: &RegistryAccess) -> Self {
+        Self::start_distribution_with_driver(program, access, "inmemory: {}")
+    }
+
+    /// An open distribution registry that keeps all its state in the folder `storage`.
+    pub fn start_distribution_in(program: &Path, storage: &Path) -> Self {
+        let driver = format!("filesystem: {{rootdirectory: {}}}", storage.display());
+        Self::start_distribution_with_driver(program, &RegistryAccess::Open, &driver)
+    }
+
+    fn start_distribution_with_driver(program: &Path, access: &RegistryAccess, driver: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let file = |name: &str, content: &str| {
             let path = folder.path().join(name);
@@ -61,11 +71,12 @@ impl RealRegistry {
             fs::write(&path, content).unwrap();
             path.display().to_string()
         };
-        let mut config = "version: 0.1\n\
-                          log: {level: info, accesslog: {disabled: true}}\n\
-                          storage: {inmemory: {}, delete: {enabled: true}}\n\
-                          http:\n  addr: 127.0.0.1:0\n  secret: none\n"
-            .to_owned();
+        let mut config = format!(
+            "version: 0.1\n\
+             log: {{level: info, accesslog: {{disabled: true}}}}\n\
+             storage: {{{driver}, delete: {{enabled: true}}}}\n\
+             http:\n  addr: 127.0.0.1:0\n  secret: none\n"
+        );
         match access {
             RegistryAccess::Open => {}
             RegistryAccess::Tls | RegistryAccess::TlsPassword => {
