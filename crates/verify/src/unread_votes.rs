@@ -19,8 +19,8 @@ impl UnreadVotes {
         let mut hint = failure.hint_text().unwrap_or("run the same command again").to_owned();
         if !failure.is_outage() {
             hint.push_str(
-                "; if the repository is closed for good, remove it from `names`, and let the builders vote again: \
-                 `quorate rebuild --since any`",
+                "; if the repository is closed for good, remove it from `names`, and get new votes for the release: \
+                 first with `quorate attest`, then also with `quorate rebuild --since any`",
             );
         }
 

@@ -82,9 +82,6 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
         mirrored.judge("which the policy lists in `names`, cannot be read");
     assert_eq!([verify, pack, promote], [(3, true); 3]);
     assert_ne!(node, 0);
-    mirrored
-        .run(&["verify", &format!("{}:1.0.0", mirrored.repository())])
-        .fails_with("remove it from `names`");
 }
 
 #[test]
@@ -161,4 +158,19 @@ fn latest_leaves_a_copied_release_after_the_former_registry_has_closed() {
     let report = mirrored.run(&["promote", &next.reference, "--tag", "latest", "-o", "json"]).exits(0).json();
     assert_eq!(report["tags"][0]["action"], "moved");
     mirrored.run(&["verify", &format!("{moved}:latest")]).exits(0);
+}
+
+#[test]
+fn the_hint_for_a_closed_former_registry_leads_to_an_approval() {
+    let mirrored = MirroredRelease::new();
+    let MirroredRelease { env, release, .. } = &mirrored;
+    let reference = format!("{}:1.0.0", mirrored.repository());
+    env.bed.registry.add_fault(Fault::status(403));
+    mirrored.run(&["verify", &reference]).exits(3).fails_with("remove it from `names`");
+
+    env.write("quorate.toml", env.policy_text(2).replace(&env.repository(), &mirrored.repository()));
+    let copy = Release { reference, digest: release.digest.clone(), images: release.images.clone() };
+    env.attest_all(&copy, &["github", "garnix"]);
+
+    env.quorate(&["verify", &copy.reference]).exits(0);
 }
