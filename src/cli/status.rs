@@ -174,6 +174,11 @@ fn find_error(report: &StatusReport) -> Option<Error> {
         ));
         // The lines for the newest row also keep the earlier ones.
         return Some(match refusals.iter().find(|refusal| !refusal.repairs.is_empty()) {
+            // A line may not apply: an unknown signer can also be a removed builder.
+            Some(refusal) if refusal.lacks_votes => error.hint(format!(
+                "check whether these releases may end. If not, get their missing votes first. {}",
+                refusal.repairs
+            )),
             Some(refusal) => error.hint(format!("check whether these releases may end. {}", refusal.repairs)),
             None => error.hint("check whether these releases may end. If not, get their missing votes first"),
         });

@@ -83,6 +83,7 @@ pub(crate) enum PromotionEffect {
 pub(crate) struct RefusalSummary {
     pub(crate) reason: Option<Reason>,
     pub(crate) detail: String,
+    pub(crate) lacks_votes: bool,
     /// The lines of a policy that may remove the cause, with their explanation.
     pub(crate) repairs: String,
 }
@@ -193,6 +194,7 @@ impl RefusalSummary {
         Some(Self {
             reason: of_image.chain(of_votes).next(),
             detail: describe_refusal(verdict),
+            lacks_votes: matches!(verdict.outcome, VerdictOutcome::Short),
             repairs: describe_repairs(verdict),
         })
     }

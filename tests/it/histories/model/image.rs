@@ -8,6 +8,7 @@ use crate::histories::git::{Commit, GitRef, Version};
 use crate::histories::steps::RepositoryRole;
 
 #[derive(Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct Image {
     pub digest: String,
     pub completeness: Completeness,
