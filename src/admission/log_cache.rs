@@ -257,9 +257,10 @@ mod tests {
         for (fault, is_served) in [
             (Fault::status(503), true),
             (Fault::new(FaultAction::Reset), true),
+            (Fault::proxy_not_found(), true),
             (Fault::new(FaultAction::Html), false),
             (Fault::status(403), false),
-            (Fault::status(404), false),
+            (Fault::manifest_unknown(), false),
         ] {
             let logs = ReleaseLogCache::default();
             let known = CachedLog { log: Some((Arc::default(), Instant::now())), ..CachedLog::default() };
