@@ -26,8 +26,6 @@ pub(crate) struct Release {
     pub is_sequence_confirmed: bool,
     /// The versions by which a request can name the release. One vote or dissent is enough to state one.
     pub version_names: Vec<ReleaseVersion>,
-    /// The versions among `version_names` that the quorum states.
-    pub confirmed_version_names: Vec<ReleaseVersion>,
     /// Whether the policy's quorum has voted for the commit, whatever dissents, age and options do to these votes.
     pub has_cast_quorum: bool,
     /// The facts that the quorum states. Only they give the release a tag.

@@ -119,7 +119,6 @@ impl<'a> ReleaseFinder<'a> {
             agreeing_operators: votes.agreeing_operators_if_short(),
             is_sequence_confirmed: counted.has_quorum(self.release_quorum, |vote| vote.states_sequence),
             version_names: parse_versions(self.rule, &all_refs),
-            confirmed_version_names: counted.confirmed_versions(self.release_quorum),
             has_cast_quorum: cast.has_quorum(self.policy_quorum, |_| true),
             confirmed,
             stated,

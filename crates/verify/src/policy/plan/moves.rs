@@ -371,7 +371,6 @@ mod tests {
             policy_digest: Digest::of(b"policy"),
             required_quorum: bar,
             release: Release {
-                confirmed_version_names: Vec::new(),
                 has_cast_quorum: true,
                 group,
                 outcome: GroupOutcome::Met,

@@ -99,12 +99,12 @@ impl<'a> ReleaseSelector<'a> {
 }
 
 fn is_confirmed_for_any(version: &ReleaseVersion, releases: &[&Release]) -> bool {
-    releases.iter().any(|release| release.confirmed_version_names.contains(version))
+    releases.iter().any(|release| release.confirmed.versions.contains(version))
 }
 
 /// Without tag rules: whether a version tag fits a release only by a version that too few votes state.
 fn fits_only_by_few_votes(release: &Release, tag: &Tag) -> bool {
     let nameable = release.confirmed.facts_for_tag(tag).and_then(|facts| facts.nameable_versions.as_ref());
     nameable.is_some_and(|versions| fits_version_tag(tag, versions))
-        && !fits_version_tag(tag, &release.confirmed_version_names)
+        && !fits_version_tag(tag, &release.confirmed.versions)
 }
