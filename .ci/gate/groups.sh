@@ -100,7 +100,7 @@ run_group_histories() {
     prepare_peer_tests
     stage histories play_many_histories
     stage pairs run_peer_tests --test-threads "$PEER_TEST_THREADS"
-    stage small-world expect_result '1 passed' cargo test --lib -- --ignored small_world::
+    stage small-world expect_result '2 passed' cargo test --lib -- --ignored small_world:: one_builder::
 }
 
 run_group_peers() {
