@@ -148,7 +148,8 @@ fn advise_on_other_address(
             "A job can only sign its own source, so the other builders must vote again".to_owned()
         }
         Some(_) => format!(
-            "If the project has moved, list both in `{field}` of the policy, and run the command again"
+            "If the project has moved, list both in `{field}` of the policy, and run the command again. If not, the other \
+             builders must vote again"
         ),
         None => format!(
             "If the project has moved, add `--policy FILE` with a policy that lists both in `{field}`"
