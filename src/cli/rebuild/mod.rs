@@ -481,7 +481,7 @@ impl RebuildArgs {
         let load_trusts =
             async |policy: &Policy| self.rules.trust.load_policy_trusts(policy, &registry, session).await;
         attest::attest_under_policy(&registry, &signing, &request, policy, load_trusts, |text| {
-            session.warn(text)
+            session.warn(text);
         })
         .await
     }
