@@ -53,6 +53,7 @@ impl Fixtures {
         fixtures.run(&["webhook", "certificate", "webhook"]);
         fixtures.generated_policies = vec![
             (TagRules::Init, fixtures.run_init("tags", &[], None)),
+            (TagRules::InitWithPrefix, fixtures.run_init("prefix", &[], Some("web-v1.0.0"))),
             (TagRules::InitWithBranch, fixtures.run_init("both", &["--branch", "main"], Some("v1.0.0"))),
             (TagRules::InitOnlyBranch, fixtures.run_init("branch", &["--branch", "main"], None)),
             (

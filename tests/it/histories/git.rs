@@ -36,7 +36,7 @@ pub enum GitRef {
 
 impl GitRef {
     pub fn parse(text: &str) -> Self {
-        text.strip_prefix("refs/tags/v").and_then(Version::parse).map_or(Self::Main, Self::Tag)
+        text.rsplit_once('v').and_then(|(_, version)| Version::parse(version)).map_or(Self::Main, Self::Tag)
     }
 
     pub fn version(self) -> Option<Version> {
@@ -46,9 +46,9 @@ impl GitRef {
         }
     }
 
-    pub fn full_name(self) -> String {
-        let kind = if self == Self::Main { "heads" } else { "tags" };
-        format!("refs/{kind}/{self}")
+    /// The name in votes. In git tags, `prefix` precedes the `v`.
+    pub fn full_name(self, prefix: &str) -> String {
+        if self == Self::Main { format!("refs/heads/{self}") } else { format!("refs/tags/{prefix}{self}") }
     }
 }
 

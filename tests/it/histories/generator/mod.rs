@@ -49,6 +49,7 @@ pub fn generate_history(seed: u64) -> History {
         TagRules::Default,
         TagRules::OnlyGitTags,
         TagRules::Init,
+        TagRules::InitWithPrefix,
         TagRules::InitWithBranch,
         TagRules::InitOnlyBranch,
         TagRules::PolicyNew,
@@ -145,7 +146,7 @@ impl Generator {
 
     fn choose_build(&mut self, new_content: char) -> Build {
         let is_branch_build = match self.setup.tag_rules {
-            TagRules::Init => false,
+            TagRules::Init | TagRules::InitWithPrefix => false,
             TagRules::InitWithBranch => self.random.has_chance(60),
             TagRules::InitOnlyBranch => true,
             _ => self.uses(Feature::Branches, 15),

@@ -12,6 +12,8 @@ pub enum TagRules {
     OnlyGitTags,
     /// The image rule that `init` writes. It has these tag rules too, and its jobs only build git tags.
     Init,
+    /// The same in a project whose git tags begin with `web-`. The rule has `git_tags`.
+    InitWithPrefix,
     /// The image rule of `init --branch main` in a project with git tags: `latest` only follows `main`.
     InitWithBranch,
     /// The same in a project without git tags. Its only tag is `latest`.
@@ -60,7 +62,11 @@ impl TagKind {
 
 impl TagRules {
     pub fn is_written_by_init(self) -> bool {
-        matches!(self, Self::Init | Self::InitWithBranch | Self::InitOnlyBranch)
+        matches!(self, Self::Init | Self::InitWithPrefix | Self::InitWithBranch | Self::InitOnlyBranch)
+    }
+
+    pub fn git_tag_prefix(self) -> &'static str {
+        if self == Self::InitWithPrefix { "web-" } else { "" }
     }
 
     /// Whether a tag only accepts builds of `main`. Versions mean nothing to such a tag.
@@ -96,7 +102,11 @@ impl TagRules {
             ("staging", _) => true,
             _ if self.follows_branch(tag) => git_ref == GitRef::Main,
             (_, GitRef::Main) => {
-                tag == "latest" && !matches!(self, Self::OnlyGitTags | Self::Init | Self::PolicyNew)
+                tag == "latest"
+                    && !matches!(
+                        self,
+                        Self::OnlyGitTags | Self::Init | Self::InitWithPrefix | Self::PolicyNew
+                    )
             }
             (_, GitRef::Tag(version)) => version.is_final && (tag == "latest" || version.is_in_line(tag)),
         }

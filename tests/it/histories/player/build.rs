@@ -85,7 +85,7 @@ impl Player<'_> {
         let line = format!(
             "attest {} --builder {builder} --ref {} --commit {} --sequence {} --source-uri git+{} --target {TARGET} --no-infer {options}",
             self.project.reference(RepositoryRole::Origin, &attestation.tag),
-            git_ref.full_name(),
+            git_ref.full_name(self.policy.setup.tag_rules.git_tag_prefix()),
             commit.hash(),
             commit.sequence(),
             self.policy.source,

@@ -108,7 +108,7 @@ impl Player<'_> {
             "sequence": stated.commit.sequence(),
             "sourceUri": names.source,
             "target": TARGET,
-            "ref": stated.git_ref.full_name(),
+            "ref": stated.git_ref.full_name(self.policy.setup.tag_rules.git_tag_prefix()),
         });
         let statement = json!({
             "_type": "https://in-toto.io/Statement/v1",
