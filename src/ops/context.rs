@@ -25,7 +25,7 @@ use crate::clock;
 use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest, is_denied};
 
 /// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
-const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The registry client, policy and trust settings of a run.
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{Bundle, NamedTrusts, Signer, Statement, StatementClaim};
@@ -12,8 +12,9 @@ use quorate_verify::policy::{ImageEvidence, ImageRule, Policy};
 
 use super::{AttestRequest, PreparedVote};
 use crate::clock;
+use crate::ops::context::ORIGIN_TIMEOUT;
 use crate::ops::image_parts::{accepted_predicate_types, verify_any_bundle};
-use crate::registry::Registry;
+use crate::registry::{CollectedBundles, Registry, RegistryError};
 
 /// Gives all `votes` the address under which they count together with the existing votes. If there is none, it warns.
 ///
@@ -32,9 +33,15 @@ pub(super) async fn join_existing_votes(
     let mut bundles: Vec<Vec<u8>> =
         votes.iter().flat_map(|vote| vote.attached_votes.bundles.clone()).collect();
     if let Some(policy) = policy {
-        match fetch_votes_of_other_builders(registry, request, votes, policy).await {
-            Ok(found) => bundles.extend(found),
-            Err(error) => warn(&describe_unread_votes(&error)),
+        let mut failure = None;
+        for read in fetch_votes_of_other_builders(registry, request, votes, policy).await {
+            match read {
+                Ok(found) => bundles.extend(found.bundles),
+                Err(error) => failure = Some(error),
+            }
+        }
+        if let Some(error) = failure {
+            warn(&describe_unread_votes(&error.into()));
         }
     }
     let stated = list_stated_addresses(&bundles, &statement);
@@ -79,23 +86,30 @@ fn has_several_addresses(policy: &Policy, request: &AttestRequest) -> bool {
     policy.rules_for_repository(repository).iter().any(has_several)
 }
 
-/// The votes on the images, from the places of all builders. Empty if the builder's own place has shown enough.
+/// The votes of all builders, from each repository that a check reads. A repository that cannot be read is an error
+/// in the list, so that the others still count.
 async fn fetch_votes_of_other_builders(
     registry: &Registry,
     request: &AttestRequest,
     votes: &[PreparedVote],
     policy: &Policy,
-) -> Result<Vec<Vec<u8>>, Error> {
-    let repository = &request.image.repository;
-    if request.store == *repository && !has_several_addresses(policy, request) {
-        return Ok(Vec::new());
+) -> Vec<Result<CollectedBundles, RegistryError>> {
+    let own = &request.image.repository;
+    // The builder's own place has shown enough.
+    if request.store == *own && !has_several_addresses(policy, request) {
+        return Vec::new();
     }
 
-    let slots = policy.slots();
-    let types = accepted_predicate_types(policy, repository);
-    let reads =
-        votes.iter().map(|vote| registry.collect_bundles(repository, vote.subject.digest, &slots, &types));
-    Ok(try_join_all(reads).await?.into_iter().flat_map(|found| found.bundles).collect())
+    let names = policy.rules_for_repository(own).into_iter().flat_map(ImageRule::accepted_names);
+    let repositories: BTreeSet<_> = names.chain([own]).collect();
+    let (slots, types) = (&policy.slots(), &accepted_predicate_types(policy, own));
+    let impatient = &registry.with_deadline(registry.time_left().min(ORIGIN_TIMEOUT));
+
+    let reads = repositories.into_iter().flat_map(|repository| {
+        let registry = if repository == own { registry } else { impatient };
+        votes.iter().map(move |vote| registry.collect_bundles(repository, vote.subject.digest, slots, types))
+    });
+    join_all(reads.collect::<Vec<_>>()).await
 }
 
 /// The addresses in the votes for the release of `own`. They are not verified, so they only lead to a check or a warning.

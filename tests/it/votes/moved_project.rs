@@ -65,6 +65,24 @@ fn a_new_vote_joins_the_votes_from_before_the_move() {
 }
 
 #[test]
+fn a_new_vote_joins_votes_that_were_not_copied() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    vote(&env, &release, "github", SOURCE);
+
+    let former = env.repository();
+    let moved = format!("{former}-moved");
+    edit_policy(&env, &format!("{former:?}"), &format!("{moved:?}\nnames = [{former:?}, {moved:?}]"));
+    let copy = Release { reference: format!("{moved}:git-1"), ..release };
+    env.quorate(&["assemble", &copy.reference, &env.reference("git-1-amd64"), &env.reference("git-1-arm64")])
+        .exits(0);
+
+    let run = vote(&env, &copy, "garnix", SOURCE);
+    assert!(!run.stderr.contains("warning"), "{}", run.stderr);
+    env.quorate(&["verify", &copy.reference]).exits(0);
+}
+
+#[test]
 fn only_verified_votes_and_listed_sources_are_joined() {
     let stated_source = |env: &TestEnv, release: &Release, source: &str| {
         let options = ["--source-uri", source, "--bundle-out", "vote.json", "--no-attach"];
