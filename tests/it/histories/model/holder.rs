@@ -24,7 +24,7 @@ impl Image {
     }
 
     pub fn as_holder(&self, tag: &str) -> Holder {
-        let stated = || self.votes.iter().map(|vote| vote.commit);
+        let stated = || self.standing.iter().map(|vote| vote.commit);
         let has_owner = stated().any(|commit| self.can_belong_to(commit, tag));
         let counts = |commit: Commit| !has_owner || self.can_belong_to(commit, tag);
 
@@ -83,7 +83,7 @@ impl Image {
 
     fn can_belong_to(&self, commit: Commit, tag: &str) -> bool {
         if self.tag_rules.follows_branch(tag) {
-            return self.has_signs_of(commit, &[], &self.votes);
+            return self.has_signs_of(commit, &[], &self.standing);
         }
 
         let approved = self.commits.iter().filter(|approved| approved.commit == commit);
@@ -92,7 +92,7 @@ impl Image {
         if versions.is_empty() {
             versions.extend(self.list_stated_versions(commit));
         }
-        self.has_signs_of(commit, &versions, &self.votes)
+        self.has_signs_of(commit, &versions, &self.standing)
     }
 
     /// The tags of a commit's versions show its index. Without them, the time in the index does.

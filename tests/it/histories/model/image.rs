@@ -30,6 +30,8 @@ pub struct Image {
     pub version_tags: BTreeMap<Version, bool>,
     /// All votes and dissents about the image.
     pub statements: Vec<Vote>,
+    /// The statements that are neither revoked nor waived. They show the commits that the index can belong to.
+    pub standing: Vec<Vote>,
     /// The votes and dissents that count.
     pub votes: Vec<Vote>,
     pub tag_rules: TagRules,
@@ -86,7 +88,8 @@ impl Model {
             .filter(|vote| !policy.lacks_log(vote) || is_disputed(vote))
             .cloned()
             .collect();
-        let mut votes = statements.clone();
+        let standing: Vec<Vote> = statements.iter().filter(|vote| !policy.has_ended(vote)).cloned().collect();
+        let mut votes = standing.clone();
         votes.retain(|vote| policy.counts(vote));
         let supporting: Vec<Vote> = votes.iter().filter(|vote| !vote.is_dissent).cloned().collect();
 
@@ -133,6 +136,7 @@ impl Model {
             time: seconds.map(Commit::from_sequence),
             version_tags: self.find_version_tags(place, &index.digest, &statements),
             statements,
+            standing,
             votes,
             tag_rules: policy.setup.tag_rules,
         })

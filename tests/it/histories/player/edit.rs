@@ -28,6 +28,8 @@ impl Player<'_> {
             PolicyEdit::RaiseQuorum => self.policy.setup.quorum = 2,
             PolicyEdit::RenameSource => self.policy.source = RENAMED_SOURCE,
             PolicyEdit::RequireLog(is_required) => self.policy.setup.needs_transparency = is_required,
+            // A policy with fewer builders than its quorum is invalid.
+            PolicyEdit::Revoke(_) if !self.policy.revoked.is_empty() => {}
             PolicyEdit::Revoke(builder) => drop(self.policy.revoked.insert(builder)),
         }
         self.project.write_policy(&self.policy);
