@@ -173,8 +173,8 @@ fn find_instantiated_derivations(mut log: impl io::BufRead) -> io::Result<Vec<St
 
 /// The variables with which git clones each submodule from the checkout.
 ///
-/// Older versions of Nix, such as 2.8, ignore the checked-out files. They would resolve a relative URL against the path of
-/// the checkout.
+/// Older versions of Nix, such as 2.8, ignore the checked-out files, and clone the refs of the checkout. So the commit gets
+/// a ref. They would also resolve a relative URL against the path of the checkout.
 async fn point_at_submodules(
     installable: &Installable,
     checkout: &Path,
@@ -182,6 +182,8 @@ async fn point_at_submodules(
     if !installable.has_submodules() {
         return Ok(Vec::new());
     }
+
+    run_for_text(isolated_git_command_in(checkout).args(["update-ref", "refs/quorate/head", "HEAD"])).await?;
 
     let list = ["submodule", "--quiet", "foreach", "--recursive", r#"printf '%s\0' "$name" "$PWD""#];
     let words = read_nul_separated_output(isolated_git_command_in(checkout).args(list), |_| true).await?;
