@@ -143,5 +143,6 @@ fn check_all_causes_are_tested() {
         all["codes"].as_array().unwrap().iter().filter(|code| code["topic"] == "Causes of differences");
     let causes: BTreeSet<&str> = causes.map(|code| code["code"].as_str().unwrap()).collect();
     let tested = SCENARIOS.iter().flat_map(|scenario| scenario.2.iter().copied());
-    assert_eq!(causes, tested.chain(["unexplained"]).collect());
+    // Only flakes have the cause `store-paths`: see `rebuild/flake.rs`.
+    assert_eq!(causes, tested.chain(["unexplained", "store-paths"]).collect());
 }
