@@ -233,10 +233,15 @@ fn has_only_equal_images(row: &PlatformRow) -> bool {
 const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
                          the fix of each code in the report";
 
+/// A vote for another commit of the same image is not wrong: its builder has yet to vote for this commit.
+fn has_vote_to_fix(cell: &BuilderCell) -> bool {
+    cell.status == VoteStatus::Rejected && cell.reason != Some(Reason::CommitUnexpected)
+}
+
 /// How to get the missing votes.
 fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     let short = verdict.platforms.iter().filter(|row| row.have < row.need);
-    let rejected = |cell: &&BuilderCell| cell.status == VoteStatus::Rejected && cell.able;
+    let rejected = |cell: &&BuilderCell| has_vote_to_fix(cell) && cell.able;
     let reasons: BTreeSet<Reason> =
         short.flat_map(|row| row.cells.iter().filter(rejected)).filter_map(|cell| cell.reason).collect();
 
@@ -324,7 +329,7 @@ fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow) -> MissingVotesText
         .iter()
         .filter(may_vote)
         .filter(|cell| matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected))
-        .partition(|cell| cell.status == VoteStatus::Rejected);
+        .partition(|cell| has_vote_to_fix(cell));
 
     let missing_count = row.need - row.have;
     let (votes, each) = if missing_count == 1 { ("vote is", "") } else { ("votes are", "each ") };

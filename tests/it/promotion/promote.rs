@@ -104,7 +104,9 @@ fn the_release_must_be_of_the_expected_commit() {
     let env = TestEnv::start();
     let release = env.approved_release("git-1", "1");
     let of = |commit: &str| promote(&env, &release, &["--tag", "latest", "--expect-commit", commit]);
-    let other = of(OTHER_COMMIT).exits(1).json();
+    let refused = of(OTHER_COMMIT).exits(1);
+    assert!(refused.stderr.contains("github") && !refused.stderr.contains("rejected:"), "{}", refused.stderr);
+    let other = refused.json();
     assert_eq!((&other["verdict"], &other["outcome"]), (&"short".into(), &"refused".into()));
     assert_eq!(quorate_support::describe_cell(&other, "linux/amd64", "github"), "rejected commit-unexpected");
     assert!(list_writes(&env).is_empty());
