@@ -95,8 +95,9 @@ async fn fetch_votes_of_other_builders(
     policy: &Policy,
 ) -> Vec<Result<CollectedBundles, RegistryError>> {
     let own = &request.image.repository;
+    let may_have_moved = has_several_addresses(policy, request);
     // The builder's own place has shown enough.
-    if request.store == *own && !has_several_addresses(policy, request) {
+    if request.store == *own && !may_have_moved {
         return Vec::new();
     }
 
@@ -107,7 +108,16 @@ async fn fetch_votes_of_other_builders(
 
     let reads = repositories.into_iter().flat_map(|repository| {
         let registry = if repository == own { registry } else { impatient };
-        votes.iter().map(move |vote| registry.collect_bundles(repository, vote.subject.digest, slots, types))
+        votes.iter().map(move |vote| async move {
+            let image = vote.subject.digest;
+            let mut found = registry.collect_bundles(repository, image, slots, types).await?;
+            if may_have_moved {
+                found.bundles.extend(
+                    registry.collect_unlisted_bundles(repository, image, slots, types).await?.bundles,
+                );
+            }
+            Ok(found)
+        })
     });
     join_all(reads.collect::<Vec<_>>()).await
 }

@@ -237,6 +237,19 @@ fn statements_after_a_move_count() {
 }
 
 #[test]
+fn a_vote_after_a_move_joins_an_unlisted_vote() {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let vote = |builder| Action::Vote { builder: BUILDERS[builder], stated: build, tool: Tool::Quorate };
+
+    let mut steps = run_jobs(build, []);
+    steps.push(Step { fault: Some(Fault::LateListing), ..Step::new(build, vote(0)) });
+    steps.extend(
+        [Action::EditPolicy(PolicyEdit::RenameSource), vote(1)].map(|action| Step::new(build, action)),
+    );
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps });
+}
+
+#[test]
 fn a_dissent_without_a_log_outlasts_a_stricter_policy() {
     let build = build_of(0, "refs/tags/v1.5.0", 'A');
     let logged_vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
