@@ -14,7 +14,7 @@ declare -rA GROUP_TOOLS=(
     [histories]='docker-registry'
     [peers]="golang npm docker-registry olareg distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
-        nix nix2container bwrap just mandoc runc newuidmap"
+        nix nix2container musl-gcc bwrap just mandoc runc newuidmap"
     [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
         buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip ssh-keygen'
     [dockerfiles]='golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
