@@ -268,16 +268,15 @@ class Version:
         self.order = (numbers, not m[2], parts)
 
 
-def version_of(ref, written, short: bool = False):
-    """The version that a git ref states, by how the policy says that the image's git tags are written.
-    With `short`, also a version such as `v1.4`, which only restricts version tags."""
+def version_of(ref, written):
+    """The version that a git ref states, by how the policy says that the image's git tags are written."""
     tag = (ref or "").removeprefix("refs/tags/")
     if tag == ref or ref is None:
         return None
     try:
         if written is None:
             version = Version(tag.removeprefix("v"))
-            return version if len(version.numbers) == 3 or short and len(version.numbers) > 1 else None
+            return version if len(version.numbers) > 1 else None
         before, after = written.split("{version}")
         need(tag.startswith(before) and tag.endswith(after), "no version", tag)
         return Version(tag[len(before) : len(tag) - len(after)])
@@ -449,13 +448,9 @@ class Policy:
 
 def ruled(rules, tag):
     """The image that a tag is of, and the rule for it: of two, the one that says more. A short
-    version is a whole one where no other rule has it."""
-    for short in (False, True):
-        found = [(r, r.own(tag, short)) for r in rules]
-        found = [(r, t) for r, t in found if t]
-        if found:
-            return max(found, key=lambda pair: pair[1].text)
-    return None, None
+    version is a whole one where no other rule of its image has it."""
+    found = [(r, r.own(tag, False) or r.own(tag, True)) for r in rules]
+    return max(((r, t) for r, t in found if t), key=lambda pair: pair[1].text, default=(None, None))
 
 
 def quorum(rules, rule, expect):
@@ -950,7 +945,7 @@ def their_standing(policy, rule, expect, now, declared):
 class Group:
     """What is stated of one build, held against the index."""
 
-    def __init__(self, policy, rule, n, raised, image, declared, backings):
+    def __init__(self, policy, rule, n, raised, image, group, declared, backings):
         found = image.found
         self.raised = raised
         # policy.md, "What builders agree on"
@@ -958,10 +953,8 @@ class Group:
             s.st.nar = s.st.stated if rule.agree == "build" else None
         for s in declared:
             s.st.content = (s.st.nar, s.st.config)
-        self.commit, self.sequence = declared[0].st.commit, declared[0].st.sequence
-        self.group = declared[0].st.group
-        name, source, target, commit, sequence = self.group
-        self.backings = [b for b in backings if b.st.joins(self.group)]
+        name, source, target, commit, sequence = group
+        self.group, self.commit, self.sequence, self.backings = group, commit, sequence, backings
         self.order = (sequence, commit, name, source or "", target or "")
         self.cells, self.have, self.full = {}, {}, {}
         # By platform, who counts, with the git ref that is stated.
@@ -1038,6 +1031,26 @@ class Group:
         if self.lacks and self.word == "met":
             self.word = "refused"
 
+    def add_dissents(self, other: "Group") -> None:
+        """dissent.md: a dissent counts under every name and source that the rule accepts."""
+        for p in other.disputed:
+            cells = self.cells.setdefault(p, {})
+            for name, status in other.cells[p].items():
+                if status != "counted" and cells.get(name) != "equivocation":
+                    cells[name] = status
+            self.disputed.add(p)
+            if p in self.ballots:
+                self.ballots[p] = [(b, ref) for b, ref in self.ballots[p] if cells[b.name] == "counted"]
+                self.have[p] = voices([b for b, _ in self.ballots[p]], self.distinct)
+        if other.disputed:
+            self.word = "equivocation" if "equivocation" in (self.word, other.word) else "dissent"
+
+    def accepted_by(self, tag: Tag) -> "Group":
+        """policy.md, "Tags": a tag takes its versions and order only from the refs that it accepts."""
+        group = copy.copy(self)
+        group.ballots = {p: [(b, ref) for b, ref in of if tag.allows(ref)] for p, of in self.ballots.items()}
+        return group
+
     def states(self, wanted, n=None):
         """Whether n voices state such a git ref, for every platform."""
         return all(
@@ -1049,13 +1062,13 @@ class Group:
         """policy.md, "Environments": a tag asks for the votes of its own environment, and `--quorum` for more."""
         return min(self.n, max(rule.bar(tag), self.raised))
 
-    def versions(self, rule, n=None, short: bool = False):
+    def versions(self, rule, n=None):
         refs = {ref for declared in self.ballots.values() for _, ref in declared}
-        stated = {v.text: v for v in (version_of(ref, rule.git_tags, short) for ref in refs) if v}
+        stated = {v.text: v for v in (version_of(ref, rule.git_tags) for ref in refs) if v}
 
         def is_one(version):
             def says(ref):
-                found = version_of(ref, rule.git_tags, short)
+                found = version_of(ref, rule.git_tags)
                 return found is not None and found.order == version.order
 
             return says
@@ -1075,14 +1088,14 @@ class Group:
         group.ballots = self.cast
         return group
 
-    def version_names(self, rule: "Rule", short: bool = True) -> list[Version]:
+    def version_names(self, rule: "Rule") -> list[Version]:
         """The versions that at least one vote or dissent states."""
-        return [v for v in (version_of(ref, rule.git_tags, short) for ref in self.refs) if v]
+        return [v for v in (version_of(ref, rule.git_tags) for ref in self.refs) if v]
 
-    def stated_versions(self, rule: "Rule", short: bool = False) -> list[Version]:
+    def stated_versions(self, rule: "Rule") -> list[Version]:
         """The versions that at least one counted vote states."""
         refs = {ref for declared in self.ballots.values() for _, ref in declared}
-        return [v for v in (version_of(ref, rule.git_tags, short) for ref in refs) if v]
+        return [v for v in (version_of(ref, rule.git_tags) for ref in refs) if v]
 
     def is_ordered(self, n: int) -> bool:
         return all(have >= n for have in self.full.values())
@@ -1119,10 +1132,10 @@ class Commits:
         """policy.md, "Tags": without tag rules, a version tag names a stated version, or its line."""
         n = min(self.policy_quorum, self.rule.bar(tag))
         voted = [other for other in map(Group.as_cast, self.all) if other.states(lambda _: True, n)]
-        if any(other.versions(self.rule, n, short=True) for other in voted):
-            return fits_version(name, g.versions(self.rule, min(g.n, self.rule.bar(tag)), short=True))
-        if any(other.stated_versions(self.rule, short=True) for other in voted):
-            return fits_version(name, g.stated_versions(self.rule, short=True))
+        if any(other.versions(self.rule, n) for other in voted):
+            return fits_version(name, g.versions(self.rule, min(g.n, self.rule.bar(tag))))
+        if any(other.stated_versions(self.rule) for other in voted):
+            return fits_version(name, g.stated_versions(self.rule))
         return True
 
     def mismatch(self, g: Group, tag: Tag, name: str, for_refs: int) -> str | None:
@@ -1135,17 +1148,22 @@ class Commits:
         return None
 
     def named_versions(self, g: Group, tag: Tag, name: str) -> list[Version]:
-        versions = g.versions(self.rule, g.enough(self.rule, tag))
+        versions = g.accepted_by(tag).versions(self.rule, g.enough(self.rule, tag))
         return [v for v in versions if not tag.by_version or tag.gives(v) == name]
 
     def is_early(self, g: Group, tag: Tag) -> bool:
         """policy.md, "Tags": whether the tag refuses the commit as a pre-release."""
-        n, cast = min(self.policy_quorum, self.rule.bar(tag)), g.as_cast()
+        n, cast = min(self.policy_quorum, self.rule.bar(tag)), g.as_cast().accepted_by(tag)
         versions = cast.versions(self.rule, n)
         if not versions or any(map(tag.takes, versions)):
             return False
-        is_branch_build = cast.states(lambda ref: not version_of(ref, self.rule.git_tags) and tag.allows(ref), n)
-        return self.promotes or tag.by_version or not is_branch_build
+
+        def may_keep(ref: str | None) -> bool:
+            """policy.md, "Versions in checks"."""
+            version = version_of(ref, self.rule.git_tags)
+            return version is None or self.rule.git_tags is None and len(version.numbers) != 3
+
+        return self.promotes or tag.by_version or not cast.states(may_keep, n)
 
     def refusal(self, g: Group, tag: Tag, name: str) -> str | None:
         """Why a tag of the request does not accept the commit."""
@@ -1155,14 +1173,13 @@ class Commits:
     def could_get(self, g: Group, tag: Tag, name: str) -> bool:
         """Whether the commit would get the tag if each of its git refs had the quorum."""
         refs = {ref for declared in g.ballots.values() for _, ref in declared} if g.word == "met" else g.refs
-        stated = g.stated_versions if g.word == "met" else g.version_names
-        versions = stated(self.rule, short=False)
+        versions = [v for v in (version_of(ref, self.rule.git_tags) for ref in refs if tag.allows(ref)) if v]
         named = [v for v in versions if not tag.by_version or tag.gives(v) == name]
         return (
             (tag.targets is None or g.group[2] in tag.targets)
             and any(map(tag.allows, {None, *refs}))
             and (any(map(tag.takes, named)) or not (versions or tag.by_version))
-            and (tag.name != "a version" or fits_version(name, stated(self.rule, short=True)))
+            and (tag.name != "a version" or fits_version(name, versions))
         )
 
     def rank(self, g: Group) -> tuple:
@@ -1207,16 +1224,49 @@ class Commits:
             if own and not any(g in named for g in own):
                 confirmed = [g for g in own if self.is_named(g.versions(self.rule), name)]
                 named.append(max(own, key=lambda g: (g.word == "met", self.rank(g)[0], g in confirmed, self.rank(g))))
-        if not named:
-            return max(self.all, key=self.rank) if self.all else None
-        return next((g for g in named if g.word != "met"), named[0])
+        if not self.all:
+            return None
+        selected = named or [max(self.all, key=self.rank)]
+        return next((g for g in selected if g.word != "met"), None) or self.bypassed(selected) or selected[0]
+
+    def bypassed(self, selected: list[Group]) -> Group | None:
+        """dissent.md: only what a quorum states leads a request away from a disputed release."""
+        disputed = [g for g in self.all if g.disputed]
+        confirmed = [v for g in selected for v in g.versions(self.rule)]
+        stated = [name for name in self.names if any(self.is_named(g.version_names(self.rule), name) for g in self.all)]
+        unconfirmed = [name for name in stated if not self.is_named(confirmed, name)]
+        unnamed = max(self.all, key=self.rank)
+        if not self.commit and stated == unconfirmed and unnamed.disputed:
+            return unnamed
+
+        lines = [
+            name
+            for tag, name in self.requested
+            if tag.name == "a version"
+            and any(
+                self.fits_default_rule(g, tag, name)
+                and fits_version(name, g.stated_versions(self.rule))
+                and not fits_version(name, g.versions(self.rule))
+                for g in selected
+            )
+        ]
+        losing = [
+            g
+            for g in disputed
+            if any(self.is_named(g.version_names(self.rule), name) for name in unconfirmed)
+            or any(fits_version(name, g.version_names(self.rule)) for name in lines)
+        ]
+        return max(losing, key=self.rank) if losing else None
 
     def tags(self, g: Group) -> dict[str, str]:
         """The tags that the policy gives the release, and how each may move."""
         given = {}
         for tag in self.rule.tags:
-            versions = [v for v in g.versions(self.rule, g.enough(self.rule, tag)) if tag.takes(v)]
+            stated = g.accepted_by(tag).versions(self.rule, g.enough(self.rule, tag))
+            versions = [v for v in stated if tag.takes(v)]
             versions = [v for v in versions if not v.early or v is versions[-1]]
+            # A git tag such as `v1.4` beside `v1.4.2` moves, and is no release.
+            versions = [v for v in versions if not fits_version(v.text, [w for w in stated if w.order > v.order])]
             names: list[str | None] = [tag.gives(v) for v in [*versions, None]]
             for name in filter(None, names):
                 of, own = ruled(self.rules, name)
@@ -1295,7 +1345,16 @@ def decide_under(case, pol, rules, rule):
     raised = expect["quorum"] or 0
     if expect["purpose"] == "verify" and raised <= rule.to_run:
         raised = 0
-    judged = [Group(pol, rule, n, raised, image, declared, backings) for declared in groups.values()]
+    index = {manifest for manifest, _ in found.values()}
+    judged = []
+    for key, own in groups.items():
+        one = Group(pol, rule, n, raised, image, key, own, [b for b in backings if b.st.joins(key)])
+        # The same target, commit and sequence, under any name and source.
+        same = [s for other, of in groups.items() if other[2:] == key[2:] for s in of]
+        about_index = [s for s in same if s.st.dissents or s.st.manifest in index]
+        of_commit = [b for b in backings if b.st.commit == one.commit]
+        one.add_dissents(Group(pol, rule, n, raised, image, key, about_index, of_commit))
+        judged.append(one)
     commits = Commits(rules, rule, judged, expect)
     best = commits.select()
     platforms = {}

@@ -727,7 +727,8 @@ class Releases(Case):
     def test_versions(self):
         for ref, rule, version in (
             ("refs/tags/v1.4.2", "", "1.4.2"),
-            ("refs/tags/v1.4", "", None),
+            ("refs/tags/v1.4", "", "1.4"),
+            ("refs/tags/v1", "", None),
             ("refs/heads/v1.4.2", "", None),
             ("refs/tags/web-v1.4.2", "", None),
             ("refs/tags/web-v1.4.2", 'git_tags = "web-v{version}"', "1.4.2"),
