@@ -96,7 +96,7 @@ async fn fetch_votes_of_other_builders(
 ) -> Vec<Result<CollectedBundles, RegistryError>> {
     let own = &request.image.repository;
     let may_have_moved = has_several_addresses(policy, request);
-    // The builder's own place has shown enough.
+    // The caller has already read the votes in `request.store`.
     if request.store == *own && !may_have_moved {
         return Vec::new();
     }

@@ -100,7 +100,7 @@ impl ReleaseVersion {
         }
 
         let prerelease = match word {
-            // A number precedes each word.
+            // In SemVer, a number sorts before every word, so `1.0.dev1` comes before `1.0a1`.
             "" if stage.is_empty() && development.is_some() => "0".to_owned(),
             "a" | "alpha" => format!("alpha.{}", parse_python_number(number)?),
             "b" | "beta" => format!("beta.{}", parse_python_number(number)?),
