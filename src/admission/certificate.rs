@@ -11,11 +11,14 @@ use rcgen::{
     KeyPair, KeyUsagePurpose, SanType,
 };
 use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, UnixTime};
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
+use super::read_option_file;
+use super::reload::ServerCertificateFiles;
+use super::server::ServerIdentity;
 use crate::{clock, files};
 
 /// Ten years.
@@ -162,13 +165,86 @@ pub(crate) fn is_issued_by(certificate: &[u8], authority: &[u8]) -> bool {
         let certificate = CertificateDer::from_pem_slice(certificate).ok()?;
         let certificate = EndEntityCert::try_from(&certificate).ok()?;
 
-        let now = UnixTime::since_unix_epoch(Duration::from_secs(clock::now().as_second().unsigned_abs()));
+        let now = unix_time_now();
         let usage = KeyUsage::server_auth();
         let found =
             certificate.verify_for_usage(ALL_VERIFICATION_ALGS, &anchors, &[], now, usage, None, None);
         found.ok().map(|_| ())
     };
     verified().is_some()
+}
+
+fn unix_time_now() -> UnixTime {
+    UnixTime::since_unix_epoch(Duration::from_secs(clock::now().as_second().unsigned_abs()))
+}
+
+/// Checks that the webhook can start with a certificate, and that the API server accepts it for `server_name`. Returns a
+/// warning if only the API server can decide that: it knows more kinds of certificates.
+pub(crate) fn check_server_certificate(
+    files: ServerCertificateFiles<'_>,
+    authority_file: Option<&Path>,
+    server_name: &str,
+) -> Result<Option<String>, Error> {
+    const RENEW_HINT: &str = "run `quorate webhook certificate FOLDER --namespace NAME`, and store the result in the Secret `quorate-webhook`";
+    const AUTHORITY_HINT: &str = "give `authority` the `ca.crt` from the folder of the certificate in the Secret \
+        `quorate-webhook`. To replace the authority, first give it a file with the old and the new `ca.crt`";
+    let failure = |why: &str, hint: &str| {
+        Err(Error::invalid_request(format!("the API server could not verify the webhook: {why}")).hint(hint))
+    };
+
+    let served = files.read()?;
+    ServerIdentity::new(&served.chain, &served.key)?;
+    let Some(authority_file) = authority_file else {
+        return failure(
+            "it gets no authority",
+            "set `authority`, or let cert-manager create the certificate",
+        );
+    };
+
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(&served.chain).flatten().collect();
+    let authorities: Vec<_> =
+        CertificateDer::pem_slice_iter(&read_option_file(authority_file)?).flatten().collect();
+    match verify_chain(&chain, &authorities, server_name) {
+        Ok(()) => Ok(None),
+        Err(webpki::Error::CertExpired { .. } | webpki::Error::CertNotValidYet { .. }) => {
+            failure("its certificate is not valid now", RENEW_HINT)
+        }
+        Err(webpki::Error::CertNotValidForName(_)) => {
+            failure(&format!("its certificate is not for `{server_name}`"), RENEW_HINT)
+        }
+        Err(webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey) => {
+            failure("its certificate is from another authority", AUTHORITY_HINT)
+        }
+        Err(other) => Ok(Some(format!("the certificate is not checked against the authority: {other}"))),
+    }
+}
+
+fn verify_chain(
+    chain: &[CertificateDer<'_>],
+    authorities: &[CertificateDer<'_>],
+    server_name: &str,
+) -> Result<(), webpki::Error> {
+    let (first, intermediates) = chain.split_first().ok_or(webpki::Error::BadDer)?;
+    let certificate = EndEntityCert::try_from(first)?;
+    let name = ServerName::try_from(server_name).map_err(|_| webpki::Error::MalformedDnsIdentifier)?;
+    certificate.verify_is_valid_for_subject_name(&name)?;
+
+    let anchors: Vec<_> = authorities.iter().flat_map(anchor_from_trusted_cert).collect();
+    let usage = KeyUsage::server_auth();
+    match certificate.verify_for_usage(
+        ALL_VERIFICATION_ALGS,
+        &anchors,
+        intermediates,
+        unix_time_now(),
+        usage,
+        None,
+        None,
+    ) {
+        // The API server accepts a certificate that is its own authority.
+        Err(webpki::Error::CaUsedAsEndEntity) if authorities.contains(first) => Ok(()),
+        Err(webpki::Error::CaUsedAsEndEntity) if chain.len() == 1 => Err(webpki::Error::UnknownIssuer),
+        result => result.map(drop),
+    }
 }
 
 /// All authorities have the same name, so that a renewed authority verifies older certificates.

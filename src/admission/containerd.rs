@@ -51,6 +51,8 @@ fn inspect_verifier(entry: &fs::DirEntry, own_program: Option<&Path>) -> ImageVe
 pub(crate) struct ContainerdHostProbe {
     host: String,
     folder: String,
+    /// Whether the cluster file has a mirror for the registry.
+    has_mirror: bool,
     /// Why `quorate` cannot reach the registry without these settings.
     connection_error: Option<String>,
 }
@@ -88,7 +90,8 @@ async fn probe_host(
         ) => Some(Error::from(error).to_string_with_causes()),
         _ => None,
     };
-    Some(ContainerdHostProbe { host, folder, connection_error })
+    let has_mirror = registry.find_mirror(&image.repository).is_some();
+    Some(ContainerdHostProbe { host, folder, has_mirror, connection_error })
 }
 
 impl ContainerdHostProbe {
@@ -99,8 +102,8 @@ impl ContainerdHostProbe {
 
     /// The note that `quorate` depends on a registry for which containerd may use a mirror.
     pub(crate) fn mirror_note(&self) -> Option<String> {
-        let Self { host, folder, connection_error } = self;
-        if connection_error.is_some() || !Path::new(folder).join("hosts.toml").exists() {
+        let Self { host, folder, has_mirror, connection_error } = self;
+        if *has_mirror || connection_error.is_some() || !Path::new(folder).join("hosts.toml").exists() {
             return None;
         }
 

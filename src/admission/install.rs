@@ -228,10 +228,6 @@ impl WebhookInstallRequest<'_> {
             ("--certificate-key", format!("{}/tls.key", WebhookInstallation::CERTIFICATE_FOLDER)),
             ("--keep", WebhookInstallation::VOTES_FOLDER.to_owned()),
             ("--vote-store", self.namespace.to_owned()),
-            (
-                "--twins",
-                format!("{}.{}.svc:{}", WebhookInstallation::REPLICAS_SERVICE, self.namespace, self.port),
-            ),
         ];
         if self.port != DEFAULT_WEBHOOK_PORT {
             options.push(("--listen", format!("[::]:{}", self.port)));

@@ -117,7 +117,7 @@ impl AdmissionWebhook {
         time_limit: Duration,
     ) -> AdmissionResponse {
         let started = Instant::now();
-        let Some(pod) = images_to_pin(request, &self.guard.rules()) else {
+        let Some(mut pod) = images_to_pin(request, &self.guard.rules()) else {
             self.metrics.count_review(
                 AdmissionPhase::Mutate.metrics_label(),
                 kind,
@@ -127,13 +127,19 @@ impl AdmissionWebhook {
             return AdmissionResponse::default();
         };
 
+        // A running container keeps its digest, even if its tag has moved or its approval has ended.
+        let kept = &request.unpinned_images;
+        pod.uses.retain(|image_use| kept.iter().all(|(pointer, _)| *pointer != image_use.json_pointer()));
+
         let (_, decisions) = self.guard.decide_workload(&pod, &request.namespace, time_limit).await;
         if started.elapsed() >= time_limit {
             self.timed_out_tags.record_undecided(&decisions);
         }
 
         self.count_review(AdmissionPhase::Mutate.metrics_label(), kind, &decisions, started.elapsed());
-        AdmissionResponse::for_mutation(&decisions)
+        let mut response = AdmissionResponse::for_mutation(&decisions);
+        response.patches.extend_from_slice(kept);
+        response
     }
 
     /// Admits or refuses an object, and logs the result.

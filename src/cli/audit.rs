@@ -317,7 +317,8 @@ impl AuditArgs {
         if let Some(pods) = pods
             && let Some(namespace) = &self.pods.vote_store
         {
-            let context = JudgingContext::new(&registry, policy, &trusts, &evidence_from);
+            let context =
+                JudgingContext::new(&registry.with_mirrors(cluster), policy, &trusts, &evidence_from);
             for failure in store_audit_dissents(&context, &pods.client, namespace, &audit).await {
                 session.warn(&failure);
             }

@@ -169,7 +169,7 @@ impl NodeCheckArgs {
             .find_cluster_file()
             .map(|path| files::read_cluster_config(&path, &policy))
             .transpose()?;
-        let registry = self.settings.registry_client(session)?;
+        let registry = self.settings.registry_client(session)?.with_mirrors(cluster.as_ref());
 
         let mut containerd = self.read_containerd_config()?;
 

@@ -10,6 +10,8 @@ pub(crate) const AUDIT_SECONDS: u64 = 600;
 pub(crate) const RELEASE_LOG_SECONDS: u64 = 120;
 /// Reading all new log entries.
 pub(crate) const MONITOR_SECONDS: u64 = 3_600;
+/// A step of `webhook check`. All steps together end before Helm gives up, after five minutes.
+pub(crate) const UPGRADE_CHECK_SECONDS: u64 = 30;
 /// The check of an image on a node. By default, containerd stops an image verifier after 10 seconds and ignores its output.
 pub(crate) const NODE_SECONDS: u64 = 8;
 

@@ -86,6 +86,8 @@ pub(crate) struct ResourceCollection {
     path: Vec<String>,
     /// Restricts lists to the objects whose fields match.
     field_selector: Option<String>,
+    /// Restricts lists to the objects whose labels match.
+    label_selector: Option<String>,
 }
 
 impl ResourceCollection {
@@ -93,12 +95,17 @@ impl ResourceCollection {
     pub(crate) fn new(group: &str, namespace: Option<&str>, plural: &str) -> Self {
         let namespace = namespace.into_iter().flat_map(|name| ["namespaces", name]);
         let path = group.split('/').chain(namespace).chain([plural]).map(str::to_owned).collect();
-        Self { path, field_selector: None }
+        Self { path, field_selector: None, label_selector: None }
     }
 
     /// This collection, with lists restricted by a selector such as `status.phase!=Failed`.
     pub(crate) fn with_field_selector(self, selector: &str) -> Self {
         Self { field_selector: Some(selector.to_owned()), ..self }
+    }
+
+    /// This collection, with lists restricted by a selector such as `app=web`.
+    pub(crate) fn with_label_selector(self, selector: &str) -> Self {
+        Self { label_selector: Some(selector.to_owned()), ..self }
     }
 }
 
@@ -165,6 +172,7 @@ impl KubernetesClient {
         url.query_pairs_mut()
             .append_pair("limit", &limit.to_string())
             .extend_pairs(collection.field_selector.iter().map(|selector| ("fieldSelector", selector)))
+            .extend_pairs(collection.label_selector.iter().map(|selector| ("labelSelector", selector)))
             .extend_pairs(continue_token.map(|token| ("continue", token)));
 
         let RawResourceList { metadata, items } = fetch_json(self.build_request(Method::GET, url)?).await?;

@@ -123,6 +123,21 @@ impl<'a> JudgingContext<'a> {
         Self { registry: self.registry.with_memory_share(1), ..*self }
     }
 
+    /// A context that reads each repository at its own registry.
+    fn without_mirrors(&self) -> Self {
+        Self { registry: self.registry.with_mirrors(None), ..*self }
+    }
+
+    /// The client for the votes in `repository`. Only the repository of the image is read in its mirror: the mirror may
+    /// lack a builder's repository, and with it a dissent.
+    fn client_for_votes(&self, location: ImageRepositories<'_>, repository: &Repository) -> Registry {
+        if repository == location.stored_in {
+            self.registry.clone()
+        } else {
+            self.registry.with_mirrors(None)
+        }
+    }
+
     /// Fetches an image and its votes, and judges it.
     pub(crate) async fn fetch_and_judge(
         &self,
@@ -215,7 +230,8 @@ impl<'a> JudgingContext<'a> {
         let time_left = self.registry.time_left();
         let context =
             self.with_deadline(if needs_origin_votes { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
-        let unread = context.add_origin_votes(location, parts).await;
+        let origins = self.origin_repositories(location);
+        let unread = context.without_mirrors().add_origin_votes(location, &origins, parts).await;
         parts.bundles.extend(cached_bundles);
 
         let mut with_all_votes = None;
@@ -223,25 +239,30 @@ impl<'a> JudgingContext<'a> {
             with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
         }
         if unread.is_none() {
-            let origins = self.origin_repositories(location);
             let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
-            if self.add_unlisted_votes(location, &origins, verdict, parts).await? {
+            if self.without_mirrors().add_unlisted_votes(location, &origins, verdict, parts).await? {
                 with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
             }
         }
 
         let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
+        let mirror = self.registry.find_mirror(location.stored_in);
         match unread {
             Some(unread)
                 if !self.are_names_optional
                     && !unread_votes::is_valid_without_unread_votes(
                         verdict,
                         &with_own_votes.verdict,
-                        location.stored_in,
+                        mirror.as_ref().unwrap_or(location.stored_in),
                         &unread,
                     ) =>
             {
-                Err(unread.into_error())
+                Err(match mirror {
+                    Some(mirror) if unread.repository == *location.stored_in => {
+                        unread.into_mirror_error(&mirror)
+                    }
+                    _ => unread.into_error(),
+                })
             }
             unread_origin => Ok(JudgedImage { unread_origin, ..with_all_votes.unwrap_or(with_own_votes) }),
         }
@@ -335,7 +356,8 @@ impl<'a> JudgingContext<'a> {
         repository: &Repository,
         image: Digest,
     ) -> Result<CollectedBundles, Error> {
-        let Self { registry, policy, .. } = self;
+        let registry = &self.client_for_votes(location, repository);
+        let policy = self.policy;
         let slots = policy.slots();
         let types = accepted_predicate_types(policy, location.judged_as);
         let referrers = registry.fetch_referrers(repository, image).await?;
@@ -368,7 +390,7 @@ impl<'a> JudgingContext<'a> {
             return Ok(false);
         }
 
-        let Self { registry, policy, .. } = self;
+        let policy = self.policy;
         let types = accepted_predicate_types(policy, location.judged_as);
         let mut unlisted = Vec::new();
         for row in &verdict.platforms {
@@ -386,6 +408,7 @@ impl<'a> JudgingContext<'a> {
             let types = &types;
             unlisted.extend(repositories.iter().map(|repository| {
                 let slots = slots.clone();
+                let registry = self.client_for_votes(location, repository);
                 async move { registry.collect_unlisted_bundles(repository, image, &slots, types).await }
             }));
         }
@@ -397,15 +420,20 @@ impl<'a> JudgingContext<'a> {
         Ok(parts.bundles.len() > listed_count)
     }
 
-    /// The repositories in the policy's `names` that are not among the [places of votes](Self::vote_repositories).
-    fn origin_repositories(&self, location: ImageRepositories<'_>) -> BTreeSet<&Repository> {
+    /// The repositories in the policy's `names` that are not among the [places of votes](Self::vote_repositories), and the
+    /// repository of the image if it was read in a mirror.
+    fn origin_repositories<'r>(&'r self, location: ImageRepositories<'r>) -> BTreeSet<&'r Repository> {
         let already_read = self.vote_repositories(location.stored_in);
         let names = self
             .policy
             .rules_for_repository(location.judged_as)
             .into_iter()
             .flat_map(ImageRule::accepted_names);
-        names.filter(|name| *name != location.judged_as && !already_read.contains(name)).collect()
+        let mirrored = self.registry.find_mirror(location.stored_in).map(|_| location.stored_in);
+        names
+            .filter(|name| *name != location.judged_as && !already_read.contains(name))
+            .chain(mirrored)
+            .collect()
     }
 
     /// Adds the votes in the [origin repositories](Self::origin_repositories) to `parts`.
@@ -413,16 +441,16 @@ impl<'a> JudgingContext<'a> {
     async fn add_origin_votes(
         &self,
         location: ImageRepositories<'_>,
+        origins: &BTreeSet<&Repository>,
         parts: &mut ImageParts,
     ) -> Option<UnreadVotes> {
-        let origins = self.origin_repositories(location);
         if origins.is_empty() {
             return None;
         }
 
         let mut reads = Vec::new();
         for image in list_child_manifests(parts, self.policy, location.judged_as) {
-            for &origin in &origins {
+            for &origin in origins {
                 reads.push(async move { (origin, self.collect_votes(location, origin, image.digest).await) });
             }
         }

@@ -23,6 +23,7 @@ impl Registry {
         size: Option<u64>,
         limit: u64,
     ) -> Result<Option<Vec<u8>>, RegistryError> {
+        let repository = &*self.locate_reads(repository);
         let host = self.host_for(repository)?;
         let path = repository.path();
         let request = host.new_request(Method::GET, path, &format!("blobs/{digest}"), Access::Pull)?;
@@ -78,6 +79,7 @@ impl Registry {
         size: u64,
         sink: BodySink,
     ) -> Result<bool, RegistryError> {
+        let repository = &*self.locate_reads(repository);
         let host = self.host_for(repository)?;
         let path = repository.path();
         let request = host.new_request(Method::GET, path, &format!("blobs/{digest}"), Access::Pull)?;

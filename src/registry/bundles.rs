@@ -252,6 +252,7 @@ impl Registry {
         slots: &[Slot],
         predicate_types: &[&str],
     ) -> Result<CollectedBundles, RegistryError> {
+        let repository = &*self.locate_reads(repository);
         if self.host_for(repository)?.lacks_referrers_api(repository.path(), subject) {
             return Ok(CollectedBundles::default());
         }

@@ -170,7 +170,7 @@ impl Registry {
         limit: u64,
         bypass_caches: bool,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
-        let repository = &reference.repository;
+        let repository = &*self.locate_reads(&reference.repository);
         let host = self.host_for(repository)?;
         let path = repository.path();
         let endpoint = format!("manifests/{}", reference.target);

@@ -6,6 +6,7 @@
 //! bundles, relay                       bundles, attached and collected; blobs, copied between registries
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
 //! downloads, known_manifests           content that a run, or a service, downloads once
+//! mirrors                              the mirrors of a cluster, which replace registries for reads
 //! retention                            manifests that outlive their tags
 //!        │ RegistryRequest
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
@@ -31,6 +32,7 @@ mod host;
 mod known_manifests;
 mod late_tags;
 mod manifest;
+mod mirrors;
 mod notes;
 mod pages;
 mod patience;
@@ -70,6 +72,7 @@ use host::RegistryHost;
 pub(crate) use known_manifests::KnownManifests;
 pub use manifest::{HeldManifests, RawManifest};
 pub(crate) use presence::ManifestHead;
+use quorate_cluster::mirror::RegistryMirrors;
 use quorate_types::limits::MAX_BYTES_IN_MEMORY;
 use quorate_types::oci::Repository;
 pub use referrers::Referrers;
@@ -127,6 +130,7 @@ pub struct Registry {
     held_bytes: Arc<HeldBytes>,
     downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
     known_manifests: Option<KnownManifests>,
+    mirrors: Option<Arc<RegistryMirrors>>,
     /// Set for commands that write.
     is_patient: bool,
     notes: Option<Arc<notes::NotePrinter>>,
@@ -192,6 +196,7 @@ impl Registry {
             held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
             downloads: None,
             known_manifests: None,
+            mirrors: None,
             is_patient: false,
             notes: None,
         }

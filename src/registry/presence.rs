@@ -49,7 +49,7 @@ impl Registry {
         &self,
         reference: &Reference,
     ) -> Result<(RegistryResponse, Option<Digest>), RegistryError> {
-        let repository = &reference.repository;
+        let repository = &*self.locate_reads(&reference.repository);
         let host = self.host_for(repository)?;
         let endpoint = format!("manifests/{}", reference.target);
         let request = RegistryRequest {

@@ -33,6 +33,7 @@ impl Registry {
         repository: &Repository,
         digest: Digest,
     ) -> Result<Referrers, RegistryError> {
+        let repository = &*self.locate_reads(repository);
         let host = self.host_for(repository)?;
         let path = repository.path();
         if host.lacks_referrers_api(path, digest) {

@@ -44,6 +44,7 @@ impl Registry {
     /// # Errors
     /// [`RegistryError::TooMany`] after 1,000 pages or 100,000 tags.
     pub async fn list_tags(&self, repository: &Repository) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
+        let repository = &*self.locate_reads(repository);
         let host = self.host_for(repository)?;
         let path = repository.path();
         let list_name = format!("tags of {repository}");

@@ -1,15 +1,17 @@
 //! The results of `webhook`.
 
+use std::fmt::Write as _;
+
 use jiff::Timestamp;
 use quorate_cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
-use quorate_cluster::yaml;
+use quorate_cluster::{AdmissionDecision, yaml};
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use serde_json::Value;
 
 use super::json::{json_types, to_json_document, to_json_value};
 use super::render::RenderReport;
-use super::style::TextStyle;
+use super::style::{TextStyle, format_count};
 #[doc(hidden)]
 pub use crate::compat::renamed::report::webhook::*;
 pub use crate::compat::report::webhook::*;
@@ -20,6 +22,23 @@ json_types! {
         server: String,
         until: String,
         new_authority: bool,
+    }
+    pub(super) struct UpgradeCheckJson {
+        /// The number of running images. `null` if they could not be checked.
+        images: Option<usize>,
+        /// The images that only the installed settings allow.
+        lost: Vec<AffectedImageJson>,
+        /// The images that are not approved today either, in namespaces that begin to refuse them.
+        newly_enforced: Vec<AffectedImageJson>,
+        /// The images that could not be compared.
+        undecided: Vec<AffectedImageJson>,
+    }
+    struct AffectedImageJson {
+        image: String,
+        /// The answer with the new settings, as in `audit`.
+        answer: &'static str,
+        detail: String,
+        namespaces: Vec<String>,
     }
     pub(super) struct WebhookEndedJson { ended: bool as True }
     struct KubernetesListJson<'a> { api_version: &'static str, kind: &'static str, items: &'a [Value] }
@@ -55,6 +74,82 @@ impl RenderReport for CertificateReport {
             new_authority: self.is_new_authority,
         };
         to_json_document("application/vnd.quorate.webhook-certificate.v1+json", body)
+    }
+}
+
+/// The result of `webhook check`. `None` if the running images could not be checked.
+pub(crate) struct UpgradeCheckReport(pub(crate) Option<UpgradeFindings>);
+
+/// The running images that an upgrade affects.
+#[derive(Default)]
+pub(crate) struct UpgradeFindings {
+    /// The number of all running images.
+    pub(crate) image_count: usize,
+    /// The images that only the installed settings allow.
+    pub(crate) lost: Vec<AffectedImage>,
+    /// The images that are not approved today either, in namespaces that begin to refuse them.
+    pub(crate) newly_enforced: Vec<AffectedImage>,
+    /// The images that could not be compared.
+    pub(crate) undecided: Vec<AffectedImage>,
+}
+
+/// A running image, and its answer.
+pub(crate) struct AffectedImage {
+    pub(crate) image: String,
+    pub(crate) answer: AdmissionDecision,
+    pub(crate) detail: String,
+    pub(crate) namespaces: Vec<String>,
+}
+
+impl RenderReport for UpgradeCheckReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        let Some(UpgradeFindings { image_count, lost, newly_enforced, undecided }) = &self.0 else {
+            return "The running images were not checked.".to_owned();
+        };
+
+        let mut text = String::new();
+        for (heading, images) in [
+            ("Would lose the approval", lost),
+            ("Not approved, and refused from now on", newly_enforced),
+            ("Could not be compared", undecided),
+        ] {
+            if images.is_empty() {
+                continue;
+            }
+
+            let _ = writeln!(text, "{heading}:");
+            for AffectedImage { image, detail, namespaces, .. } in images {
+                let place = to_printable_line(&format!("{image} in {}", namespaces.join(", ")));
+                let _ = writeln!(text, "  {place}\n    {}", to_printable_line(detail));
+            }
+            text.push('\n');
+        }
+
+        format!(
+            "{text}{} of {} would lose the approval.",
+            lost.len(),
+            format_count(*image_count, "running image")
+        )
+    }
+
+    fn render_json(&self) -> Value {
+        let list = |select: fn(&UpgradeFindings) -> &[AffectedImage]| {
+            let images = self.0.iter().flat_map(select).map(|one| AffectedImageJson {
+                image: one.image.clone(),
+                answer: one.answer.as_str(),
+                detail: one.detail.clone(),
+                namespaces: one.namespaces.clone(),
+            });
+            images.collect()
+        };
+
+        let body = UpgradeCheckJson {
+            images: self.0.as_ref().map(|findings| findings.image_count),
+            lost: list(|findings| &findings.lost),
+            newly_enforced: list(|findings| &findings.newly_enforced),
+            undecided: list(|findings| &findings.undecided),
+        };
+        to_json_document("application/vnd.quorate.webhook-check.v1+json", body)
     }
 }
 

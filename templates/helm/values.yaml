@@ -1,4 +1,5 @@
 # With these defaults, the chart installs the objects that `quorate webhook manifests` prints, except for the Namespace.
+# It adds a check of upgrades.
 # It needs Helm 3.17 or later.
 # Values that hold the content of a file are easiest to set with `--set-file`.
 
@@ -15,6 +16,9 @@ cluster: ""
 refuseOnlyPods: false
 # What the API server does while the webhook is down: Fail or Ignore. Default: Fail if the cluster file has `enforce`.
 failurePolicy: ""
+# Before each upgrade, a Job checks the files and the certificate. If a running image would lose its approval, `warn` lets
+# the upgrade pass, and `enforce` stops it. `skip` runs no Job.
+upgradeCheck: warn
 
 # Namespaces that are never checked, in addition to kube-system and the namespace of the release.
 leaveOut: []
@@ -54,6 +58,13 @@ proxy:
 replicas: 2
 # The port of the Pods. The control plane of a private GKE cluster only reaches 10250.
 port: 8443
+# The port of the Pods for probes and metrics.
+statusPort: 8080
+# Run the webhook in the network of its nodes, if the control plane cannot reach Pods, as on EKS with Calico. Each replica
+# needs a node of its own with both ports free. The namespace needs the Pod Security level `privileged`.
+hostNetwork: false
+# Replicas also copy votes directly from each other. This only helps while the Kubernetes API refuses the kept votes.
+twins: false
 
 # These values apply to the webhook and to the jobs.
 resources:
@@ -71,11 +82,11 @@ podLabels: {}
 # Further environment variables, as in a container.
 env: []
 
-# A CronJob that checks the running Pods. It reports refused images as Events of their Pods, and fails.
+# A CronJob that runs `quorate audit`, and fails if a running image is not approved. The webhook writes Events without it.
 audit:
   enabled: false
   schedule: "*/10 * * * *"
-  # The namespaces to check. Required with `namespaceSelector`. Default: all that are not left out.
+  # The namespaces to check. Set them with `namespaceSelector`. Default: all that are not left out.
   namespaces: []
 
 # A CronJob that runs `quorate monitor`.

@@ -2,6 +2,7 @@
 //! of the policy.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use quorate_types::fields;
@@ -13,6 +14,8 @@ use quorate_verify::policy::parser::error::{check_text, line_at_offset, parse_to
 use quorate_verify::policy::{ImageRule, Policy, PolicyError, WeakSpot};
 use serde::Deserialize;
 use toml::Spanned;
+
+use crate::mirror::{RawMirror, RegistryMirrors};
 
 /// The default of `stale`: how long cached votes are used while a registry is down.
 pub const DEFAULT_STALE_PERIOD: SignedDuration = SignedDuration::from_hours(24);
@@ -30,6 +33,7 @@ pub struct ClusterSettings {
     namespace_modes: BTreeMap<String, EnforcementMode>,
     exemptions: Vec<Exemption>,
     stale_period: SignedDuration,
+    mirrors: Arc<RegistryMirrors>,
 }
 
 /// How a cluster treats an image that is neither approved nor exempt.
@@ -98,6 +102,8 @@ struct RawClusterSettings {
     namespace: Vec<Spanned<RawNamespaceMode>>,
     #[serde(default)]
     exempt: Vec<Spanned<RawExemption>>,
+    #[serde(default)]
+    mirror: Vec<Spanned<RawMirror>>,
 }
 
 #[derive(Deserialize)]
@@ -157,8 +163,9 @@ impl ClusterSettings {
     /// When the file is invalid. An exemption with the same pattern as a policy rule needs `digest` and
     /// `until`.
     pub fn parse(file: &str, policy: &Policy) -> Result<Self, PolicyError> {
-        let RawClusterSettings { mode: default_mode, node: node_mode, stale, namespace, exempt, .. } =
-            RawClusterSettings::parse(file)?;
+        let RawClusterSettings {
+            mode: default_mode, node: node_mode, stale, namespace, exempt, mirror, ..
+        } = RawClusterSettings::parse(file)?;
 
         let mut exemptions: Vec<Exemption> = Vec::new();
         for exemption in exempt {
@@ -179,6 +186,7 @@ impl ClusterSettings {
             namespace_modes,
             exemptions,
             stale_period,
+            mirrors: Arc::new(RegistryMirrors::parse(file, mirror)?),
         })
     }
 
@@ -208,6 +216,12 @@ impl ClusterSettings {
     /// How long cached votes are used while a registry is down.
     pub fn stale_period(&self) -> SignedDuration {
         self.stale_period
+    }
+
+    /// The mirrors from which images are read.
+    #[doc(hidden)]
+    pub fn mirrors(&self) -> Arc<RegistryMirrors> {
+        self.mirrors.clone()
     }
 
     /// Whether the webhook enforces the policy in any namespace.

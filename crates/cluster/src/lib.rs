@@ -6,14 +6,17 @@
 //!         name ─────────┘        image names, expanded as the kubelet does
 //!
 //!         file                   `cluster.toml`: modes and exemptions
+//!         mirror                 its mirrors of registries
 //!         admission, answer      the decision about an image
 //!         pin                    writes approved digests into manifests
 //!         review                 requests of the API server, and responses
+//!         pod_forecast           the images that other webhooks put into the Pods of a template
 //!         provider               requests of Gatekeeper, and responses
 //!         kept                   cached votes, for registry outages
 //!         kubeconfig             logins for the API server
 //!         listed_pod             Pods from the API server, and Events about them
 //!         install, yaml          the objects that install the webhook
+//!         upgrade                the installed settings, for the check of an upgrade
 //!         yaml_reader            YAML for `document`, as `kubectl` reads it
 //!         json_with_comments     settings of other tools, which are not Kubernetes objects
 //!         containerd             whether a node calls image verifiers
@@ -35,12 +38,15 @@ mod json_with_comments;
 pub mod kept;
 pub mod kubeconfig;
 pub mod listed_pod;
+pub mod mirror;
 pub mod name;
 pub mod object;
 pub mod pin;
+pub mod pod_forecast;
 pub mod provider;
 mod released;
 pub mod review;
+pub mod upgrade;
 pub mod yaml;
 mod yaml_reader;
 

@@ -1,17 +1,18 @@
 //! Requests of the API server (`AdmissionReview`, `admission.k8s.io/v1`) and their responses.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Repository};
 use quorate_types::text::{to_printable_line, truncate_explanation};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::document::DocumentNode;
 use crate::object::parse_workload;
-use crate::{AdmissionDecision, EnforcementMode, ImageRole, ImageUse, Workload};
+use crate::pod_forecast::PodReplacement;
+use crate::{AdmissionDecision, EnforcementMode, ImageCoverage, ImageUse, Workload};
 
 /// The API version and kind of requests and responses.
 const API_VERSION_AND_KIND: (&str, &str) = ("admission.k8s.io/v1", "AdmissionReview");
@@ -21,6 +22,8 @@ const MAX_WARNING_CHARS: usize = 250;
 const MAX_WARNINGS: usize = 12;
 /// The workloads whose running Pods stay if the template changes.
 const KINDS_THAT_KEEP_PODS: [&str; 4] = ["CronJob", "Job", "ReplicaSet", "ReplicationController"];
+/// With this annotation set to `true`, a workload only gets warnings. Its Pods are still refused.
+const REFUSE_ONLY_PODS_ANNOTATION: &str = "quorate.dev/refuse-only-pods";
 
 /// An admission request of the API server.
 #[derive(Debug)]
@@ -33,6 +36,9 @@ pub struct AdmissionRequest {
     pub subject: AdmissionSubject,
     /// What happens if the object is admitted.
     pub effect: AdmissionEffect,
+    /// For the update of a Pod, the images that only lose their digest: each as a JSON pointer and the previous name.
+    /// `kubectl apply` of an unchanged file is such an update.
+    pub unpinned_images: Vec<(String, String)>,
 }
 
 /// What happens if an object is admitted. It decides which of its images the mode `enforce` refuses.
@@ -46,11 +52,8 @@ pub enum AdmissionEffect {
         old_images: HashSet<String>,
     },
     /// A controller replaces running Pods, and may delete them first.
-    ReplacesPods {
-        /// The image of each container and volume in the previous template.
-        old_images: HashMap<(ImageRole, String), String>,
-    },
-    /// Nothing starts or stops: the object is scaled to zero, or is the mirror of a static Pod.
+    ReplacesPods(PodReplacement),
+    /// The object is only warned about: it is scaled to zero, has the annotation for that, or is the mirror of a static Pod.
     Harmless,
 }
 
@@ -71,7 +74,7 @@ impl AdmissionEffect {
             Self::CreatesPods { old_images } => {
                 !may_be_placeholder && !old_images.contains(&image_use.written)
             }
-            Self::ReplacesPods { old_images } => {
+            Self::ReplacesPods(PodReplacement { old_images, .. }) => {
                 // Other valid names of one word, such as `redis`, are images of Docker Hub.
                 let is_one_word = !image_use.written.contains(['/', ':', '@']);
                 let names_no_image = image_use.written == "auto" || (is_one_word && image_use.image.is_err());
@@ -82,6 +85,11 @@ impl AdmissionEffect {
             }
             Self::Harmless => false,
         }
+    }
+
+    /// Whether another webhook has put this image into the running Pods.
+    fn is_image_of_webhook(&self, image_use: &ImageUse) -> bool {
+        matches!(self, Self::ReplacesPods(pods) if pods.images_of_webhooks.contains(&image_use.written))
     }
 }
 
@@ -174,8 +182,49 @@ impl AdmissionRequest {
             "UPDATE" => select_images_to_check(&request.object, Some(&request.old_object), &effect),
             _ => AdmissionSubject::Nothing("the operation starts no container"),
         };
-        Ok(Self { uid: request.uid, namespace: request.namespace, subject, effect })
+        let unpinned_images = list_unpinned_images(&subject, &request.old_object);
+        Ok(Self { uid: request.uid, namespace: request.namespace, subject, effect, unpinned_images })
     }
+
+    /// The label selector of the Pods that this request replaces, if it replaces any.
+    pub fn replaced_pods_selector(&self) -> Option<&str> {
+        match (&self.subject, &self.effect) {
+            (AdmissionSubject::Images(_), AdmissionEffect::ReplacesPods(pods)) => Some(&pods.selector),
+            _ => None,
+        }
+    }
+
+    /// Takes into account what other webhooks do to the Pods. `pods` match [`Self::replaced_pods_selector`].
+    pub fn learn_from_pods<'a>(
+        &mut self,
+        pods: &[Value],
+        coverage: impl Fn(&Repository) -> ImageCoverage<'a>,
+    ) {
+        let (AdmissionSubject::Images(template), AdmissionEffect::ReplacesPods(replacement)) =
+            (&mut self.subject, &mut self.effect)
+        else {
+            return;
+        };
+
+        if pods.is_empty() {
+            let old_images = replacement.old_images.values().cloned().collect();
+            self.effect = AdmissionEffect::CreatesPods { old_images };
+        } else {
+            replacement.forecast_images(template, pods, &coverage);
+        }
+    }
+}
+
+/// The images of a Pod that were `TAG@DIGEST` and are `TAG` now, each as a JSON pointer and the previous name.
+fn list_unpinned_images(subject: &AdmissionSubject, old_object: &DocumentNode) -> Vec<(String, String)> {
+    let old_pod = workload_from_object(old_object).filter(|old| old.kind == "Pod");
+    let (AdmissionSubject::Images(pod), Some(old_pod)) = (subject, old_pod) else { return Vec::new() };
+
+    let find_previous_name = |new: &ImageUse| {
+        let old = old_pod.uses.iter().find(|old| (old.role, &old.name) == (new.role, &new.name))?;
+        (old.written.split_once('@')?.0 == new.written).then(|| (new.json_pointer(), old.written.clone()))
+    };
+    pod.uses.iter().filter_map(find_previous_name).collect()
 }
 
 /// The effect of a request. `review` is its whole text.
@@ -188,7 +237,9 @@ fn determine_effect(request: &RawAdmissionRequest, review: &[u8]) -> AdmissionEf
     }
 
     let WholeObjects { object, old_object } = WholeObjects::parse(review);
-    if object.pointer("/spec/replicas").is_some_and(|replicas| replicas == 0) {
+    if object["spec"]["replicas"] == 0
+        || object["metadata"]["annotations"][REFUSE_ONLY_PODS_ANNOTATION] == "true"
+    {
         return AdmissionEffect::Harmless;
     }
 
@@ -196,8 +247,7 @@ fn determine_effect(request: &RawAdmissionRequest, review: &[u8]) -> AdmissionEf
     let changes_template = request.operation == "UPDATE"
         && object.pointer("/spec/template") != old_object.pointer("/spec/template");
     if changes_template && !KINDS_THAT_KEEP_PODS.contains(&kind) {
-        let old_images = old_uses.map(|old| ((old.role, old.name), old.written)).collect();
-        return AdmissionEffect::ReplacesPods { old_images };
+        return AdmissionEffect::ReplacesPods(PodReplacement::new(&old_object, old_uses));
     }
     AdmissionEffect::CreatesPods { old_images: old_uses.map(|old| old.written).collect() }
 }
@@ -225,7 +275,7 @@ fn select_images_to_check(
     let Some(mut workload) = workload_from_object(object) else {
         return AdmissionSubject::Nothing("the object uses no image");
     };
-    if matches!(effect, AdmissionEffect::ReplacesPods { .. }) {
+    if matches!(effect, AdmissionEffect::ReplacesPods(_)) {
         return AdmissionSubject::Images(workload);
     }
 
@@ -288,9 +338,8 @@ impl AdmissionResponse {
         policy_digest: Digest,
         decisions: &[DecidedImage<'_>],
     ) -> Self {
-        let is_pod = *effect == AdmissionEffect::StartsContainers;
         let problems: Vec<String> =
-            decisions.iter().filter_map(|decided| describe_problem(decided, is_pod)).collect();
+            decisions.iter().filter_map(|decided| describe_problem(decided, effect)).collect();
 
         let most_severe = decisions.iter().max_by_key(|decided| decided.answer.severity());
         let answer = most_severe.map_or("met", |decided| decided.answer.as_str()).to_owned();
@@ -363,25 +412,39 @@ fn describe_outage(decided: &DecidedImage<'_>) -> String {
 
 /// Why the mode `enforce` refuses an object, with the next step. `None` if it admits the object.
 fn describe_refusal(effect: &AdmissionEffect, decisions: &[DecidedImage<'_>]) -> Option<String> {
-    let is_pod = *effect == AdmissionEffect::StartsContainers;
     let refused = decisions.iter().filter(|decided| effect.is_refused_for(decided));
     let (refused, lines): (Vec<_>, Vec<_>) =
-        refused.filter_map(|decided| Some((decided, describe_problem(decided, is_pod)?))).unzip();
+        refused.filter_map(|decided| Some((decided, describe_problem(decided, effect)?))).unzip();
     let most_severe = refused.into_iter().max_by_key(|decided| decided.answer.severity())?;
 
     // An approved image still has its tag if the mutating webhook ran out of time.
     let hint = most_severe.answer.hint_text(&most_severe.one.written);
     let hint = hint.as_deref().unwrap_or("try again, or name the digest");
-    Some(truncate_explanation(format!("{}\nnext: {hint}", lines.join("\n"))))
+    let message = truncate_explanation(format!("{}\nnext: {hint}", lines.join("\n")));
+
+    // The images of the next Pods are a forecast, so the user needs a way past a wrong one.
+    let lacks_rule = most_severe.answer == AdmissionDecision::Uncovered;
+    if matches!(effect, AdmissionEffect::ReplacesPods(_))
+        && (lacks_rule || effect.is_image_of_webhook(most_severe.one))
+    {
+        return Some(format!(
+            "{message}\nif another webhook gives the new Pods an approved image, annotate the workload with \
+             `{REFUSE_ONLY_PODS_ANNOTATION}=true`"
+        ));
+    }
+    Some(message)
 }
 
 /// Why an image may not run, in one line.
 fn describe_problem(
     DecidedImage { one: image_use, answer, why, .. }: &DecidedImage<'_>,
-    is_pod: bool,
+    effect: &AdmissionEffect,
 ) -> Option<String> {
+    let is_pod = *effect == AdmissionEffect::StartsContainers;
     let name = if image_use.written.is_empty() {
         format!("container {}", image_use.name)
+    } else if effect.is_image_of_webhook(image_use) {
+        format!("{}, which another webhook puts into the Pods", image_use.written)
     } else {
         image_use.written.clone()
     };
@@ -420,6 +483,7 @@ mod tests {
     use quorate_types::error::ErrorKind;
 
     use super::*;
+    use crate::ImageRole;
 
     const POD_EFFECT: &AdmissionEffect = &AdmissionEffect::StartsContainers;
 
@@ -556,6 +620,21 @@ mod tests {
                 "{kind} {image}"
             );
         }
+    }
+
+    #[test]
+    fn an_annotation_spares_a_workload_but_not_a_pod() {
+        let annotate = |mut object: Value| {
+            object["metadata"] = json!({ "annotations": { REFUSE_ONLY_PODS_ANNOTATION: "true" } });
+            object
+        };
+        let (old, new) = (stateful_set(1, &[("a", "good:1")]), stateful_set(1, &[("a", "auto:2")]));
+        let refusal = validate_enforcing(&review_json("UPDATE", &new, &old)).0.unwrap();
+        assert!(refusal.ends_with("`quorate.dev/refuse-only-pods=true`"), "{refusal}");
+        assert_eq!(validate_enforcing(&review_json("UPDATE", &annotate(new), &old)), (None, 1));
+
+        let pod = annotate(pod_json(&[("a", "bad:1")]));
+        assert!(validate_enforcing(&review_json("CREATE", &pod, &Value::Null)).0.is_some());
     }
 
     #[test]

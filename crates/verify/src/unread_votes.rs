@@ -30,6 +30,20 @@ impl UnreadVotes {
         .caused_by(failure)
         .hint(hint)
     }
+
+    /// The error of a run that has read the repository only in its `mirror`, and needs the votes at the origin.
+    pub fn into_mirror_error(self, mirror: &Repository) -> Error {
+        let Self { repository, failure } = self;
+        let hint = if failure.is_outage() {
+            format!("copy the votes to `{mirror}`: without its origin, a mirror needs a quorum of its own")
+        } else {
+            format!("the registry answers, and may have a dissent: add a login for {}", repository.host())
+        };
+
+        Error::undecided(format!("the votes in `{repository}` cannot be read, only those in its mirror"))
+            .caused_by(failure)
+            .hint(hint)
+    }
 }
 
 /// Whether `verdict` stands without the unread votes. `local_verdict` is the verdict on only the votes of `repository`.

@@ -1,6 +1,7 @@
 //! `audit`: checks the images of Kubernetes objects as the webhook would.
 
 pub(crate) mod cluster_pods;
+pub(crate) mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -80,6 +81,7 @@ pub async fn audit_workloads(
 ) -> AuditResult {
     let checks: BTreeSet<AuditedImageKey> =
         workloads.iter().flat_map(|one| &one.uses).map(AuditedImageKey::from_use).collect();
+    let registry = &registry.with_mirrors(rules.cluster);
     let mut auditor =
         ImageAuditor { registry, rules, build_request, results: BTreeMap::new(), parents: BTreeMap::new() };
 

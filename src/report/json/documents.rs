@@ -264,6 +264,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         variants: &[schema_with_media_type::<webhook::CertificateJson>],
     },
     DocumentSchema {
+        name: "webhook-check",
+        title: "quorate webhook check",
+        description: "The running images that new settings of the webhook would affect.",
+        variants: &[schema_with_media_type::<webhook::UpgradeCheckJson>],
+    },
+    DocumentSchema {
         name: "withdraw",
         title: "quorate policy withdraw",
         description: "The configurations that a policy must list to withdraw a release.",

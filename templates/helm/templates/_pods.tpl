@@ -17,24 +17,28 @@ annotations:
 {{- end }}
 {{- end -}}
 
-{{/* The fields that all Pods have. The last field is `volumes`, so that the caller can add items. */}}
+{{/*
+The fields that all Pods have: include "quorate.pod" (list $ CONFIG_MAP)
+The last field is `volumes`, so that the caller can add items.
+*/}}
 {{- define "quorate.pod" -}}
+{{- $root := first . -}}
 imagePullSecrets:
   - name: quorate-registry
-{{- with .Values.nodeSelector }}
+{{- with $root.Values.nodeSelector }}
 nodeSelector:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .Values.affinity }}
+{{- with $root.Values.affinity }}
 affinity:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 volumes:
   - name: files
     configMap:
-      name: quorate
+      name: {{ last . }}
       items:
-        {{- range $path, $_ := include "quorate.files" . | fromJson }}
+        {{- range $path, $_ := include "quorate.files" $root | fromJson }}
         - key: {{ include "quorate.key" $path | quote }}
           path: {{ quote $path }}
         {{- end }}

@@ -17,12 +17,8 @@
 {{- if and .Values.authority .Values.certManager.enabled -}}
   {{- fail "cert-manager provides the authority. Remove `authority` or `certManager.enabled`" -}}
 {{- end -}}
-{{- if not (or .Values.authority .Values.certManager.enabled (include "quorate.hasOwnCertificate" .)) -}}
-  {{- fail "the API server could not verify the webhook. Add `--set-file authority=webhook/ca.crt`, or set `certManager.enabled`" -}}
-{{- end -}}
-{{- $selector := .Values.namespaceSelector -}}
-{{- if and .Values.audit.enabled (or $selector.matchLabels $selector.matchExpressions) (not .Values.audit.namespaces) -}}
-  {{- fail "the audit job would fail for Pods outside `namespaceSelector`. List its namespaces in `audit.namespaces`" -}}
+{{- if eq (int .Values.port) (int (include "quorate.statusPort" .)) -}}
+  {{- fail "`port` and `statusPort` are the same port. Change one of them" -}}
 {{- end -}}
 {{- if ne (empty .Values.tufUrl) (empty .Values.tufRoot) -}}
   {{- fail "`tufUrl` and `tufRoot` only work together. Set both" -}}
@@ -33,7 +29,7 @@
 {{- end -}}
 
 {{/* Not empty if cert-manager has a Certificate from outside the chart. `helm template` cannot look it up. */}}
-{{- define "quorate.hasOwnCertificate" -}}
+{{- define "quorate.usesOwnCertificate" -}}
 {{- if .Capabilities.APIVersions.Has "cert-manager.io/v1" -}}
   {{- $isOffline := empty (lookup "v1" "Namespace" "" "kube-system") -}}
   {{- $certificate := lookup "cert-manager.io/v1" "Certificate" .Release.Namespace "quorate-webhook" -}}
@@ -58,6 +54,13 @@
 {{- toJson $files -}}
 {{- end -}}
 
+{{/* The entries of a ConfigMap with these contents. */}}
+{{- define "quorate.configMapData" -}}
+{{- range $path, $content := include "quorate.files" . | fromJson -}}
+{{ include "quorate.key" $path | quote }}: {{ toJson $content }}
+{{ end -}}
+{{- end -}}
+
 {{/* A path as the key of a ConfigMap. */}}
 {{- define "quorate.key" -}}
 {{- range splitList "" . -}}
@@ -68,6 +71,29 @@
 {{/* The namespaces that are never checked, as a JSON array. */}}
 {{- define "quorate.uncheckedNamespaces" -}}
 {{- concat (list .Release.Namespace "kube-system") .Values.leaveOut | uniq | toJson -}}
+{{- end -}}
+
+{{/* The namespaces that are checked, as a selector of `kubectl`. */}}
+{{- define "quorate.namespaceSelectorText" -}}
+{{- $unchecked := include "quorate.uncheckedNamespaces" . | fromJsonArray -}}
+{{- $terms := list (printf "kubernetes.io/metadata.name notin (%s)" (join "," $unchecked)) -}}
+{{- range $key, $value := .Values.namespaceSelector.matchLabels -}}
+  {{- $terms = append $terms (printf "%s=%s" $key $value) -}}
+{{- end -}}
+{{- range .Values.namespaceSelector.matchExpressions -}}
+  {{- $operator := toString .operator -}}
+  {{- if has $operator (list "In" "NotIn") -}}
+    {{- $terms = append $terms (printf "%s %s (%s)" .key (lower $operator) (join "," .values)) -}}
+  {{- else -}}
+    {{- $terms = append $terms (print (eq $operator "DoesNotExist" | ternary "!" "") .key) -}}
+  {{- end -}}
+{{- end -}}
+{{- join "," $terms -}}
+{{- end -}}
+
+{{/* With `--reuse-values`, the values of an earlier chart lack `statusPort`. */}}
+{{- define "quorate.statusPort" -}}
+{{- .Values.statusPort | default 8080 | int -}}
 {{- end -}}
 
 {{/* Fail if the cluster file refuses images in any namespace, otherwise Ignore. */}}
@@ -85,7 +111,7 @@
 {{- end -}}
 {{- end -}}
 
-{{/* The arguments that the webhook and both jobs have, as items of a list. */}}
+{{/* The arguments that the webhook and all jobs have, as items of a list. */}}
 {{- define "quorate.commonArguments" -}}
 - --policy
 - /etc/quorate/quorate.toml

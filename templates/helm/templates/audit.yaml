@@ -99,5 +99,5 @@ spec:
                 - {{ quote . }}
                 {{- end }}
               {{- include "quorate.container" . | nindent 14 }}
-          {{- include "quorate.pod" . | nindent 10 }}
+          {{- include "quorate.pod" (list $ "quorate") | nindent 10 }}
 {{- end }}

@@ -4,6 +4,4 @@ kind: ConfigMap
 metadata:
   {{- include "quorate.metadata" (list $ "quorate") | nindent 2 }}
 data:
-  {{- range $path, $content := include "quorate.files" . | fromJson }}
-  {{ include "quorate.key" $path | quote }}: {{ toJson $content }}
-  {{- end }}
+  {{- include "quorate.configMapData" . | trim | nindent 2 }}

@@ -1,15 +1,21 @@
+{{- $statusPort := include "quorate.statusPort" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   {{- include "quorate.metadata" (list $ "quorate") | nindent 2 }}
 spec:
   replicas: {{ .Values.replicas }}
+  {{- if .Values.hostNetwork }}
+  # A new Pod cannot get the ports of a node while the old Pod has them.
+  strategy:
+    rollingUpdate: { maxSurge: 0, maxUnavailable: 1 }
+  {{- end }}
   selector:
     matchLabels:
       app.kubernetes.io/name: quorate
   template:
     metadata:
-      {{- /* Changed files replace the Pods. New Pods cannot start with an invalid file, so the old ones stay. */}}
+      {{- /* Changed files replace the Pods, so they apply when `helm upgrade --wait` returns. */}}
       {{- $annotations := dict "quorate.dev/files" (include "quorate.files" . | sha256sum | print "sha256:") }}
       {{- with .Values.caFile }}
       {{- $_ := set $annotations "quorate.dev/ca-file" (print "sha256:" (sha256sum .)) }}
@@ -18,6 +24,10 @@ spec:
     spec:
       serviceAccountName: quorate
       automountServiceAccountToken: true
+      {{- if .Values.hostNetwork }}
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
       priorityClassName: system-cluster-critical
       terminationGracePeriodSeconds: 40
       securityContext:
@@ -63,8 +73,14 @@ spec:
             - /var/lib/quorate
             - --vote-store
             - {{ quote .Release.Namespace }}
+            {{- if .Values.twins }}
             - --twins
             - quorate-twins.{{ .Release.Namespace }}.svc:{{ .Values.port }}
+            {{- end }}
+            {{- if ne $statusPort "8080" }}
+            - --status
+            - "[::]:{{ $statusPort }}"
+            {{- end }}
             {{- if ne (int .Values.port) 8443 }}
             - --listen
             - "[::]:{{ .Values.port }}"
@@ -76,7 +92,7 @@ spec:
             - name: webhook
               containerPort: {{ .Values.port }}
             - name: status
-              containerPort: 8080
+              containerPort: {{ $statusPort }}
           startupProbe:
             httpGet: { path: /healthz, port: status }
             periodSeconds: 1
@@ -91,7 +107,7 @@ spec:
               readOnly: true
             - name: heard
               mountPath: /var/lib/quorate
-      {{- include "quorate.pod" . | nindent 6 }}
+      {{- include "quorate.pod" (list $ "quorate") | nindent 6 }}
         - name: certificate
           secret:
             secretName: quorate-webhook

@@ -33,7 +33,7 @@ template:
         {{- include "quorate.container" . | nindent 8 }}
           - name: state
             mountPath: /var/lib/quorate-monitor
-    {{- include "quorate.pod" . | nindent 4 }}
+    {{- include "quorate.pod" (list . "quorate") | nindent 4 }}
       - name: state
         persistentVolumeClaim:
           claimName: quorate-monitor

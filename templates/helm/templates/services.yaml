@@ -12,6 +12,7 @@ spec:
     - name: metrics
       port: 8080
       targetPort: status
+{{- if .Values.twins }}
 ---
 # Replicas find each other through this Service.
 apiVersion: v1
@@ -27,3 +28,4 @@ spec:
     app.kubernetes.io/name: quorate
   ports:
     - port: {{ .Values.port }}
+{{- end }}

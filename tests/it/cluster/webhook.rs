@@ -573,10 +573,7 @@ fn the_webhook_may_start_in_every_cluster() {
     assert_eq!(container["ports"][0], json!({ "name": "webhook", "containerPort": 10250 }));
     let arguments = container["args"].to_string();
     assert!(arguments.contains(r#""--listen","[::]:10250""#), "{arguments}");
-    assert!(
-        arguments.contains("quorate-twins.quorate.svc:10250") && !arguments.contains("8443"),
-        "{arguments}"
-    );
+    assert!(!arguments.contains("8443"), "{arguments}");
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let status = ["webhook", "manifests", "--image", &image, "--port", "8080"];
     env.quorate(&status).exits(2).fails_with("needs the port 8080 for its status");
@@ -714,6 +711,27 @@ fn an_update_is_refused_unless_its_new_image_is_approved() {
             );
         }
         assert!(hook.get_status_page("/metrics").await.1.contains("\nquorate_admission_denials_total 2\n"));
+    });
+}
+
+#[test]
+fn applying_an_unchanged_pod_keeps_its_digest() {
+    let env = TestEnv::start();
+    env.write("cluster.toml", CLUSTER);
+    let (refused, approved) = (env.assemble_candidate("git-1", "1"), env.approved_release("git-2", "2"));
+    let running = format!("{}@{}", refused.reference, refused.digest);
+    let hook = WebhookClient::start(&env);
+    block_on(async {
+        let pinned = format!("{}@{}", approved.reference, approved.digest);
+        for (image, expected) in [(&refused.reference, &running), (&approved.reference, &pinned)] {
+            let response = hook
+                .review_update("/mutate", "shop", &pod_with_image(&running), &pod_with_image(image))
+                .await;
+            let patch = STANDARD.decode(response["patch"].as_str().unwrap()).unwrap();
+            let expected =
+                json!([{ "op": "replace", "path": "/spec/containers/0/image", "value": expected }]);
+            assert_eq!(serde_json::from_slice::<Value>(&patch).unwrap(), expected);
+        }
     });
 }
 

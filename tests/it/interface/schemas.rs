@@ -69,6 +69,7 @@ fn every_command_prints_a_valid_document() {
     assert!(of(&["audit", "absent.yaml"], 2, "audit.v1.json")["answer"].is_null());
     of(&["audit", "pod.yaml", "--exempt"], 0, "exempt.v1.json");
     of(&["webhook", "certificate", "hook"], 0, "webhook-certificate.v1.json");
+    of(&["webhook", "check"], 0, "webhook-check.v1.json");
     let whole = format!("{image}@{}", release.digest);
     assert_eq!(of(&["node", "verify", &whole, "--keep", "node"], 0, "node.v1.json")["answer"], "met");
     assert_eq!(of(&["node", "verify", image, "--keep", "node"], 0, "node.v1.json")["answer"], "undecided");

@@ -56,7 +56,7 @@ impl WebhookInstallation {
     pub const VOTES_FOLDER: &'static str = "/var/lib/quorate";
     /// The folder for the state of the monitor.
     pub const MONITOR_FOLDER: &'static str = "/var/lib/quorate-monitor";
-    /// The headless Service through which replicas find each other.
+    /// The headless Service through which replicas with `--twins` find each other.
     pub const REPLICAS_SERVICE: &'static str = "quorate-twins";
     /// The file with further certificates of registries.
     pub const CA_FILE: &'static str = "ca.crt";
@@ -76,7 +76,10 @@ impl WebhookInstallation {
 
         objects.extend(self.vote_store_objects());
         objects.extend([self.config_map(), self.deployment()]);
-        objects.extend(self.services());
+        objects.push(self.service());
+        if self.webhook_arguments.iter().any(|argument| argument.starts_with("--twins")) {
+            objects.push(self.replicas_service());
+        }
         objects.push(self.disruption_budget());
         objects.extend(self.webhook_configurations());
 
@@ -135,27 +138,28 @@ impl WebhookInstallation {
         map
     }
 
-    fn services(&self) -> [Value; 2] {
+    fn service(&self) -> Value {
         let ports = json!([
             { "name": "webhook", "port": 443, "targetPort": "webhook" },
             { "name": "metrics", "port": Self::STATUS_PORT, "targetPort": "status" },
         ]);
 
-        [
-            json!({
-                "apiVersion": "v1",
-                "kind": "Service",
-                "metadata": self.object_metadata(WEBHOOK_NAME),
-                "spec": { "selector": app_labels(WEBHOOK_NAME), "ports": ports },
-            }),
-            // A headless Service resolves to the addresses of all ready replicas.
-            json!({
-                "apiVersion": "v1",
-                "kind": "Service",
-                "metadata": { "name": Self::REPLICAS_SERVICE, "namespace": self.namespace, "labels": app_labels(WEBHOOK_NAME) },
-                "spec": { "clusterIP": "None", "selector": app_labels(WEBHOOK_NAME), "ports": [{ "port": self.port }] },
-            }),
-        ]
+        json!({
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": self.object_metadata(WEBHOOK_NAME),
+            "spec": { "selector": app_labels(WEBHOOK_NAME), "ports": ports },
+        })
+    }
+
+    /// A headless Service, which resolves to the addresses of all ready replicas.
+    fn replicas_service(&self) -> Value {
+        json!({
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": { "name": Self::REPLICAS_SERVICE, "namespace": self.namespace, "labels": app_labels(WEBHOOK_NAME) },
+            "spec": { "clusterIP": "None", "selector": app_labels(WEBHOOK_NAME), "ports": [{ "port": self.port }] },
+        })
     }
 
     fn disruption_budget(&self) -> Value {
@@ -191,7 +195,7 @@ fn app_labels(name: &str) -> Value {
 }
 
 /// The path of a file as the key of a `ConfigMap`.
-fn config_map_key(path: &str) -> String {
+pub(crate) fn config_map_key(path: &str) -> String {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.');
     // `_` is escaped too, so different paths get different keys.
     let escape = |c: char| if is_allowed(c) { c.to_string() } else { format!("_{:x}_", u32::from(c)) };

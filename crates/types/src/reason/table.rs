@@ -760,7 +760,7 @@ codes! {
                 fix: "exempt this image";
             HostUnreachable = "host-unreachable",
                 meaning: "containerd has a mirror or a certificate for a registry, and `quorate` cannot reach that registry.",
-                fix: "copy the certificate to `/etc/quorate/ca.crt`. For a mirror, write its name in your Pods, and give it a rule with `names`";
+                fix: "copy the certificate to `/etc/quorate/ca.crt`. For a mirror, add `[[mirror]]` to the cluster file";
         }
     }
 
@@ -890,7 +890,7 @@ codes! {
                 meaning: "a release log could not be read, and the policy allows images without it",
                 fix: "verify again when the log can be read";
             OriginUnread = "origin-unread",
-                meaning: "another repository in `names` cannot be read, and may have a dissent; if a builder stores its \
+                meaning: "another repository in `names`, or the origin of a mirror, cannot be read, and may have a dissent; if a builder stores its \
                     votes there, require it with `--evidence-from`",
                 fix: "verify again when that repository can be read";
         }

@@ -129,7 +129,7 @@ impl ApiServer {
             let is_taken = |line: &str| {
                 line.ends_with(outcome) || line.starts_with("namespace/") || line.contains("budget")
             };
-            assert!(applied.lines().count() == 17 && applied.lines().all(is_taken), "{outcome}: {applied}");
+            assert!(applied.lines().count() == 16 && applied.lines().all(is_taken), "{outcome}: {applied}");
         }
         let webhook = WebhookProcess::start(env);
         self.route_service_to(&webhook);

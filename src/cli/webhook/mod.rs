@@ -1,8 +1,11 @@
 //! `quorate webhook`.
 
+mod check;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use check::WebhookCheckArgs;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
 use quorate_cluster::install::WEBHOOK_NAME;
@@ -40,6 +43,7 @@ enum WebhookSubcommand {
     Serve(WebhookServeArgs),
     Manifests(WebhookManifestsArgs),
     Certificate(WebhookCertificateArgs),
+    Check(WebhookCheckArgs),
 }
 
 /// Run the admission webhook
@@ -170,6 +174,8 @@ impl CliCommand for WebhookArgs {
         HelpPage::new("webhook manifests", &["image", "policy", "cluster", "authority"])
             .hide_options(&[NETWORK_OPTIONS]),
         HelpPage::new("webhook certificate", &["folder"]).hide_options(&[NETWORK_OPTIONS]),
+        HelpPage::new("webhook check", &["policy", "cluster", "refuse_loss"])
+            .with_policy_help(POLICY_REQUIRED_HELP),
     ];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
@@ -181,6 +187,7 @@ impl CliCommand for WebhookArgs {
             WebhookSubcommand::Serve(arguments) => arguments.run(session).await,
             WebhookSubcommand::Manifests(arguments) => arguments.run(session),
             WebhookSubcommand::Certificate(arguments) => arguments.run(session),
+            WebhookSubcommand::Check(arguments) => Box::pin(arguments.run(session)).await,
         }
     }
 }

@@ -1,0 +1,180 @@
+//! `quorate webhook check`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use clap::builder::BoolishValueParser;
+use quorate_cluster::install::WEBHOOK_NAME;
+use quorate_cluster::upgrade::adds_withdrawal_or_revocation;
+use quorate_types::error::Error;
+
+use crate::admission::certificate::check_server_certificate;
+use crate::admission::reload::ServerCertificateFiles;
+use crate::cli::command::CommandOutput;
+use crate::cli::policy_args::PolicySourceArgs;
+use crate::cli::session::CommandSession;
+use crate::cli::timeouts::UPGRADE_CHECK_SECONDS;
+use crate::files;
+use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
+use crate::ops::audit::upgrade::{ComparedSettings, SettingsJudge, compare_answers, list_running_images};
+use crate::report::style::format_count;
+use crate::report::webhook::{UpgradeCheckReport, UpgradeFindings};
+use crate::sigstore::trust::TrustedRootLoader;
+
+/// Check new settings before the webhook gets them
+///
+/// Loads the files as `webhook serve` does, checks the certificate, and lists the running images that would lose their
+/// approval. It logs in like `kubectl`, and changes nothing. An outage only causes a warning. The Helm chart runs this
+/// command before each upgrade.
+#[derive(Args)]
+#[command(after_help = "\
+Example:
+  quorate webhook check --policy quorate.toml --cluster cluster.toml --refuse-loss")]
+pub(super) struct WebhookCheckArgs {
+    #[command(flatten)]
+    rules: PolicySourceArgs,
+    /// Cluster file (TOML)
+    #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
+    cluster: Option<PathBuf>,
+    /// Certificate of the server with its chain (PEM)
+    #[arg(long, value_name = "FILE", env = "QUORATE_CERTIFICATE", requires = "certificate_key")]
+    certificate: Option<PathBuf>,
+    /// Private key of the certificate (PEM)
+    #[arg(long, value_name = "FILE", env = "QUORATE_CERTIFICATE_KEY", requires = "certificate")]
+    certificate_key: Option<PathBuf>,
+    /// Certificate authority with which the API server verifies the certificate (PEM)
+    #[arg(long, value_name = "FILE", env = "QUORATE_AUTHORITY", requires = "certificate")]
+    authority: Option<PathBuf>,
+    /// Namespace of the webhook
+    #[arg(long, value_name = "NAME", default_value = WEBHOOK_NAME, env = "QUORATE_NAMESPACE")]
+    namespace: String,
+    /// Check only the Pods of namespaces with these labels, as in `kubectl --selector`
+    #[arg(long, value_name = "SELECTOR", env = "QUORATE_NAMESPACE_SELECTOR")]
+    namespace_selector: Option<String>,
+    /// Fail if a running image would lose its approval, unless the policy adds a withdrawal or a revocation
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_REFUSE_LOSS")]
+    refuse_loss: bool,
+}
+
+/// The webhook that runs in the cluster.
+struct RunningWebhook {
+    client: KubernetesClient,
+    settings: ComparedSettings,
+}
+
+impl WebhookCheckArgs {
+    pub(super) async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        check_namespace_name(&self.namespace)?;
+        let registry = session.registry_client(UPGRADE_CHECK_SECONDS)?;
+        let time_limit = session.timeout_or(UPGRADE_CHECK_SECONDS);
+        let new_loader = || {
+            TrustedRootLoader::with_client(
+                registry.with_deadline(time_limit).http(),
+                self.rules.trust.offline,
+            )
+        };
+
+        let policy = self.rules.read_given_policy(session)?;
+        let new = ComparedSettings {
+            cluster: self
+                .cluster
+                .as_deref()
+                .map(|path| files::read_cluster_config(path, &policy))
+                .transpose()?,
+            trust_sources: self.rules.trust.list_trust_sources(&policy, session)?,
+            evidence_from: self.rules.announce_vote_repositories(&registry)?,
+            policy,
+        };
+        new.check_root_files(&new_loader()).await?;
+
+        let running = self.find_running_webhook(session).await;
+        self.check_certificate(running.is_ok(), session)?;
+
+        // During an outage of Sigstore, the webhook uses its copy of a known trusted root.
+        let adds_root = running.as_ref().is_ok_and(|running| new.adds_tuf_repository(&running.settings));
+        let new_trusts = match new.load_trusts(&new_loader()).await {
+            Err(error) if adds_root => return Err(error),
+            trusts => trusts,
+        };
+
+        let comparison = async {
+            let RunningWebhook { client, settings } = running?;
+            let new_trusts = new_trusts?;
+            let trusts = settings.load_trusts(&new_loader()).await?;
+            let images =
+                list_running_images(&client, &self.namespace, self.namespace_selector.as_deref()).await?;
+
+            let installed =
+                SettingsJudge { registry: &registry, settings: &settings, trusts: &trusts, time_limit };
+            let upgraded = SettingsJudge { settings: &new, trusts: &new_trusts, ..installed };
+            let findings = compare_answers(&images, &installed, &upgraded).await;
+            Ok::<_, Error>((findings, adds_withdrawal_or_revocation(&settings.policy, &new.policy)))
+        };
+
+        Ok(match Box::pin(comparison).await {
+            Ok((findings, is_urgent)) => self.to_output(findings, is_urgent, session),
+            Err(error) => {
+                session
+                    .warn(&format!("the running images are not checked: {}", error.to_string_with_causes()));
+                CommandOutput::success(UpgradeCheckReport(None))
+            }
+        })
+    }
+
+    async fn find_running_webhook(&self, session: &CommandSession) -> Result<RunningWebhook, Error> {
+        let client = KubernetesClient::new(KubernetesLogin::from_environment().await?)?;
+        let settings =
+            ComparedSettings::fetch_installed(&client, &self.namespace, &session.plain_http_hosts()).await?;
+        let settings = settings.ok_or_else(|| {
+            Error::undecided(format!("the namespace `{}` has no Deployment `{WEBHOOK_NAME}`", self.namespace))
+        })?;
+        Ok(RunningWebhook { client, settings })
+    }
+
+    fn check_certificate(&self, is_installed: bool, session: &CommandSession) -> Result<(), Error> {
+        let (Some(certificate), Some(key)) = (&self.certificate, &self.certificate_key) else {
+            return Ok(());
+        };
+        // Argo CD also runs the check before the first installation, which may create the Secret.
+        if !is_installed && files::is_absent(certificate) {
+            session
+                .warn(&format!("the certificate is not checked: `{}` does not exist", certificate.display()));
+            return Ok(());
+        }
+
+        let files = ServerCertificateFiles { certificate, key };
+        let server_name = format!("{WEBHOOK_NAME}.{}.svc", self.namespace);
+        if let Some(warning) = check_server_certificate(files, self.authority.as_deref(), &server_name)? {
+            session.warn(&warning);
+        }
+        Ok(())
+    }
+
+    /// `is_urgent` tells whether the policy adds a withdrawal or a revocation.
+    fn to_output(
+        &self,
+        findings: UpgradeFindings,
+        is_urgent: bool,
+        session: &CommandSession,
+    ) -> CommandOutput {
+        let loss =
+            format!("{} would no longer be approved", format_count(findings.lost.len(), "running image"));
+
+        let mut error = None;
+        if !findings.lost.is_empty() {
+            if is_urgent {
+                session.warn(&format!(
+                    "{loss}. A policy that adds a withdrawal or a revocation is never refused"
+                ));
+            } else if self.refuse_loss {
+                error = Some(Error::refusal(loss).hint(
+                    "correct the settings, or replace these images first. If the loss is intended, give Helm \
+                     `--set upgradeCheck=warn`, or leave out `--refuse-loss`",
+                ));
+            } else {
+                session.warn(&loss);
+            }
+        }
+        CommandOutput::new(UpgradeCheckReport(Some(findings)), error)
+    }
+}

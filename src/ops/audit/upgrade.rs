@@ -1,0 +1,268 @@
+//! `webhook check`: finds the running images that new settings of the webhook would refuse.
+//!
+//! An outage is never a finding. During an outage, an administrator must be able to raise `stale` or to add an exemption.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use quorate_cluster::install::{WEBHOOK_NAME, list_unchecked_namespaces};
+use quorate_cluster::upgrade::InstalledWebhook;
+use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, Workload};
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository};
+use quorate_verify::attestation::NamedTrusts;
+use quorate_verify::policy::Policy;
+use serde::Deserialize;
+
+use super::{AuditRules, audit_workloads};
+use crate::files::BundleFiles;
+use crate::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
+use crate::kubernetes::{KubernetesClient, KubernetesError, ObjectMetadata, ResourceCollection};
+use crate::ops::verify::{VerifyRequest, VerifySource};
+use crate::registry::Registry;
+use crate::report::webhook::{AffectedImage, UpgradeFindings};
+use crate::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
+use crate::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
+
+/// The number of namespaces in one response.
+const NAMESPACES_PER_PAGE: usize = 500;
+
+/// The settings that decide which images a webhook admits.
+pub(crate) struct ComparedSettings {
+    pub(crate) policy: Policy,
+    pub(crate) cluster: Option<ClusterSettings>,
+    /// The source of each trust, in the order of the policy.
+    pub(crate) trust_sources: Vec<TrustedRootLocation>,
+    pub(crate) evidence_from: Vec<Repository>,
+}
+
+/// An image of the Pods that have not finished.
+pub(crate) struct RunningImage {
+    image_use: ImageUse,
+    namespaces: BTreeSet<String>,
+}
+
+impl ComparedSettings {
+    /// Reads the settings of the webhook in `namespace`. `None` if it is not installed.
+    pub(crate) async fn fetch_installed(
+        client: &KubernetesClient,
+        namespace: &str,
+        plain_http: &[String],
+    ) -> Result<Option<Self>, Error> {
+        let fetch = async |group: &str, plural: &str| {
+            let collection = ResourceCollection::new(group, Some(namespace), plural);
+            client.get(&collection, WEBHOOK_NAME).await.map_err(|error| {
+                Error::undecided(format!("cannot read `{plural}/{WEBHOOK_NAME}`")).caused_by(error)
+            })
+        };
+        let Some(deployment) = fetch("apis/apps/v1", "deployments").await? else { return Ok(None) };
+        let config_map = fetch("api/v1", "configmaps").await?.unwrap_or_default();
+
+        let settings = Self::parse_installed(&InstalledWebhook { deployment, config_map }, plain_http);
+        settings
+            .map(Some)
+            .map_err(|why| Error::undecided(format!("the installed settings are invalid: {why}")))
+    }
+
+    fn parse_installed(installed: &InstalledWebhook, plain_http: &[String]) -> Result<Self, String> {
+        let read_text = |option: &str| {
+            let bytes = installed.read_option_file(option);
+            bytes.map(|bytes| bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+        };
+
+        let policy = read_text("--policy")?.unwrap_or_default();
+        let policy =
+            Policy::parse(&policy, |path| installed.read_file(path)).map_err(|error| error.to_string())?;
+        let cluster = read_text("--cluster")?.map(|text| ClusterSettings::parse(&text, &policy));
+        let cluster = cluster.transpose().map_err(|error| error.to_string())?;
+
+        let root = locate_installed_root(installed)?;
+        let trust_sources = locate_trusted_roots(&policy, || Ok(root.clone()), plain_http)
+            .map_err(|error| error.to_string())?;
+        let evidence_from = installed.list_option_values("--evidence-from").into_iter().map(str::parse);
+        let evidence_from =
+            evidence_from.collect::<Result<Vec<Repository>, _>>().map_err(|error| error.to_string())?;
+
+        Ok(Self { policy, cluster, trust_sources, evidence_from })
+    }
+
+    pub(crate) async fn load_trusts(&self, loader: &TrustedRootLoader) -> Result<NamedTrusts, Error> {
+        Ok(load_policy_trusts(loader, &self.policy, &self.trust_sources, |_| {}).await?.0)
+    }
+
+    /// Fails if a trusted root that is a file does not load.
+    pub(crate) async fn check_root_files(&self, loader: &TrustedRootLoader) -> Result<(), Error> {
+        for ((_, rule), source) in self.policy.trusts().iter().zip(&self.trust_sources) {
+            if source.tuf_url().is_none() {
+                loader.load_for_rule(source, rule, |_: &str| {}).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether these settings need a TUF repository that the `installed` webhook does not have a copy of.
+    pub(crate) fn adds_tuf_repository(&self, installed: &Self) -> bool {
+        let is_new = |source: &TrustedRootLocation| !installed.trust_sources.contains(source);
+        self.trust_sources.iter().any(|source| source.tuf_url().is_some() && is_new(source))
+    }
+
+    fn enforces(&self, namespace: &str) -> bool {
+        self.cluster
+            .as_ref()
+            .is_some_and(|cluster| cluster.namespace_mode(namespace) == EnforcementMode::Enforce)
+    }
+}
+
+/// The trusted root that the options of the installed webhook name.
+fn locate_installed_root(installed: &InstalledWebhook) -> Result<Option<TrustedRootLocation>, String> {
+    if let Some(json) = installed.read_option_file("--trusted-root")? {
+        return Ok(Some(TrustedRootLocation::Json(json)));
+    }
+    if let Some(url) = installed.list_option_values("--tuf-url").first() {
+        let url = url.parse().map_err(|_| format!("`{url}` is not a URL"))?;
+        let root = installed.read_option_file("--tuf-root")?.unwrap_or_default();
+        return Ok(Some(TrustedRootLocation::Tuf { url, root }));
+    }
+
+    let is_staging = installed.list_option_values("--trust") == ["staging"];
+    Ok(is_staging.then_some(TrustedRootLocation::Instance(BuiltInInstance::Staging)))
+}
+
+/// The images that run in the namespaces that a webhook in `own_namespace` checks.
+pub(crate) async fn list_running_images(
+    client: &KubernetesClient,
+    own_namespace: &str,
+    namespace_selector: Option<&str>,
+) -> Result<Vec<RunningImage>, Error> {
+    let mut checked = None;
+    if let Some(selector) = namespace_selector {
+        let names = list_namespaces(client, selector).await;
+        checked =
+            Some(names.map_err(|error| Error::undecided("cannot list the namespaces").caused_by(error))?);
+    }
+
+    let left_out = list_unchecked_namespaces(own_namespace, &[]).into_iter().map(str::to_owned).collect();
+    let mut images = BTreeMap::new();
+    visit_unfinished_pods(client, &NamespaceFilter { left_out, ..NamespaceFilter::default() }, |pod| {
+        let namespace = pod.workload.namespace.unwrap_or_default();
+        if checked.as_ref().is_some_and(|checked| !checked.contains(&namespace)) {
+            return;
+        }
+
+        for image_use in pod.workload.uses {
+            let key = (image_use.written.clone(), image_use.running.clone());
+            let image_use = ImageUse { can_start: false, ..image_use };
+            let image = images.entry(key).or_insert(RunningImage { image_use, namespaces: BTreeSet::new() });
+            image.namespaces.insert(namespace.clone());
+        }
+    })
+    .await?;
+
+    Ok(images.into_values().collect())
+}
+
+async fn list_namespaces(
+    client: &KubernetesClient,
+    selector: &str,
+) -> Result<BTreeSet<String>, KubernetesError> {
+    #[derive(Deserialize)]
+    #[serde(expecting = "a Namespace")]
+    struct RawNamespace {
+        metadata: ObjectMetadata,
+    }
+
+    let collection = ResourceCollection::new("api/v1", None, "namespaces").with_label_selector(selector);
+    let mut names = BTreeSet::new();
+    let mut continue_token = None;
+    loop {
+        let page = client
+            .list_page::<RawNamespace>(&collection, NAMESPACES_PER_PAGE, continue_token.as_deref())
+            .await?;
+        names.extend(page.items.into_iter().map(|namespace| namespace.metadata.name));
+
+        continue_token = page.continue_token;
+        if continue_token.is_none() {
+            return Ok(names);
+        }
+    }
+}
+
+/// Judges images by one set of settings.
+pub(crate) struct SettingsJudge<'a> {
+    pub(crate) registry: &'a Registry,
+    pub(crate) settings: &'a ComparedSettings,
+    pub(crate) trusts: &'a NamedTrusts,
+    /// The time limit of each call of [`Self::judge`].
+    pub(crate) time_limit: Duration,
+}
+
+impl SettingsJudge<'_> {
+    /// The answer for each image, in their order, and whether all were judged within the time limit.
+    async fn judge(&self, images: &[&RunningImage]) -> (Vec<AffectedImage>, bool) {
+        let ComparedSettings { policy, cluster, evidence_from, .. } = self.settings;
+        let build_request = |image: &Reference| {
+            Ok(VerifyRequest {
+                image: image.clone(),
+                source: VerifySource::Registry,
+                evidence_from: evidence_from.clone(),
+                bundles: BundleFiles::default(),
+                platforms: BTreeSet::new(),
+                raised: None,
+                commit: None,
+                explain: false,
+            })
+        };
+
+        let registry = self.registry.with_deadline(self.time_limit);
+        let rules = AuditRules { policy, cluster: cluster.as_ref(), trusts: self.trusts };
+        let uses = images.iter().map(|image| image.image_use.clone()).collect();
+        let workloads = vec![Workload { uses, ..Workload::default() }];
+        let audit = Box::pin(audit_workloads(&registry, rules, workloads, build_request)).await;
+
+        let answers = audit.image_uses().zip(images).map(|((image_use, audited), image)| AffectedImage {
+            image: image_use.written.clone(),
+            answer: audited.answer,
+            detail: audited.why.clone(),
+            namespaces: image.namespaces.iter().cloned().collect(),
+        });
+        (answers.collect(), !registry.time_left().is_zero())
+    }
+}
+
+/// Judges the running images by the new settings, and those that may not run also by the installed settings.
+pub(crate) async fn compare_answers(
+    images: &[RunningImage],
+    installed: &SettingsJudge<'_>,
+    new: &SettingsJudge<'_>,
+) -> UpgradeFindings {
+    let (answers, _) = new.judge(&images.iter().collect::<Vec<_>>()).await;
+    let (suspects, answers): (Vec<_>, Vec<_>) =
+        images.iter().zip(answers).filter(|(_, after)| !after.answer.is_allowed()).unzip();
+    let (installed_answers, _) = installed.judge(&suspects).await;
+
+    let mut findings = UpgradeFindings { image_count: images.len(), ..UpgradeFindings::default() };
+    let mut doubtful = Vec::new();
+    for ((image, after), before) in suspects.into_iter().zip(answers).zip(installed_answers) {
+        let begins_to_enforce =
+            |name: &String| new.settings.enforces(name) && !installed.settings.enforces(name);
+        match (before.answer, after.answer) {
+            (before, AdmissionDecision::Undecided(_)) if before.is_allowed() => doubtful.push(image),
+            (before, _) if before.is_allowed() => findings.lost.push(after),
+            (AdmissionDecision::Undecided(_), _) | (_, AdmissionDecision::Undecided(_)) => {
+                findings.undecided.push(after);
+            }
+            _ if after.namespaces.iter().any(begins_to_enforce) => findings.newly_enforced.push(after),
+            _ => {}
+        }
+    }
+
+    // If only the new settings fail to read an image, twice, they are the cause: for example a mistyped mirror.
+    let (answers, is_in_time) = new.judge(&doubtful).await;
+    let still_failing = answers.into_iter().filter(|after| !after.answer.is_allowed());
+    if is_in_time {
+        findings.lost.extend(still_failing);
+    } else {
+        findings.undecided.extend(still_failing);
+    }
+    findings
+}
