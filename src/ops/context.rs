@@ -12,7 +12,7 @@ use quorate_types::oci::{Digest, Repository, Slot};
 use quorate_verify::attestation::{BundleRejection, NamedTrusts};
 use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
 use quorate_verify::policy::{
-    DecisionInput, ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus, decide,
+    DecisionInput, ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, decide,
 };
 use quorate_verify::unread_votes;
 use quorate_verify::unread_votes::UnreadVotes;
@@ -396,11 +396,8 @@ impl<'a> JudgingContext<'a> {
         for row in &verdict.platforms {
             let Some(image) = row.digest else { continue };
 
-            // A builder whose vote for another commit is counted may have an unlisted vote, too.
-            let is_short = matches!(verdict.outcome, VerdictOutcome::Short);
-            let cells_to_search =
-                row.cells.iter().filter(|cell| !is_short || cell.status != VoteStatus::Counted);
-            let builders = cells_to_search
+            // A counted builder is searched too: its listed vote may be for another commit than its unlisted one.
+            let builders = (row.cells.iter())
                 .filter_map(|cell| policy.builders().iter().find(|builder| builder.name == cell.builder));
             let slots: Vec<Slot> = builders.flat_map(|builder| builder.slots.iter().cloned()).collect();
 
