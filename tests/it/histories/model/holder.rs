@@ -1,5 +1,7 @@
 //! The image under an existing tag: which of its commits decides, and how new it is.
 
+use std::collections::BTreeSet;
+
 use super::{Fit, Image, Position, TagKind, Vote};
 use crate::histories::git::{Commit, Version};
 
@@ -71,14 +73,32 @@ impl Image {
         }
 
         let follows_versions = self.tag_rules.classify(tag) == TagKind::Newest;
-        let ranked = self.statements.iter().map(|vote| {
-            let version = vote.git_ref.version().filter(|_| !self.tag_rules.follows_branch(tag));
-            let can_own = self.has_signs_of(vote.commit, version.as_slice(), &self.statements);
-            let position =
-                Position { version: if follows_versions { version } else { None }, commit: vote.commit };
-            (can_own, self.tag_rules.accepts_ref(tag, vote.git_ref), position)
-        });
-        ranked.max().map(|(.., position)| position)
+        let find_newest = |statements: &[Vote]| {
+            let ranked = statements.iter().map(|vote| {
+                let version = vote.git_ref.version().filter(|_| !self.tag_rules.follows_branch(tag));
+                let can_own = self.has_signs_of(vote.commit, version.as_slice(), statements);
+                let position =
+                    Position { version: if follows_versions { version } else { None }, commit: vote.commit };
+                (can_own, (self.tag_rules.accepts_ref(tag, vote.git_ref), position))
+            });
+            ranked.max()
+        };
+
+        // Fewer builders than the quorum must not move the tag back, by claiming the index for an older commit.
+        let by_quorum = find_newest(&self.list_votes_with_quorum(tag)).filter(|(can_own, _)| *can_own);
+        let newest = find_newest(&self.statements).into_iter().chain(by_quorum).map(|(_, order)| order).max();
+        newest.map(|(_, position)| position)
+    }
+
+    /// The votes whose commit and ref enough builders state for a tag, whether these votes still count or not.
+    fn list_votes_with_quorum(&self, tag: &str) -> Vec<Vote> {
+        let quorum = if tag == "staging" { 1 } else { self.quorum };
+        let votes = || self.statements.iter().filter(|vote| !vote.is_dissent);
+        let has_quorum = |vote: &&Vote| {
+            let same = votes().filter(|other| other.commit == vote.commit && other.git_ref == vote.git_ref);
+            same.map(|other| &other.builder).collect::<BTreeSet<_>>().len() >= quorum
+        };
+        votes().filter(has_quorum).cloned().collect()
     }
 
     fn can_belong_to(&self, commit: Commit, tag: &str) -> bool {

@@ -35,6 +35,7 @@ pub struct Image {
     /// The votes and dissents that count.
     pub votes: Vec<Vote>,
     pub tag_rules: TagRules,
+    pub quorum: usize,
 }
 
 /// Which of the platforms' images the registry still has.
@@ -139,6 +140,7 @@ impl Model {
             standing,
             votes,
             tag_rules: policy.setup.tag_rules,
+            quorum: policy.setup.quorum,
         })
     }
 
