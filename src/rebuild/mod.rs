@@ -32,7 +32,9 @@ mod programs;
 mod requirements;
 pub(crate) mod sandbox;
 pub(crate) mod signer_keys;
+mod signers_file;
 pub(crate) mod source_check;
+mod source_signature;
 pub(crate) mod state;
 pub(crate) mod work_list;
 

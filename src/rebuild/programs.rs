@@ -103,33 +103,61 @@ pub(super) async fn run_logged(command: &mut Command, log: &Path) -> Result<(), 
     if status.success() { Ok(()) } else { Err(Error::undecided(format!("the build failed ({status})"))) }
 }
 
-/// Runs a program, and returns the beginning of its stderr.
-pub(super) async fn run_for_messages(command: &mut Command) -> Result<String, Error> {
-    stream_output(command, |_| Ok(())).await
+/// How a program has ended.
+pub(super) struct ProgramEnd {
+    pub(super) has_succeeded: bool,
+    /// The beginning of its stderr.
+    pub(super) messages: String,
 }
 
-/// Runs a program, passes its output to `consume`, and returns the beginning of its stderr.
+impl ProgramEnd {
+    /// The messages as the cause of an error.
+    pub(super) fn to_cause(&self) -> String {
+        truncate_explanation(to_printable_line(&remove_logins(self.messages.trim())))
+    }
+}
+
+/// Runs a program whose exit code is a result, and no error.
+pub(super) async fn run_for_messages(command: &mut Command) -> Result<ProgramEnd, Error> {
+    run_to_end(command, |_| Ok(())).await
+}
+
+/// Runs a program that must succeed, and passes its output to `consume`.
 async fn stream_output(
     command: &mut Command,
     consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
-) -> Result<String, Error> {
-    let program = command.as_std().get_args().nth(2).unwrap_or_default().display().to_string();
-    let failed = || Error::undecided(format!("`{program}` failed"));
+) -> Result<(), Error> {
+    let end = run_to_end(command, consume).await?;
+    if end.has_succeeded { Ok(()) } else { Err(program_error(command).caused_by(end.to_cause())) }
+}
 
+async fn run_to_end(
+    command: &mut Command,
+    consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+) -> Result<ProgramEnd, Error> {
     let run = ProgramRun::until_dropped(command.stderr(Stdio::piped())).in_own_group();
-    let output =
-        run.stream_output(consume).await.map_err(|error| failed().caused_by(format!("it {error}")))?;
+    let output = run.stream_output(consume).await;
+    let output = output.map_err(|error| program_error(command).caused_by(format!("it {error}")))?;
 
-    let messages = String::from_utf8_lossy(&output.stderr).into_owned();
-    match output.status.code() {
-        Some(0) => Ok(messages),
-        Some(EXIT_CODE_NOT_FOUND) => {
-            Err(Error::invalid_request(format!("`{program}` is not installed, or not on PATH")))
-        }
-        _ => {
-            Err(failed().caused_by(truncate_explanation(to_printable_line(&remove_logins(messages.trim())))))
-        }
+    if output.status.code() == Some(EXIT_CODE_NOT_FOUND) {
+        return Err(Error::invalid_request(format!(
+            "`{}` is not installed, or not on PATH",
+            program_name(command)
+        )));
     }
+    Ok(ProgramEnd {
+        has_succeeded: output.status.success(),
+        messages: String::from_utf8_lossy(&output.stderr).into_owned(),
+    })
+}
+
+fn program_error(command: &Command) -> Error {
+    Error::undecided(format!("`{}` failed", program_name(command)))
+}
+
+/// The program of a [`command_with_umask`].
+fn program_name(command: &Command) -> String {
+    command.as_std().get_args().nth(2).unwrap_or_default().display().to_string()
 }
 
 /// Removes the login from each URL in a message. Git prints a token that is the user name, in an encoding of its own.

@@ -5,23 +5,35 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use jiff::Timestamp;
 use quorate_types::error::Error;
-use quorate_types::text::decode_byte_order_mark;
+use quorate_types::text::{decode_byte_order_mark, to_printable_line};
 use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::programs::{command_with_umask, run_for_text};
 use super::requirements::require_program;
+use super::signers_file::{SignerEntry, SignerEntryKind, read_signers_file};
 use super::unwritable_path_error;
 use crate::{clock, files};
 
 const ALLOWED_SIGNERS_FILE: &str = "allowed_signers";
 /// gpg starts no agent, and gets no key from the network.
 const GPG_SETTINGS: &str = "no-autostart\nno-auto-key-retrieve\n";
+const SSH_LINE_HINT: &str =
+    r#"write each SSH key as `NAME[,NAME] [namespaces="git",valid-before="YYYYMMDD"] TYPE KEY`"#;
 
 /// The only keys whose signatures count.
-pub(crate) struct SignerKeys(TempDir);
+pub(crate) struct SignerKeys {
+    folder: TempDir,
+    /// The lines of the allowed signers file, each with its place in the user's files.
+    ssh_lines: Vec<(String, KeyPlace)>,
+    expired_ssh_fingerprints: Vec<String>,
+    unreadable_lines: Vec<(&'static str, KeyPlace)>,
+    has_openpgp_keys: bool,
+}
+
+/// A file, and the number of a line.
+struct KeyPlace(PathBuf, usize);
 
 impl SignerKeys {
     /// Reads files with SSH or `OpenPGP` keys. The result is a temporary folder in `state`.
@@ -30,116 +42,121 @@ impl SignerKeys {
             .prefix("signers-")
             .permissions(fs::Permissions::from_mode(0o700))
             .tempdir_in(state);
-        let keys = Self(folder.map_err(unwritable_path_error(state))?);
+        let mut keys = Self {
+            folder: folder.map_err(unwritable_path_error(state))?,
+            ssh_lines: Vec::new(),
+            expired_ssh_fingerprints: Vec::new(),
+            unreadable_lines: Vec::new(),
+            has_openpgp_keys: false,
+        };
         keys.write("gpg.conf", GPG_SETTINGS.as_bytes())?;
 
-        let mut allowed_signers = Vec::new();
         for path in paths {
-            let unusable = || {
-                Error::invalid_request(format!("cannot use `{}` as `--signed-by`", path.display())).hint("name git's allowed signers file, a public SSH key, or the output of `gpg --export --armor`")
-            };
-            let bytes =
-                decode_byte_order_mark(files::read_file(path).map_err(|error| unusable().caused_by(error))?);
+            keys.add_file(path).await?;
+        }
 
-            match std::str::from_utf8(&bytes) {
-                Ok(text) if text.contains("PRIVATE KEY") => {
-                    return Err(unusable().caused_by("it has a private key"));
-                }
-                Ok(text) if !text.contains("BEGIN PGP PUBLIC KEY") => {
+        let allowed_signers: String = keys.ssh_lines.iter().flat_map(|(line, _)| [line, "\n"]).collect();
+        keys.write(ALLOWED_SIGNERS_FILE, allowed_signers.as_bytes())?;
+        Ok(keys)
+    }
+
+    async fn add_file(&mut self, path: &Path) -> Result<(), Error> {
+        let unusable = |part: &str| {
+            Error::invalid_request(format!("cannot use {part}`{}` as `--signed-by`", path.display())).hint(
+                "name git's allowed signers file, a public SSH key, or the output of `gpg --export --armor`",
+            )
+        };
+        let bytes =
+            decode_byte_order_mark(files::read_file(path).map_err(|error| unusable("").caused_by(error))?);
+        let Ok(text) = std::str::from_utf8(&bytes) else {
+            require_program("gpg", "gnupg")?;
+            return self.import_openpgp(&bytes).await.map_err(|error| unusable("").caused_by(error));
+        };
+
+        for SignerEntry { line, kind } in
+            read_signers_file(text, clock::now()).map_err(|why| unusable("").caused_by(why))?
+        {
+            let place = KeyPlace(path.to_owned(), line);
+            match kind {
+                SignerEntryKind::Ssh(content) => {
                     require_program("ssh-keygen", "openssh-client")?;
-                    allowed_signers.extend(
-                        list_current_signers(text, clock::now()).map_err(|why| unusable().caused_by(why))?,
-                    );
+                    self.ssh_lines.push((content, place));
                 }
-                _ => {
+                SignerEntryKind::ExpiredSsh { fingerprint } => {
+                    self.expired_ssh_fingerprints.push(fingerprint);
+                }
+                SignerEntryKind::Unreadable(why) => self.unreadable_lines.push((why, place)),
+                // The block may revoke a key, so the run cannot go on without it.
+                SignerEntryKind::OpenPgp(block) => {
                     require_program("gpg", "gnupg")?;
-                    keys.import_openpgp(&bytes).await.map_err(|error| unusable().caused_by(error))?;
+                    let imported = self.import_openpgp(block.as_bytes()).await;
+                    imported.map_err(|error| unusable(&format!("line {line} of ")).caused_by(error))?;
                 }
             }
         }
-
-        keys.write(ALLOWED_SIGNERS_FILE, (allowed_signers.join("\n") + "\n").as_bytes())?;
-        Ok(keys)
+        Ok(())
     }
 
     /// Makes a git command without other settings trust these keys.
     pub(super) fn configure_git(&self, git: &mut Command) {
         let mut setting = OsString::from("gpg.ssh.allowedSignersFile=");
-        setting.push(self.0.path().join(ALLOWED_SIGNERS_FILE));
+        setting.push(self.folder.path().join(ALLOWED_SIGNERS_FILE));
 
         // X.509 signatures would rest on the authorities of the machine.
         git.arg("-c").arg(setting).args(["-c", "gpg.x509.program=false"]);
-        git.env("GNUPGHOME", self.0.path()).env("TZ", "UTC");
+        git.env("GNUPGHOME", self.folder.path()).env("TZ", "UTC");
     }
 
-    async fn import_openpgp(&self, keys: &[u8]) -> Result<(), Error> {
+    pub(super) fn has_ssh_keys(&self) -> bool {
+        !(self.ssh_lines.is_empty()
+            && self.expired_ssh_fingerprints.is_empty()
+            && self.unreadable_lines.is_empty())
+    }
+
+    pub(super) fn has_openpgp_keys(&self) -> bool {
+        self.has_openpgp_keys
+    }
+
+    pub(super) fn is_expired_ssh_key(&self, fingerprint: &str) -> bool {
+        self.expired_ssh_fingerprints.iter().any(|expired| expired == fingerprint)
+    }
+
+    /// Fails if a line gave no key, because that key may have made a signature that is not accepted. `messages` are those of
+    /// ssh-keygen, which names each line that it skips.
+    pub(super) fn require_readable_lines(&self, messages: &str) -> Result<(), Error> {
+        let skipped = messages.lines().find_map(|message| {
+            let (number, why) =
+                message.rsplit_once(&format!("/{ALLOWED_SIGNERS_FILE}:"))?.1.split_once(": ")?;
+            let (_, place) = self.ssh_lines.get(number.parse::<usize>().ok()?.checked_sub(1)?)?;
+            // Other messages are about a key that was read, and does not apply.
+            ["bad options", "invalid", "missing"]
+                .iter()
+                .any(|start| why.starts_with(start))
+                .then_some((why, place))
+        });
+        let dropped = self.unreadable_lines.first().map(|(why, place)| (*why, place));
+
+        let Some((why, KeyPlace(path, line))) = skipped.or(dropped) else { return Ok(()) };
+        Err(Error::invalid_request(format!(
+            "cannot read line {line} of `{}` in `--signed-by`",
+            path.display()
+        ))
+        .caused_by(to_printable_line(why.trim()))
+        .hint(SSH_LINE_HINT))
+    }
+
+    async fn import_openpgp(&mut self, keys: &[u8]) -> Result<(), Error> {
         let file = self.write("keys", keys)?;
         let mut gpg = command_with_umask("gpg");
-        run_for_text(gpg.env("GNUPGHOME", self.0.path()).args(["--batch", "--import"]).arg(file))
-            .await
-            .map(drop)
+        run_for_text(gpg.env("GNUPGHOME", self.folder.path()).args(["--batch", "--import"]).arg(file))
+            .await?;
+        self.has_openpgp_keys = true;
+        Ok(())
     }
 
     fn write(&self, name: &str, bytes: &[u8]) -> Result<PathBuf, Error> {
-        let file = self.0.path().join(name);
+        let file = self.folder.path().join(name);
         fs::write(&file, bytes).map_err(unwritable_path_error(&file))?;
         Ok(file)
-    }
-}
-
-/// The lines of an allowed signers file that have not expired. A public key without a name gets one.
-///
-/// git compares `valid-before` with the time in the tag, which the thief of an expired key can choose.
-fn list_current_signers(text: &str, now: Timestamp) -> Result<Vec<String>, String> {
-    let mut lines = Vec::new();
-    for (line, number) in text.lines().map(str::trim).zip(1_usize..) {
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
-
-        // Each SSH key in base64 begins with these letters, and follows its type.
-        match line.split_whitespace().position(|word| word.starts_with("AAAA")) {
-            None | Some(0) => return Err(format!("line {number} has no public key")),
-            Some(1) => lines.push(format!("maintainer {line}")),
-            Some(_) => lines.push(line.to_owned()),
-        }
-    }
-    if lines.is_empty() {
-        return Err("it has no key".to_owned());
-    }
-
-    lines.retain(|line| !has_expired(line, now));
-    Ok(lines)
-}
-
-/// Whether a line has `valid-before="YYYYMMDD[HHMM[SS]]"` with a past time, read as UTC.
-fn has_expired(line: &str, now: Timestamp) -> bool {
-    let now = now.strftime("%Y%m%d%H%M%S").to_string();
-    line.to_ascii_lowercase().split("valid-before=").skip(1).any(|value| {
-        let digits: String = value.trim_start_matches('"').chars().take_while(char::is_ascii_digit).collect();
-        digits < now
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_current_keys_are_kept() {
-        let count = |text: &str| {
-            list_current_signers(text, "2026-06-01T12:00:00Z".parse().unwrap()).map(|lines| lines.len())
-        };
-        for (end, expected) in [("20260601", 0), ("202606011159Z", 0), ("202606011201", 1), ("20260602Z", 1)]
-        {
-            assert_eq!(
-                count(&format!("a namespaces=\"git\",Valid-Before=\"{end}\" ssh-ed25519 AAAAC3")),
-                Ok(expected)
-            );
-        }
-
-        assert_eq!(count("# keys\r\n\r\nssh-ed25519 AAAAC3 laptop\r\n"), Ok(1));
-        assert_eq!(count("# keys\n"), Err("it has no key".to_owned()));
-        assert_eq!(count("\n<html>"), Err("line 2 has no public key".to_owned()));
     }
 }

@@ -4,12 +4,10 @@ use quorate_types::error::Error;
 
 use super::branch_pattern::{BranchPattern, StarReach};
 use super::job::RebuildJob;
-use super::mirror::GitMirror;
-use super::programs::{run_for_messages, run_for_text};
+use super::mirror::{GitMirror, GitRef};
+use super::programs::run_for_text;
 use super::signer_keys::SignerKeys;
-
-/// How gpg and ssh-keygen begin the line about a signature by a valid key.
-const GOOD_SIGNATURE_PREFIXES: [&str; 2] = ["[GNUPG:] GOODSIG ", "Good \"git\" signature for "];
+use super::source_signature::{SourceSignature, check_signature};
 
 /// What the owner of this builder requires of each source.
 pub(crate) struct SourceRequirements {
@@ -18,102 +16,83 @@ pub(crate) struct SourceRequirements {
     pub(crate) branches: Vec<BranchPattern>,
 }
 
-/// A requirement that a source does not meet, with its description.
-pub(crate) enum SourceFault {
+/// The result of checks that could be made.
+pub(crate) enum SourceCheck {
+    Passed(SourceProof),
+    /// Why the source counts as unsigned.
     Unsigned(String),
+    /// Why the commit is on no allowed branch.
     OffBranch(String),
 }
 
-impl SourceRequirements {
-    /// Fails if the checks cannot be made. `job` may come from a work list, so only `mirror` is trusted.
-    pub(crate) async fn find_fault(
-        &self,
-        mirror: &GitMirror,
-        job: &RebuildJob,
-        source_uri: Option<&str>,
-    ) -> Result<Option<SourceFault>, Error> {
-        if self.signers.is_none() && self.branches.is_empty() {
-            return Ok(None);
-        }
-        if !mirror.refs.iter().any(|known| known.name == job.git_ref && known.commit == job.commit) {
-            return Err(Error::undecided(format!("{} no longer names this commit", job.git_ref))
-                .hint("write the work list again"));
-        }
+/// What a source has passed. A check that the owner does not require has no value.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SourceProof {
+    pub(crate) signer: Option<String>,
+    pub(crate) branch: Option<String>,
+}
 
-        if let Some(signers) = &self.signers
-            && let Some(problem) = find_signature_problem(signers, mirror, job).await?
-        {
-            return Ok(Some(SourceFault::Unsigned(problem)));
-        }
-        if self.branches.is_empty() {
-            return Ok(None);
-        }
-        Ok(self.find_branch_problem(mirror, job, source_uri).await?.map(SourceFault::OffBranch))
+impl SourceRequirements {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.signers.is_none() && self.branches.is_empty()
     }
 
-    async fn find_branch_problem(
+    /// `job` may come from a work list, so only `mirror` is trusted.
+    pub(crate) async fn check_job(
         &self,
         mirror: &GitMirror,
         job: &RebuildJob,
         source_uri: Option<&str>,
-    ) -> Result<Option<String>, Error> {
-        let list =
-            ["for-each-ref", "--format=%(refname:lstrip=2)", "--contains", job.commit.as_str(), "refs/heads"];
+    ) -> Result<SourceCheck, Error> {
+        if self.is_empty() {
+            return Ok(SourceCheck::Passed(SourceProof::default()));
+        }
+
+        let git_ref =
+            mirror.refs.iter().find(|known| known.name == job.git_ref && known.commit == job.commit);
+        let Some(git_ref) = git_ref else {
+            return Err(Error::undecided(format!("{} no longer names this commit", job.git_ref))
+                .hint("write the work list again"));
+        };
+        self.check_ref(mirror, git_ref, source_uri).await
+    }
+
+    /// Fails if a check cannot be made.
+    pub(crate) async fn check_ref(
+        &self,
+        mirror: &GitMirror,
+        git_ref: &GitRef,
+        source_uri: Option<&str>,
+    ) -> Result<SourceCheck, Error> {
+        let mut proof = SourceProof::default();
+        if let Some(signers) = &self.signers {
+            match check_signature(signers, mirror, git_ref).await? {
+                SourceSignature::Valid(signer) => proof.signer = Some(signer),
+                SourceSignature::Invalid(problem) => return Ok(SourceCheck::Unsigned(problem)),
+            }
+        }
+        if self.branches.is_empty() {
+            return Ok(SourceCheck::Passed(proof));
+        }
+
+        let commit = git_ref.commit.as_str();
+        let list = ["for-each-ref", "--format=%(refname:lstrip=2)", "--contains", commit, "refs/heads"];
         let branches = run_for_text(mirror.git_command().args(list)).await?;
         let find_branch = |reach| {
             branches.lines().find(|name| self.branches.iter().any(|pattern| pattern.matches(name, reach)))
         };
-        if find_branch(StarReach::of_source(source_uri)).is_some() {
-            return Ok(None);
+        if let Some(branch) = find_branch(StarReach::of_source(source_uri)) {
+            return Ok(SourceCheck::Passed(SourceProof { branch: Some(branch.to_owned()), ..proof }));
         }
 
         let patterns: Vec<String> = self.branches.iter().map(ToString::to_string).collect();
         let advice = find_branch(StarReach::AcrossSlashes).map(|deeper| {
             format!("; `*` does not match the slash in {deeper:.100}: if the forge protects such branches, write `**`")
         });
-        Ok(Some(format!(
+        Ok(SourceCheck::OffBranch(format!(
             "the commit is not on the branch {}{}",
             patterns.join(" or "),
             advice.unwrap_or_default()
         )))
     }
-}
-
-/// Checks the signature of a git tag, or of the commit of a branch.
-async fn find_signature_problem(
-    signers: &SignerKeys,
-    mirror: &GitMirror,
-    job: &RebuildJob,
-) -> Result<Option<String>, Error> {
-    let mut verify = mirror.git_command();
-    signers.configure_git(&mut verify);
-
-    let object = if let Some(name) = job.git_ref.strip_prefix("refs/tags/") {
-        let content = run_for_text(mirror.git_command().args(["cat-file", "-p", &job.git_ref])).await?;
-        let Some(after_commit) = content.strip_prefix(&format!("object {}\ntype commit\ntag ", job.commit))
-        else {
-            return Ok(Some("the git tag is not a signed tag of the commit".to_owned()));
-        };
-
-        // Anyone who can push a tag can push an old signed tag under a new name.
-        let signed_name = after_commit.split('\n').next().unwrap_or_default();
-        if signed_name != name {
-            return Ok(Some(format!("the git tag was created as {signed_name:.100}, and renamed")));
-        }
-
-        verify.args(["verify-tag", "--raw", &job.git_ref]);
-        "git tag"
-    } else {
-        verify.args(["verify-commit", "--raw", job.commit.as_str()]);
-        "commit"
-    };
-
-    // The exit code is not enough: git 2.56 also succeeds for an expired OpenPGP key.
-    let is_good = |line: &str| GOOD_SIGNATURE_PREFIXES.iter().any(|prefix| line.starts_with(*prefix));
-    match run_for_messages(&mut verify).await {
-        Ok(status) if status.lines().any(is_good) => return Ok(None),
-        Ok(status) => tracing::debug!("{status:?}"),
-        Err(error) => tracing::debug!("{}", error.to_string_with_causes()),
-    }
-    Ok(Some(format!("the {object} has no signature by a valid key of `--signed-by`")))
 }

@@ -121,6 +121,10 @@ json_types! {
         groups: Vec<CauseGroup>,
         /// The last lines of the log of a failed build.
         log: Vec<String>,
+        /// With `--signed-by`: the name and key of the signer, if this run has checked the source.
+        signer: Option<String> as AddedLater,
+        /// With `--on-branch`: a branch that has the commit, if this run has checked the source.
+        branch: Option<String> as AddedLater,
     }
 
     #[derive(Debug)]
@@ -169,6 +173,8 @@ impl RebuildRow {
             causes: Vec::new(),
             groups: Vec::new(),
             log: Vec::new(),
+            signer: None,
+            branch: None,
         }
     }
 
@@ -223,11 +229,21 @@ impl RebuildRow {
         Self { files: files.into_iter().map(|file| file.display().to_string()).collect(), ..self }
     }
 
+    pub(crate) fn with_source(self, signer: Option<String>, branch: Option<String>) -> Self {
+        Self { signer, branch, ..self }
+    }
+
+    /// The detail, and the checks that the source has passed.
+    fn describe_result(&self) -> String {
+        let signer = self.signer.iter().map(|signer| format!("signed by {signer}"));
+        let branch = self.branch.iter().map(|branch| format!("on the branch {branch}"));
+        [shorten_digests(&self.detail)].into_iter().chain(signer).chain(branch).collect::<Vec<_>>().join("; ")
+    }
+
     /// The ref, the platform and the detail, safe to print.
     fn to_cells(&self) -> [String; 3] {
         let name = self.git_ref.as_deref().map_or("all refs", short_ref_name);
-        [name, self.platform.as_deref().unwrap_or_default(), &shorten_digests(&self.detail)]
-            .map(to_printable_line)
+        [name, self.platform.as_deref().unwrap_or_default(), &self.describe_result()].map(to_printable_line)
     }
 
     fn finding_id(&self) -> Option<String> {

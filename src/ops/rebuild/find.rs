@@ -21,6 +21,7 @@ use crate::ops::attest::fetch_platform_manifest;
 use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::rebuild::job::RebuildJob;
 use crate::rebuild::mirror::{GitMirror, GitRef};
+use crate::rebuild::source_check::SourceCheck;
 use crate::registry::RawManifest;
 use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
@@ -38,7 +39,7 @@ impl RebuildRun<'_> {
     ) -> Result<Vec<RebuildTask>, Error> {
         let refs = match &project.candidate {
             Some(candidate) => self.refs_of_candidate(project, mirror, candidate).await?,
-            None => self.recent_refs(project, mirror, new_tags),
+            None => self.recent_refs(project, mirror, new_tags).await,
         };
 
         let mut commits: BTreeMap<_, Vec<&GitRef>> = BTreeMap::new();
@@ -76,7 +77,7 @@ impl RebuildRun<'_> {
     }
 
     /// The branches and the recent tags that this machine is responsible for.
-    fn recent_refs<'m>(
+    async fn recent_refs<'m>(
         &self,
         project: &RebuildProject,
         mirror: &'m GitMirror,
@@ -114,7 +115,37 @@ impl RebuildRun<'_> {
                 "note: only the newest {limit} tags and branches are checked; `--newest N` checks more"
             ));
         }
-        branches.into_iter().take(limit).chain(tags.into_iter().take(limit)).collect()
+        [self.take_newest(branches, project, mirror).await, self.take_newest(tags, project, mirror).await]
+            .concat()
+    }
+
+    /// The first refs that pass the checks of the source, and as many that do not. Anyone who can push can create refs of
+    /// the second kind, with any date, so they must not displace a release.
+    async fn take_newest<'m>(
+        &self,
+        mut refs: Vec<&'m GitRef>,
+        project: &RebuildProject,
+        mirror: &GitMirror,
+    ) -> Vec<&'m GitRef> {
+        let limit = self.scope.max_refs;
+        if refs.len() <= limit || self.source_requirements.is_empty() {
+            refs.truncate(limit);
+            return refs;
+        }
+
+        let (mut passed, mut failed) = (Vec::new(), Vec::new());
+        for git_ref in refs {
+            if passed.len() == limit {
+                break;
+            }
+            let check = self.source_requirements.check_ref(mirror, git_ref, project.source_uri.as_deref());
+            match Box::pin(check).await {
+                Ok(SourceCheck::Passed(_)) => passed.push(git_ref),
+                _ => failed.push(git_ref),
+            }
+        }
+        failed.truncate(limit);
+        [passed, failed].concat()
     }
 
     /// The refs of the commits that the votes on one candidate name.

@@ -26,7 +26,7 @@ use crate::rebuild::job::RebuildJob;
 use crate::rebuild::machine::BuildMachine;
 use crate::rebuild::mirror::GitMirror;
 use crate::rebuild::output::force_remove_folder;
-use crate::rebuild::source_check::{SourceFault, SourceRequirements};
+use crate::rebuild::source_check::{SourceCheck, SourceProof, SourceRequirements};
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
 use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
@@ -76,18 +76,21 @@ impl RebuildProject {
 }
 
 /// The result of the search for one ref and system.
-enum RebuildTask {
+enum RebuildTask<Job = RebuildJob> {
     /// There is nothing to build or sign.
     Report(RebuildRow),
-    Run(RebuildJob),
+    Run(Job),
 }
 
-impl RebuildTask {
+/// A task after the checks of its source.
+type CheckedTask = RebuildTask<(RebuildJob, SourceProof)>;
+
+impl CheckedTask {
     /// The repository, ref, commit and platform of the task.
     fn subject(&self) -> RebuildSubject {
         match self {
             Self::Report(row) => row.subject(),
-            Self::Run(job) => {
+            Self::Run((job, _)) => {
                 RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
                     .subject()
             }
@@ -98,8 +101,8 @@ impl RebuildTask {
 /// After a move, the former and the new source have the same releases. Each is built and reported once: for the first
 /// source that can build it, or else for the first source that has it.
 fn keep_one_source_for_each_build(
-    mut tasks: Vec<(&RebuildProject, RebuildTask)>,
-) -> Vec<(&RebuildProject, RebuildTask)> {
+    mut tasks: Vec<(&RebuildProject, CheckedTask)>,
+) -> Vec<(&RebuildProject, CheckedTask)> {
     let builds = tasks.iter().filter(|(_, task)| matches!(task, RebuildTask::Run(_)));
     let mut sources = BTreeMap::new();
     for (project, task) in builds.chain(&tasks) {
@@ -185,8 +188,8 @@ impl RebuildRun<'_> {
         for (project, task) in keep_one_source_for_each_build(tasks) {
             match (task, mirrors.get(&project.url)) {
                 (RebuildTask::Report(row), _) => rows.push(row),
-                (RebuildTask::Run(job), Some(mirror)) => {
-                    let row = Box::pin(self.run_job(&job, mirror, folder)).await;
+                (RebuildTask::Run((job, SourceProof { signer, branch })), Some(mirror)) => {
+                    let row = Box::pin(self.run_job(&job, mirror, folder)).await.with_source(signer, branch);
                     if matches!(row.status, RebuildStatus::Unbuilt | RebuildStatus::Failed) {
                         unbuilt.push(job);
                     }
@@ -205,7 +208,7 @@ impl RebuildRun<'_> {
         project: &RebuildProject,
         mirrors: &mut BTreeMap<String, GitMirror>,
         folder: &mut StateFolder,
-    ) -> Result<Vec<RebuildTask>, Error> {
+    ) -> Result<Vec<CheckedTask>, Error> {
         let mirror = match mirrors.entry(project.url.clone()) {
             Entry::Occupied(fetched) => fetched.into_mut(),
             Entry::Vacant(new) => new
@@ -214,39 +217,39 @@ impl RebuildRun<'_> {
         let now = clock::now();
         folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
 
-        let mut tasks = match &self.given_jobs {
+        let tasks = match &self.given_jobs {
             Some(jobs) => {
                 jobs.iter().filter(|job| project.includes_job(job)).cloned().map(RebuildTask::Run).collect()
             }
             None => Box::pin(self.find_tasks(project, mirror, &folder.state.new_tags)).await?,
         };
 
-        for task in &mut tasks {
-            if let RebuildTask::Run(job) = task
-                && let Some(refusal) = self.refuse_source(job, project, mirror).await
-            {
-                *task = RebuildTask::Report(refusal);
-            }
+        let mut checked = Vec::new();
+        for task in tasks {
+            checked.push(match task {
+                RebuildTask::Report(row) => RebuildTask::Report(row),
+                RebuildTask::Run(job) => Box::pin(self.check_source(job, project, mirror)).await,
+            });
         }
-        Ok(tasks)
+        Ok(checked)
     }
 
-    /// The row of a job whose source fails the owner's checks, or cannot be checked.
-    async fn refuse_source(
+    /// A job whose source fails the owner's checks, or cannot be checked, becomes a row of the report.
+    async fn check_source(
         &self,
-        job: &RebuildJob,
+        job: RebuildJob,
         project: &RebuildProject,
         mirror: &GitMirror,
-    ) -> Option<RebuildRow> {
+    ) -> CheckedTask {
         let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
-        match self.source_requirements.find_fault(mirror, job, project.source_uri.as_deref()).await {
-            Ok(None) => None,
-            Ok(Some(SourceFault::Unsigned(detail))) => Some(row.with_status(RebuildStatus::Unsigned, detail)),
-            Ok(Some(SourceFault::OffBranch(detail))) => {
-                Some(row.with_status(RebuildStatus::OffBranch, detail))
-            }
-            Err(error) => Some(row.with_error(&error)),
-        }
+        RebuildTask::Report(
+            match self.source_requirements.check_job(mirror, &job, project.source_uri.as_deref()).await {
+                Ok(SourceCheck::Passed(proof)) => return RebuildTask::Run((job, proof)),
+                Ok(SourceCheck::Unsigned(detail)) => row.with_status(RebuildStatus::Unsigned, detail),
+                Ok(SourceCheck::OffBranch(detail)) => row.with_status(RebuildStatus::OffBranch, detail),
+                Err(error) => row.with_error(&error),
+            },
+        )
     }
 
     async fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {

@@ -23,6 +23,8 @@ const OPENPGP_KEYS: &str = r"
         gpg --batch --passphrase '' --quick-generate-key ${key%:*} ed25519 sign ${key#*:}
     done
     gpg --export --armor owner expired >~/keys/allowed";
+const CHANGE_THE_MESSAGE: &str =
+    "; git update-ref refs/tags/v1.0.0 $(git cat-file -p v1.0.0 | sed 's/^release$/changed/' | git mktag)";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("rebuild_source::{name}");
@@ -30,6 +32,10 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name("ssh_signatures"), [Peer::SshKeygen], |_| check_signed_tags(SSH_KEYS, "../keys/")),
         peers.trial(&name("openpgp_signatures"), [Peer::Gpg], |_| check_signed_tags(OPENPGP_KEYS, "")),
         peers.trial(&name("a_branch_needs_a_signed_commit"), [Peer::SshKeygen], |_| check_signed_commit()),
+        peers.trial(&name("no_key_of_a_file_is_lost_silently"), [Peer::SshKeygen, Peer::Gpg], |_| {
+            check_signers_files()
+        }),
+        peers.trial(&name("unsigned_tags_hide_no_release"), [Peer::SshKeygen], |_| check_unsigned_tags()),
         peers.trial(&name("a_side_commit_gets_no_vote_in_any_mode"), [], |[]| check_branch()),
     ]
 }
@@ -65,8 +71,9 @@ fn check_signed_tags(create_keys: &str, key_folder: &str) {
     for (tag, detail) in [
         ("git tag -f -m release v1.0.0".to_owned(), "no signature"),
         ("git tag -f v1.0.0".to_owned(), "not a signed tag"),
-        (sign_tag("stranger", "v1.0.0"), "no signature"),
-        (sign_tag("expired", "v1.0.0"), "no signature"),
+        (sign_tag("stranger", "v1.0.0"), "which `--signed-by` does not have"),
+        (sign_tag("expired", "v1.0.0"), "which has expired"),
+        (sign_tag("owner", "v1.0.0") + CHANGE_THE_MESSAGE, "damaged signature"),
         (sign_tag("owner", "v0.9.0") + "; git tag -f v1.0.0 v0.9.0; git tag -d v0.9.0", "created as v0.9.0"),
     ] {
         run_script(&project, &tag);
@@ -77,11 +84,58 @@ fn check_signed_tags(create_keys: &str, key_folder: &str) {
     assert_eq!(project.read("builds.log"), "");
 
     run_script(&project, &sign_tag("owner", "v1.0.0"));
-    build().exits(0);
+    let program = if key_folder.is_empty() { "gpg" } else { "ssh-keygen" };
+    project.install_script(
+        program,
+        "case \"$*\" in *--import*) exit 0;; esac; echo no user exists >&2; exit 255",
+    );
+    assert_eq!(list_build_statuses(&build().exits(3)), ["v1.0.0 failed"]);
+    std::fs::remove_file(project.env.path(&format!("bin/{program}"))).unwrap();
+
+    let signer = build().exits(0).json()["builds"][0]["signer"].clone();
+    assert!(signer.as_str().unwrap().starts_with("owner with "), "{signer}");
     for unusable in ["", "missing", "quorate.toml", "github.key"] {
         sign(&project, &["--signed-by", unusable]).exits(2).notes("--signed-by");
     }
     assert_eq!(list_build_statuses(&sign(&project, &SIGNED_BY).exits(0)), ["v1.0.0 voted"]);
+}
+
+fn check_signers_files() {
+    let project = release_first_version();
+    run_script(
+        &project,
+        &format!("{OPENPGP_KEYS}\n{SSH_KEYS}; git tag -f -m release -u ../keys/owner v1.0.0"),
+    );
+    let check = |script: &str| {
+        run_script(&project, &format!("key=$(cat ~/keys/owner.pub); {{ {script}; }} >~/keys/allowed"));
+        project.build_only(&[&BUILD[..], &SIGNED_BY, &["--dry-run"]].concat())
+    };
+
+    for start in ["a namespaces=git", "a, b", r#"a valid-before="2099-01-01""#, "a ssh-ed25519 AAAAC3"] {
+        let line = format!("echo '# keys'; echo '{start}' $key");
+        let detail = first_build_detail(&check(&line).exits(2));
+        assert!(detail.contains("line 2 of `keys/allowed`"), "{start}: {detail}");
+        check(&format!("{line}; echo $key")).exits(0);
+    }
+
+    let joined =
+        r#"for name in stranger owner; do printf %s "$(gpg --export --armor $name)"; done; echo $key"#;
+    check(joined).exits(0);
+    run_script(&project, "git -c gpg.format=openpgp tag -f -m release -u owner v1.0.0");
+    check(joined).exits(0);
+    assert_eq!(list_build_statuses(&check("echo $key").exits(1)), ["v1.0.0 source-unsigned"]);
+}
+
+fn check_unsigned_tags() {
+    let project = release_first_version();
+    let flood = r#"git tag -f -m release -u ../keys/owner v1.0.0; git commit --allow-empty -m next
+        for n in 1 2 3; do GIT_COMMITTER_DATE="4070908800 +0000" git tag -m x v0.0.$n; done"#;
+    run_script(&project, &format!("{SSH_KEYS}\n{flood}"));
+
+    let run = project.build_only(&[BUILD, SIGNED_BY, ["--newest", "2"]].concat()).exits(0);
+    let statuses = list_build_statuses(&run);
+    assert_eq!(statuses.len(), 3, "{statuses:?}");
+    assert!(statuses.contains(&"v1.0.0 built".to_owned()), "{statuses:?}");
 }
 
 fn check_signed_commit() {
@@ -127,5 +181,7 @@ fn check_branch() {
     assert!(run.stdout.contains("write `**`"), "{}", run.stdout);
 
     project.git(&["branch", "release/1.0", "side"]);
-    assert_eq!(list_build_statuses(&sign(&project, &on_branch).exits(0)), ["v1.0.0 voted"]);
+    let run = sign(&project, &on_branch).exits(0);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 voted"]);
+    assert_eq!(run.json()["builds"][0]["branch"], "release/1.0");
 }
