@@ -16,6 +16,9 @@ impl Registry {
     }
 
     /// Whether the login of this client permits an upload. `false` if the registry requires no login. No data is sent.
+    ///
+    /// # Errors
+    /// [`RegistryError::Refused`] if the registry takes no upload from anyone now, so that the rights stay unknown.
     pub(crate) async fn login_can_push(&self, repository: &Repository) -> Result<bool, RegistryError> {
         let host = self.host_for(repository)?;
         host.announce_access(repository.path(), Access::Push);
@@ -25,11 +28,18 @@ impl Registry {
 
         let answer = match self.send(&host, begin).await {
             Ok(answer) if answer.status.is_success() => answer,
-            Ok(answer) if answer.status.is_server_error() => {
-                return Err(self.error_for_response(&host, repository.path(), asked, &answer).await);
+            Ok(answer) => {
+                return match self.error_for_response(&host, repository.path(), asked, &answer).await {
+                    // Harbor denies every write with this message while it is read-only.
+                    RegistryError::Denied { asked, reply, .. } if reply.text.contains("read only mode") => {
+                        Err(RegistryError::Refused { asked, reply })
+                    }
+                    RegistryError::Denied { .. } => Ok(false),
+                    error => Err(error),
+                };
             }
-            Ok(_)
-            | Err(
+            // The token service has refused the access.
+            Err(
                 RegistryError::Denied { .. }
                 | RegistryError::Refused { .. }
                 | RegistryError::Credentials { .. },

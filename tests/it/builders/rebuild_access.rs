@@ -155,8 +155,14 @@ fn each_mode_refuses_a_login_that_can_push() {
 
     let with_list = || project.build_only(&["--build=true", "--pull-login=pull.json", "--work=work.json"]);
     with_list().exits(2).fails_with("can push to");
-    private.add_fault(Fault::status(503));
-    with_list().exits(0).notes("cannot check whether");
+    let harbor = r#"{"errors":[{"code":"DENIED","message":"The system is in read only mode."}]}"#;
+    let read_only = FaultAction::Status(CannedResponse::status(403).body("application/json", harbor));
+    for fault in [Fault::status(405).method("POST"), Fault::new(read_only).method("POST"), Fault::status(503)]
+    {
+        private.clear_faults();
+        private.add_fault(fault);
+        with_list().exits(0).notes("cannot check whether");
+    }
 
     for (own_project, code) in [("acme/app", 2), ("home/rebuild", 0)] {
         let mut job =
@@ -204,6 +210,8 @@ fn an_expired_key_is_refused_even_if_git_accepts_it() {
     publish_and_vote(&project, "v1.0.0");
     project.install_script("gpg", "true");
     project.env.write("keys.asc", "-----BEGIN PGP PUBLIC KEY BLOCK-----\n");
+    let message = "release\n-----BEGIN PGP SIGNATURE-----";
+    project.git(&["-c", "user.name=a", "-c", "user.email=a@r.example", "tag", "-f", "-m", message, "v1.0.0"]);
 
     for (status, expected) in [("EXPKEYSIG", "v1.0.0 source-unsigned"), ("GOODSIG", "v1.0.0 voted")] {
         let script = format!("echo '[GNUPG:] {status} 37B5F1A308945CE7 owner' >&2");
