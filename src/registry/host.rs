@@ -12,6 +12,7 @@ use url::Url;
 use super::challenge::AuthChallenge;
 use super::concurrency::RequestQueue;
 use super::error::RegistryError;
+use super::late_content::ConfirmedContent;
 use super::tag_list::CheckedTagList;
 use crate::credentials::{FoundLogin, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
@@ -89,6 +90,7 @@ pub(super) struct RegistryHost {
     upload_limit: Mutex<Option<u64>>,
     /// The secrets that were sent to this registry. They are removed from its messages.
     secrets: Mutex<Vec<Secret>>,
+    pub(super) confirmed: ConfirmedContent,
 }
 
 impl RegistryHost {
@@ -115,6 +117,7 @@ impl RegistryHost {
             slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),
+            confirmed: ConfirmedContent::default(),
         })
     }
 
@@ -137,6 +140,7 @@ impl RegistryHost {
             slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),
+            confirmed: ConfirmedContent::default(),
         }
     }
 

@@ -17,7 +17,6 @@ use super::transport::{
     FollowRedirects, LEADS_TO_ANOTHER_HOST, RegistryRequest, RegistryResponse, RequestPayload, format_origin,
     unexpected_status_error,
 };
-use crate::http::retry::RetryAdvice;
 use crate::interrupt::Interrupt;
 use crate::sync::lock;
 
@@ -243,7 +242,8 @@ impl Registry {
         loop {
             match self.put_manifest(repository, &target, media_type, bytes, true).await {
                 Err(error) if is_unknown_blob(&error) => {
-                    if !backoff.wait_for_retry(RetryAdvice::Soon).await {
+                    if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &error)).await
+                    {
                         return Err(error);
                     }
                 }
@@ -333,7 +333,7 @@ impl Registry {
                 Err(error) => return Err(error.or_earlier_failure(last_failure)),
             };
 
-            if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
+            if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &error)).await {
                 return Err(error);
             }
 
@@ -427,10 +427,10 @@ pub(super) fn parse_digest_header(
     }
 }
 
-/// Whether the registry does not know a blob of the manifest. This may be temporary: while two clients upload
+/// Whether the registry does not know a part of the manifest. This may be temporary: while two clients upload
 /// the same blob, distribution does not know it, even if it had it before.
 pub(super) fn is_unknown_blob(error: &RegistryError) -> bool {
-    matches!(error, RegistryError::Refused { reply, .. } if reply.text.contains("MANIFEST_BLOB_UNKNOWN"))
+    matches!(error, RegistryError::Refused { reply, .. } if ["BLOB_UNKNOWN", "MANIFEST_UNKNOWN"].iter().any(|code| reply.text.contains(code)))
 }
 
 #[cfg(test)]

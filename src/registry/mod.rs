@@ -30,6 +30,7 @@ mod downloads;
 mod error;
 mod host;
 mod known_manifests;
+mod late_content;
 mod late_tags;
 mod manifest;
 mod mirrors;

@@ -39,7 +39,7 @@ impl Registry {
         }
     }
 
-    fn announce_wait(&self, reason: &str, limit: Duration) {
+    pub(super) fn announce_wait(&self, reason: &str, limit: Duration) {
         if self.is_patient
             && let Some(notes) = self.claim_note(reason)
         {
@@ -50,7 +50,9 @@ impl Registry {
     /// Lets the next command on this machine wait for an image, if the registry returns it late.
     pub(crate) fn record_new_image(&self, reference: &Reference, digest: Digest) {
         if self.is_patient {
+            let repository = &reference.repository;
             WriteRecord::for_image(reference).try_store(digest);
+            WriteRecord::for_repository(repository.host(), repository.path()).try_store(digest);
         }
     }
 

@@ -250,7 +250,16 @@ impl Registry {
         // Boxed because it is large, and every caller would reserve space for it.
         let attempt = |number| Box::pin(self.send_attempt(host, &request, number));
         let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
-        retry::send_with_retries(policy, self.http.deadline(), attempt, timeout).await
+
+        let mut delays = retry::polling_delays();
+        loop {
+            let response = retry::send_with_retries(policy, self.http.deadline(), attempt, timeout).await?;
+            if !self.wait_for_late_content(host, &request, &response, delays.next().unwrap_or_default()).await
+            {
+                self.record_confirmation(host, &request, &response);
+                return Ok(response);
+            }
+        }
     }
 
     /// Sends a request, and finds out whether a retry may help. `attempts` includes this one.

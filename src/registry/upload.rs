@@ -122,6 +122,12 @@ impl Registry {
                     }
                     error
                 }
+                // Another replica may not know the session that the registry has just begun.
+                Err(RegistryError::Refused { asked, reply })
+                    if reply.text.contains("BLOB_UPLOAD_UNKNOWN") =>
+                {
+                    RegistryError::Refused { asked, reply }
+                }
                 Err(error) => return Err(explain(error.or_earlier_failure(last_failure))),
             };
 
@@ -166,7 +172,10 @@ impl Registry {
                     Some(found) if found != digest => {
                         Err(RegistryError::DigestMismatch { asked: request_line, expected: digest, found })
                     }
-                    _ => Ok(true),
+                    _ => {
+                        self.confirm_write(&host, into.path(), digest);
+                        Ok(true)
+                    }
                 }
             }
             // Registries refuse a mount with various statuses, such as 500.
@@ -201,7 +210,10 @@ impl Registry {
 
         let response = self.send(host, begin).await?;
         match response.status.as_u16() {
-            201 => return Ok(()),
+            201 => {
+                self.confirm_write(host, path, digest);
+                return Ok(());
+            }
             202 => {}
             _ => return Err(self.error_for_response(host, path, first_request_line, &response).await),
         }
@@ -240,7 +252,10 @@ impl Registry {
         let request_line = request.request_line(host);
         let response = self.send(host, request).await?;
         match response.status.as_u16() {
-            200 | 201 | 202 | 204 => Ok(()),
+            200 | 201 | 202 | 204 => {
+                self.confirm_write(host, path, digest);
+                Ok(())
+            }
             _ => Err(self.error_for_response(host, path, request_line, &response).await),
         }
     }

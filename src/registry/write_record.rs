@@ -1,5 +1,6 @@
 //! Records of manifests that this machine has written. They tell a late manifest from one that does not exist.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use crate::files;
 /// The tag of a vote that is still absent after this time counts as deleted.
 const LATE_TAG_LIFETIME: Duration = Duration::from_secs(600);
 /// An image that is still absent after this time counts as deleted.
-const NEW_IMAGE_LIFETIME: Duration = Duration::from_secs(60);
+pub(super) const NEW_IMAGE_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The file with the digest that this machine wrote to a reference.
 pub(super) struct WriteRecord {
@@ -30,7 +31,12 @@ impl WriteRecord {
         Self::in_folder("new-images", image, NEW_IMAGE_LIFETIME)
     }
 
-    fn in_folder(folder: &str, reference: &Reference, lifetime: Duration) -> Self {
+    /// For the blobs of the last result of `push` or `assemble` in a repository.
+    pub(super) fn for_repository(host: &str, path: &str) -> Self {
+        Self::in_folder("new-images", &format!("{host}/{path}"), NEW_IMAGE_LIFETIME)
+    }
+
+    fn in_folder(folder: &str, reference: &impl Display, lifetime: Duration) -> Self {
         let name = Digest::of(reference.to_string().as_bytes()).to_hex();
         Self { file: files::state_folder(folder).map(|folder| folder.join(name)), lifetime }
     }

@@ -74,3 +74,56 @@ fn a_vote_is_attached_if_the_registry_refuses_an_upload_in_one_request() {
     env.attest_all(&release, &["garnix"]);
     env.quorate(&["verify", &release.reference]).exits(0);
 }
+
+/// More refusals than the four attempts that each error gets.
+const LATE_ATTEMPTS: usize = 5;
+
+fn unknown(status: u16, code: &str) -> Fault {
+    Fault::new(FaultAction::Status(CannedResponse::registry_error(status, code)))
+}
+
+#[test]
+fn a_write_waits_for_the_parts_that_the_registry_has_confirmed() {
+    let env = start_with_image();
+    let [image, index] = ["git-1-amd64", "git-1"].map(|tag| env.reference(tag));
+    let push = ["push", "image.tar", &image];
+    let assemble = ["assemble", &index, &image, "--platforms", "linux/amd64"];
+
+    for (command, code, tag) in
+        [(&push[..], "BLOB_UNKNOWN", "git-1-amd64"), (&assemble, "MANIFEST_BLOB_UNKNOWN", "git-1")]
+    {
+        let path = format!("/manifests/{tag}");
+        env.bed.registry.add_fault(unknown(400, code).method("PUT").path(&path).times(LATE_ATTEMPTS));
+        env.quorate(command).exits(0).notes("does not know them yet");
+        assert!(env.tag_digest(tag).is_some());
+    }
+}
+
+#[test]
+fn a_write_does_not_wait_for_a_part_that_was_never_confirmed() {
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    // `promote` stores each image by its digest, and reads none of their layers.
+    let image = format!("/manifests/{}", release.images[0].manifest_digest);
+    env.bed.registry.add_fault(unknown(400, "MANIFEST_BLOB_UNKNOWN").method("PUT").path(&image));
+
+    let run = env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(3);
+    assert!(!run.stderr.contains("trying again"), "{}", run.stderr);
+}
+
+#[test]
+fn a_command_waits_for_the_blobs_of_an_image_that_was_just_pushed() {
+    let env = start_with_image();
+    let [image, index] = ["git-1-amd64", "git-1"].map(|tag| env.reference(tag));
+    env.bed
+        .registry
+        .add_fault(unknown(404, "BLOB_UPLOAD_UNKNOWN").method("PUT").path("/blobs/uploads/").times(1));
+    env.quorate(&["push", "image.tar", &image]).exits(0);
+
+    env.bed
+        .registry
+        .add_fault(unknown(404, "BLOB_UNKNOWN").method("GET").path("/blobs/").times(LATE_ATTEMPTS));
+    env.quorate(&["assemble", &index, &image, "--platforms", "linux/amd64"])
+        .exits(0)
+        .notes("does not return it yet");
+}
