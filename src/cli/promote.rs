@@ -82,10 +82,10 @@ pub(super) struct PromoteArgs {
     /// disagrees. `--timeout` limits each single step.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "QUORATE_WAIT")]
     wait: Option<Duration>,
-    /// Afterwards, remove this tag of a single platform. May be repeated
+    /// Afterwards, remove this candidate tag. May be repeated
     ///
-    /// The tag must name the index of the release, or one of its images. These stay. Some registries cannot remove a tag
-    /// without its image; there, the tag stays too.
+    /// The tag must name the index of the release, or one of its images. These stay. The tag stays too if the registry
+    /// cannot remove only a tag, or if it names an index that has no version tag.
     #[arg(long, value_name = "TAG", env = "QUORATE_UNTAG", conflicts_with = "to")]
     untag: Vec<SeparatedList<Tag>>,
     /// Copy the image with its votes and attachments to this repository, and move the tags there

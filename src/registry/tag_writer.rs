@@ -11,6 +11,7 @@ use quorate_verify::policy::model::tag;
 use quorate_verify::policy::{Approval, Candidate, ImageRule};
 
 use super::manifest::TagPutRequest;
+pub(crate) use super::tags::TagRemover;
 use super::write_record::WriteRecord;
 use super::{RawManifest, Registry, RegistryError, UntagResult};
 use crate::interrupt::Interrupt;
@@ -207,8 +208,18 @@ pub async fn remove_candidate_tag(
     tag: &CandidateTag,
     digest: Digest,
 ) -> Result<UntagResult, Error> {
-    WriteRecord::for_image(&repository.at_tag(tag.tag().clone())).remove();
-    Ok(registry.untag(repository, tag.tag(), digest).await?)
+    TagRemover::new(registry, repository).remove_candidate_tag(tag, digest).await
+}
+
+impl TagRemover<'_> {
+    pub(crate) async fn remove_candidate_tag(
+        &self,
+        tag: &CandidateTag,
+        digest: Digest,
+    ) -> Result<UntagResult, Error> {
+        WriteRecord::for_image(&self.repository().at_tag(tag.tag().clone())).remove();
+        Ok(self.untag(tag.tag(), digest).await?)
+    }
 }
 
 /// A release tag to write.

@@ -1,17 +1,15 @@
 //! Removes tags (distribution-spec, "Deleting Tags").
 
-use std::fmt::Display;
-
-use futures_util::future::{try_join, try_join_all};
 use quorate_types::limits::MAX_MANIFEST_BYTES;
-use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use reqwest::Method;
+use tokio::sync::OnceCell;
 
 use super::Registry;
 use super::error::{ErrorResponse, RegistryError};
 use super::host::Access;
-use super::referrers::Referrers;
-use super::transport::parse_error_response;
+use super::transport::RegistryRequest;
+use super::untag_probe::SafeTagRemoval;
 
 /// The result of removing a tag.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,60 +20,86 @@ pub enum UntagResult {
     Absent,
     /// The tag names another manifest, and was not removed.
     Elsewhere(Digest),
-    /// The registry does not support removing tags. Nothing was changed.
+    /// The registry cannot remove only a tag, or does not allow it. The tag and its manifest stay.
     Cannot(ErrorResponse),
 }
 
-impl Registry {
-    /// Removes a tag if it names `digest`. The manifest stays.
-    ///
-    /// Manifests are never deleted by digest. Some registries delete the manifest together with its tag. In
-    /// that case the manifest and its attached manifests are pushed again.
-    ///
-    /// # Errors
-    /// [`RegistryError::Malformed`] when the tag still exists afterwards, or when a deleted manifest cannot be pushed
-    /// again.
-    pub(super) async fn untag(
-        &self,
-        repository: &Repository,
-        tag: &Tag,
-        digest: Digest,
-    ) -> Result<UntagResult, RegistryError> {
-        self.with_delete_access(repository, |access| self.untag_with_access(repository, tag, digest, access))
-            .await
+/// Why a tag or manifest was not removed.
+pub(super) enum RemovalFailure {
+    /// Another attempt would have the same result.
+    Impossible(ErrorResponse),
+    Undecided(Box<RegistryError>),
+}
+
+impl RemovalFailure {
+    /// The registry has confirmed a deletion, and has done something else.
+    pub(super) fn after_success(effect: &str) -> Self {
+        Self::Impossible(ErrorResponse { status: 202, text: effect.to_owned() })
     }
 
-    /// Sends requests with the access that this registry requires for a deletion.
-    pub(super) async fn with_delete_access<T, F: Future<Output = Result<T, RegistryError>>>(
-        &self,
-        repository: &Repository,
-        send: impl Fn(Access) -> F,
-    ) -> Result<T, RegistryError> {
-        let host = self.host_for(repository)?;
-        let path = repository.path();
-        host.announce_access(path, Access::Delete);
-
-        match send(Access::Delete).await {
-            // Quay's token service does not know `delete`. There, push access is enough to remove a tag.
-            Err(RegistryError::Refused { asked: request_line, .. })
-                if !request_line.url.contains(&format!("/v2/{path}/")) =>
-            {
-                host.drop_delete_access(path);
-                send(Access::Push).await
-            }
-            done => done,
+    fn into_reply(self) -> Result<ErrorResponse, RegistryError> {
+        match self {
+            Self::Impossible(reply) => Ok(reply),
+            Self::Undecided(error) => Err(*error),
         }
     }
+}
 
-    async fn untag_with_access(
+impl From<RegistryError> for RemovalFailure {
+    /// distribution 2.8, GHCR and ACR return 405, Harbor 400, and ECR 404 (fluxcd/pkg#328, opencontainers/oci-conformance).
+    fn from(error: RegistryError) -> Self {
+        match error {
+            RegistryError::Refused { reply, .. }
+            | RegistryError::Denied { reply, .. }
+            | RegistryError::Server { reply: reply @ ErrorResponse { status: 501, .. }, .. } => {
+                Self::Impossible(reply)
+            }
+            error => Self::Undecided(Box::new(error)),
+        }
+    }
+}
+
+/// Removes tags of one repository. One probe serves all of them.
+pub(crate) struct TagRemover<'a> {
+    registry: &'a Registry,
+    repository: &'a Repository,
+    probe: OnceCell<Result<SafeTagRemoval, ErrorResponse>>,
+}
+
+impl<'a> TagRemover<'a> {
+    pub(crate) fn new(registry: &'a Registry, repository: &'a Repository) -> Self {
+        Self { registry, repository, probe: OnceCell::new() }
+    }
+
+    pub(super) fn repository(&self) -> &Repository {
+        self.repository
+    }
+
+    /// Removes a tag if it names `digest`, and if the manifest is known to stay.
+    pub(super) async fn untag(&self, tag: &Tag, digest: Digest) -> Result<UntagResult, RegistryError> {
+        let Self { registry, repository, .. } = *self;
+        let probe = async || match Box::pin(registry.probe_tag_removal(repository)).await {
+            Ok(proof) => Ok(Ok(proof)),
+            Err(failure) => failure.into_reply().map(Err),
+        };
+        match self.probe.get_or_try_init(probe).await? {
+            Ok(proof) => match Box::pin(registry.remove_tag(proof, tag, digest)).await {
+                Ok(result) => Ok(result),
+                Err(failure) => failure.into_reply().map(UntagResult::Cannot),
+            },
+            Err(reply) => Ok(UntagResult::Cannot(reply.clone())),
+        }
+    }
+}
+
+impl Registry {
+    async fn remove_tag(
         &self,
-        repository: &Repository,
+        proof: &SafeTagRemoval,
         tag: &Tag,
         digest: Digest,
-        access: Access,
-    ) -> Result<UntagResult, RegistryError> {
-        let host = self.host_for(repository)?;
-        let path = repository.path();
+    ) -> Result<UntagResult, RemovalFailure> {
+        let repository = proof.repository();
         let reference = repository.at_tag(tag.clone());
         let manifest = match self.fetch_manifest_up_to(&reference, MAX_MANIFEST_BYTES, true).await? {
             None => return Ok(UntagResult::Absent),
@@ -83,73 +107,46 @@ impl Registry {
             Some(tagged) => tagged.into_manifest()?,
         };
 
-        // Gitea stores a copy of the manifest for each name, and deletes it with the name. Pushing it by
-        // digest makes sure that one copy stays.
-        let (_, attached) = try_join(
-            self.push_manifest(repository, &manifest.media_type, &manifest.bytes),
-            self.fetch_referrer_manifests(repository, digest),
-        )
-        .await?;
-
-        let request = host.new_request(Method::DELETE, path, &format!("manifests/{tag}"), access)?;
-        let request_line = request.request_line(&host);
-        let response = self.send(&host, request).await?;
-        match response.status.as_u16() {
-            200 | 202 | 204 => {}
-            // distribution 2.8 returns 400 or 405, others 404 or 501.
-            400 | 404 | 405 | 501 => return Ok(UntagResult::Cannot(parse_error_response(&host, &response))),
-            _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
-        }
-
-        let malformed = |why: String| RegistryError::Malformed { asked: request_line.clone(), why };
-        if self.has_manifest(&reference).await? {
-            return Err(malformed(
-                "the registry reported that the tag is removed, but it still exists".to_owned(),
-            ));
-        }
-
-        let by_digest = repository.at_digest(digest);
-        if self.has_manifest(&by_digest).await? {
-            return Ok(UntagResult::Done);
-        }
-
-        let manifest_lost = |why: &dyn Display| {
-            malformed(format!(
-                "the registry removed the manifest with its tag, and does not accept it again: {why}"
-            ))
-        };
-        self.push_manifest(repository, &manifest.media_type, &manifest.bytes)
-            .await
-            .map_err(|error| manifest_lost(&error))?;
-        let pushes =
-            attached.iter().map(|(media_type, bytes)| self.push_manifest(repository, media_type, bytes));
-        try_join_all(pushes).await.map_err(|error| manifest_lost(&error))?;
-
-        if self.has_manifest(&by_digest).await? {
-            Ok(UntagResult::Done)
-        } else {
-            Err(manifest_lost(&"it is still missing"))
-        }
+        // The manifest of the probe was also pushed by digest.
+        self.retain_manifest(repository, &manifest.media_type, &manifest.bytes).await?;
+        self.delete_and_confirm(&reference).await?;
+        Ok(UntagResult::Done)
     }
 
-    /// The manifests that refer to a subject. A registry that deletes the subject may delete them too.
-    async fn fetch_referrer_manifests(
-        &self,
-        repository: &Repository,
-        subject: Digest,
-    ) -> Result<Vec<(String, Vec<u8>)>, RegistryError> {
-        let Referrers::Listed(listed) = self.fetch_referrers(repository, subject).await? else {
-            return Ok(Vec::new());
+    pub(super) async fn delete_and_confirm(&self, reference: &Reference) -> Result<(), RemovalFailure> {
+        self.send_deletion(reference).await?;
+        if self.has_manifest(reference).await? {
+            return Err(RemovalFailure::after_success("it ignores deletions"));
+        }
+        Ok(())
+    }
+
+    /// Succeeds if the registry confirms the deletion, or states that it has no such manifest.
+    pub(super) async fn send_deletion(&self, reference: &Reference) -> Result<(), RegistryError> {
+        let host = self.host_for(&reference.repository)?;
+        let path = reference.repository.path();
+
+        let send = async |access| {
+            let request =
+                host.new_request(Method::DELETE, path, &format!("manifests/{}", reference.target), access)?;
+            let request_line = request.request_line(&host);
+            let response = self.send(&host, RegistryRequest { may_retry: true, ..request }).await?;
+
+            let is_absent = response.status == 404
+                && response.error_codes().iter().any(|code| code.ends_with("_UNKNOWN"));
+            if response.status.is_success() || is_absent {
+                return Ok(());
+            }
+            Err(self.error_for_response(&host, path, request_line, &response).await)
         };
 
-        let read = try_join_all(listed.into_iter().map(async |entry| {
-            let found = self
-                .fetch_manifest_up_to(&repository.at_digest(entry.digest), MAX_MANIFEST_BYTES, false)
-                .await?;
-            Ok::<_, RegistryError>(
-                found.map(|found| (found.content_type.unwrap_or(entry.media_type), found.bytes)),
-            )
-        }));
-        Ok(read.await?.into_iter().flatten().collect())
+        match send(Access::Delete).await {
+            // Quay's token service does not know `delete`. There, push access is enough to remove a tag.
+            Err(RegistryError::Refused { asked, .. }) if !asked.url.contains(&format!("/v2/{path}/")) => {
+                host.drop_delete_access(path);
+                send(Access::Push).await
+            }
+            done => done,
+        }
     }
 }

@@ -1,54 +1,83 @@
 //! Finds out whether a registry removes a tag without its manifest.
 //!
-//! Some registries delete the manifest instead, with all its tags. The index of a release must not be the test for that.
+//! Some registries delete the manifest instead, with all its tags. A release must not be the test for that, so an empty
+//! artifact is.
 
-use quorate_types::oci::{Digest, Reference, Repository, Tag, media_type};
-use reqwest::{Method, StatusCode};
+use futures_util::future::join_all;
+use quorate_types::oci::{Digest, Repository, Tag, media_type};
+use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
-use super::{Registry, RegistryError};
+use super::tags::RemovalFailure;
+use super::{ErrorResponse, Registry, RegistryError};
+
+const PROBE_TAG_SUFFIX: &str = ".probe";
+
+/// The proof that a repository keeps a manifest if its tag is removed.
+pub(super) struct SafeTagRemoval(Repository);
+
+impl SafeTagRemoval {
+    pub(super) fn repository(&self) -> &Repository {
+        &self.0
+    }
+}
 
 impl Registry {
-    /// Pushes an empty artifact under a tag, and removes this tag. The tag is derived from `index`, so that the promotions of
-    /// two releases do not meet.
-    pub(crate) async fn removes_only_tags(
+    /// Tags an empty artifact, and removes this tag. The tag is only written if the registry can delete it again.
+    pub(super) async fn probe_tag_removal(
         &self,
         repository: &Repository,
-        index: Digest,
-    ) -> Result<bool, RegistryError> {
-        let Ok(tag) = format!("sha256-{}.probe", index.to_hex()).parse::<Tag>() else { return Ok(false) };
+    ) -> Result<SafeTagRemoval, RemovalFailure> {
+        let tag = draw_probe_tag()?;
+        let manifest = build_probe_manifest(&tag);
         let by_tag = repository.at_tag(tag.clone());
+        let by_digest = repository.at_digest(Digest::of(&manifest));
 
-        // Most registries that cannot remove tags also refuse this for an absent tag. Then nothing is left behind.
-        let status = self.send_delete(&by_tag).await?;
-        if !status.is_success() && status != StatusCode::NOT_FOUND {
-            return Ok(false);
+        // Most registries that cannot remove tags also refuse this for an absent tag. Then nothing is written.
+        self.send_deletion(&by_tag).await?;
+
+        self.push_blob(repository, b"{}".to_vec()).await?;
+        self.push_manifest(repository, media_type::MANIFEST, &manifest).await?;
+        match self.delete_and_confirm(&by_digest).await {
+            // A registry can be set to delete only tags.
+            Err(RemovalFailure::Impossible(ErrorResponse { status: 405, .. })) | Ok(()) => {}
+            Err(failure) => return Err(failure),
         }
 
-        let manifest = build_probe_manifest(&tag);
-        let by_digest = repository.at_digest(Digest::of(&manifest));
-        self.push_blob(repository, b"{}".to_vec()).await?;
-        self.put_tag(repository, &tag, media_type::MANIFEST, &manifest).await?;
-        self.retain_manifest(repository, media_type::MANIFEST, &manifest).await?;
+        self.push_manifest(repository, media_type::MANIFEST, &manifest).await?;
+        let has_manifest = async {
+            self.put_tag(repository, &tag, media_type::MANIFEST, &manifest).await?;
+            self.delete_and_confirm(&by_tag).await?;
+            Ok::<_, RemovalFailure>(self.has_manifest(&by_digest).await?)
+        };
+        let has_manifest = has_manifest.await;
+        // This also removes the tag, if it is left. A failure does not change what the probe has shown.
+        let _ = self.send_deletion(&by_digest).await;
 
-        let is_removed = self.send_delete(&by_tag).await?.is_success() && !self.has_manifest(&by_tag).await?;
-        let has_manifest = self.has_manifest(&by_digest).await?;
-        self.send_delete(&by_digest).await?;
-        Ok(is_removed && has_manifest)
+        if !has_manifest? {
+            return Err(RemovalFailure::after_success("it deletes the image with its tag"));
+        }
+        self.remove_earlier_probes(repository).await;
+        Ok(SafeTagRemoval(repository.clone()))
     }
 
-    async fn send_delete(
-        &self,
-        Reference { repository, target }: &Reference,
-    ) -> Result<StatusCode, RegistryError> {
-        let host = self.host_for(repository)?;
-        let endpoint = format!("manifests/{target}");
-        self.with_delete_access(repository, |access| {
-            let request = host.new_request(Method::DELETE, repository.path(), &endpoint, access);
-            async { Ok(self.send(&host, request?).await?.status) }
-        })
-        .await
+    /// A killed job can leave its tag. A probe that still runs only checks that its tag is gone, so it is not disturbed.
+    async fn remove_earlier_probes(&self, repository: &Repository) {
+        let Ok(Some(tags)) = self.list_tags(repository).await else { return };
+        let probes = tags.into_iter().filter(is_probe_tag).map(|tag| repository.at_tag(tag));
+        join_all(probes.map(async |probe| self.send_deletion(&probe).await)).await;
     }
+}
+
+fn is_probe_tag(tag: &Tag) -> bool {
+    tag.as_str().starts_with("sha256-") && tag.as_str().ends_with(PROBE_TAG_SUFFIX)
+}
+
+/// The tag is random. If two jobs shared it, one could take the manifest of the other for its own.
+fn draw_probe_tag() -> Result<Tag, RegistryError> {
+    let no_tag = || RegistryError::Setup("the system's random source failed".to_owned());
+    let random: [u8; 32] = generate(&SystemRandom::new()).map_err(|_| no_tag())?.expose();
+    format!("sha256-{}{PROBE_TAG_SUFFIX}", Digest::of(&random).to_hex()).parse().map_err(|_| no_tag())
 }
 
 fn build_probe_manifest(tag: &Tag) -> Vec<u8> {

@@ -43,7 +43,6 @@ use super::context::JudgingContext;
 use super::requirements::build_requirements;
 pub use crate::compat::ops::promote::*;
 use crate::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
-use crate::image::images::missing_image_error;
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::PromoteReport;
 
@@ -176,7 +175,7 @@ impl PromotionRun<'_> {
         loop {
             let error = match self.step_context().registry.fetch_manifest(reference).await {
                 Ok(Some(image)) => return Ok(image),
-                Ok(None) => missing_image_error(reference).into_awaitable(),
+                Ok(None) => self.request.missing_image_error().into_awaitable(),
                 Err(error) => error.into(),
             };
             if !wait.pause_after_error(&error).await {

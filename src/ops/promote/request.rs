@@ -14,6 +14,7 @@ use quorate_verify::policy::plan::TagMoveOptions;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
 
+use crate::image::images::missing_image_error;
 use crate::interrupt::Interrupt;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::PromotionRecordSigner;
@@ -77,6 +78,21 @@ impl PromoteRequest<'_> {
     /// The repository of the release tags.
     pub(super) fn destination(&self) -> &Repository {
         self.to.as_ref().unwrap_or(&self.image.repository)
+    }
+
+    /// Whether the request names its image by this tag.
+    pub(super) fn is_image_tag(&self, tag: &Tag) -> bool {
+        self.image == self.image.repository.at_tag(tag.clone())
+    }
+
+    pub(super) fn missing_image_error(&self) -> Error {
+        let error = missing_image_error(&self.image);
+        if self.untag.iter().any(|removed| self.is_image_tag(removed.tag())) {
+            return error.hint(
+                "if an earlier run has removed this tag with `--untag`, the release is complete. Otherwise check the reference",
+            );
+        }
+        error
     }
 
     pub(super) fn tag_options(&self) -> TagMoveOptions {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
+use quorate_types::text::to_printable_line;
 use quorate_verify::policy::TagKind;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
-use super::{PromoteReport, TagAction, TagReport};
+use super::{PromoteReport, TagAction, TagRemoval, TagReport, UntagReport};
 use crate::report::attachments;
 
 /// The tag rules for a policy in which `1.4` and `1` follow the newest release.
@@ -68,6 +69,7 @@ impl PromoteReport {
             ));
         }
 
+        notes.extend(self.explain_kept_tags());
         notes.extend(self.advise_on_missing_version());
         notes.extend(self.advise_on_rollbacks());
         notes.extend(self.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
@@ -91,6 +93,20 @@ impl PromoteReport {
         }
 
         notes
+    }
+
+    /// One note for each reason why `--untag` has left tags.
+    fn explain_kept_tags(&self) -> Vec<String> {
+        let mut tags_by_reason: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for UntagReport { tag, removal } in &self.untagged {
+            if let TagRemoval::Kept(why) = removal {
+                tags_by_reason.entry(why).or_default().push(format!("`{tag}`"));
+            }
+        }
+        tags_by_reason
+            .into_iter()
+            .map(|(why, tags)| format!("`--untag` keeps {}: {}", tags.join(", "), to_printable_line(why)))
+            .collect()
     }
 
     /// The next step if the votes lack the version of the candidate, or if a tag only stays because they have no version.

@@ -58,7 +58,7 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
             TagRemoval::Done => "removed".to_owned(),
             TagRemoval::Planned => "would be removed, if the registry can remove only a tag".to_owned(),
             TagRemoval::Absent => "does not exist".to_owned(),
-            TagRemoval::Kept(why) => format!("not removed: {}", shorten_digests(&to_printable_line(why))),
+            TagRemoval::Kept(_) => "not removed".to_owned(),
         };
         push_wrapped_line(&mut text, &format!("- {tag}  "), 4, &line);
     }

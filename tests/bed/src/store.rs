@@ -24,7 +24,7 @@ pub struct Store {
 pub enum StoreKind {
     /// A registry with the referrers API.
     WithReferrers,
-    /// A registry without the referrers API.
+    /// A registry without the referrers API. It deletes a manifest if one of its tags is deleted.
     WithoutReferrers,
     /// No referrers API, and a manifest goes with its last tag, unless it was also pushed by digest.
     Gitea,

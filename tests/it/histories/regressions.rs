@@ -280,3 +280,49 @@ fn a_fix_does_not_take_the_index_of_a_disputed_release_for_its_own() {
     let setup = Setup { platforms: &PLATFORMS, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps: steps.concat() });
 }
+
+#[test]
+fn a_false_vote_does_not_hide_the_unlisted_vote_of_its_builder() {
+    let build = build_of(0, "refs/tags/v1.4.10", 'A');
+    let vote = |builder, stated| Action::Vote { builder: BUILDERS[builder], stated, tool: Tool::Quorate };
+    let check = Action::Check {
+        checker: Checker::Node,
+        place: RepositoryRole::Origin,
+        tag: build.commit.candidate_tag(),
+    };
+
+    let mut steps = run_jobs(build, []);
+    steps.push(Step { fault: Some(Fault::LateListing), ..Step::new(build, vote(0, build)) });
+    let later = [vote(1, build), vote(0, build_of(9, "refs/tags/v9.9.9", 'A')), check];
+    steps.extend(later.map(|action| Step::new(build, action)));
+    assert_keeps_all_promises(&History { setup: Setup { quorum: 2, ..simple_setup() }, steps });
+}
+
+/// Without the dissent, the index under `latest` would be the release of the newest commit, which has the same image.
+#[test]
+fn a_dissent_that_claims_an_index_for_its_first_commit_moves_no_tag_back() {
+    let [first, between, newest] =
+        [(0, 'A'), (1, 'B'), (2, 'A')].map(|(commit, content)| build_of(commit, "refs/heads/main", content));
+    let loss = Action::EditRegistry(RegistryEdit::DeleteVotes(BUILDERS[0]));
+
+    let mut steps = run_jobs(first, [vote_by(0, first), promote_candidate(first), loss]);
+    steps.push(Step::new(build_of(0, "refs/tags/v1.4.3", 'A'), dissent_by(2)));
+    steps.extend(run_jobs(newest, [vote_by(1, newest)]));
+    steps.extend(run_jobs(between, [vote_by(0, between), promote_candidate(between)]));
+    let setup = Setup { tag_rules: TagRules::InitWithBranch, has_commit_time: true, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps });
+}
+
+#[test]
+fn untag_loses_nothing_on_any_registry() {
+    for registry in [StoreKind::WithReferrers, StoreKind::WithoutReferrers, StoreKind::Gitea] {
+        let mut steps = Vec::new();
+        for build in [build_of(0, "refs/tags/v1.0.0", 'A'), build_of(1, "refs/heads/main", 'B')] {
+            let untag =
+                Promotion { options: [PromoteOption::Untag].into(), ..Promotion::of_candidate(build) };
+            steps.extend(run_jobs(build, [vote_by(0, build), Action::Promote(untag)]));
+        }
+        let setup = Setup { tag_rules: TagRules::InitWithBranch, registry, ..simple_setup() };
+        assert_keeps_all_promises(&History { setup, steps });
+    }
+}

@@ -209,6 +209,8 @@ pub enum PromoteOption {
     DryRunFirst,
     /// After a fault, the history goes on as if the command had not been repeated.
     Abandon,
+    /// `--untag`, with all candidate tags of the commit.
+    Untag,
 }
 
 /// The events during a promotion.

@@ -86,9 +86,21 @@ fn the_candidate_tag_of_the_index_is_only_removed_if_the_release_stays() {
         promote(&env, &release, &["--tag", "1.0.0,latest", "--untag", "git-1"]).exits(0);
 
         assert_eq!(env.tag_digest("git-1").is_none(), is_removed);
-        assert_eq!(env.tag_digest(&format!("sha256-{}.probe", &release.digest[7..])), None);
         env.quorate(&["verify", &env.reference("1.0.0"), &env.reference("latest")]).exits(0);
     }
+}
+
+#[test]
+fn the_last_lasting_name_of_a_release_stays() {
+    let env = TestEnv::new(RegistryOptions { tag_deletion: true, ..RegistryOptions::default() });
+    let release = env.approved_release("git-1", "1");
+    promote(&env, &release, &["--tag", "latest", "--untag", "git-1"]).exits(0).notes("no version tag");
+    assert_eq!(env.tag_digest("git-1"), Some(release.digest.clone()));
+
+    let untag = || env.quorate(&["promote", &env.reference("git-1"), "--tag", "1.0.0", "--untag", "git-1"]);
+    untag().exits(0);
+    assert_eq!(env.tag_digest("git-1"), None);
+    untag().exits(2).notes("an earlier run");
 }
 
 #[test]

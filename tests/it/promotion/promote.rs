@@ -210,9 +210,9 @@ fn tags_of_single_images_are_removed_after_the_promotion() {
     assert!(list_writes(&env).is_empty());
 
     // A later error is reported, and the release stays promoted.
-    env.bed.registry.add_fault(Fault::status(403).method("DELETE").path("git-1-arm64"));
-    let report = promote(&env, &release, &with).exits(3).fails_with("registry-denied").json();
-    assert_eq!(untagged(&report), ["git-0 kept", "git-1-amd64 removed", "gone absent"]);
+    env.bed.registry.add_fault(Fault::status(500).method("DELETE").path("git-1-arm64"));
+    let report = promote(&env, &release, &with).exits(3).fails_with("registry-server-error").json();
+    assert_eq!(untagged(&report), ["git-0 kept", "git-1-amd64 removed"]);
     assert_eq!(tag_result(&report, "latest")["action"], "created");
     env.bed.registry.clear_faults();
 
@@ -232,8 +232,9 @@ fn tags_of_single_images_are_removed_after_the_promotion() {
 fn a_tag_stays_if_the_registry_cannot_remove_only_the_tag() {
     let env = TestEnv::start();
     let release = env.approved_release("git-1", "1");
-    let report = promote(&env, &release, &["--tag", "latest", "--untag", "git-1-amd64"]).exits(0).json();
-    assert_eq!(report["untagged"][0]["action"], "kept");
+    let run = promote(&env, &release, &["--tag", "latest", "--untag", "git-1-amd64,git-1-arm64"]).exits(0);
+    assert_eq!(run.json()["untagged"][0]["action"], "kept");
+    assert_eq!(run.stderr.matches("cannot remove only a tag").count(), 1, "{}", run.stderr);
     assert_eq!(env.tag_digest("git-1-amd64").as_ref(), Some(&release.images[0].manifest_digest));
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate::edge::registry::{Error as RegistryError, Untagged as UntagResult};
 use quorate::edge::tags::{CandidateTag, remove_candidate as remove_candidate_tag, write_candidates};
+use quorate::error::Error;
 use quorate::oci::{Digest, ImageIndex, Repository, Tag};
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions, client};
 use quorate_types::oci::media_type;
@@ -300,99 +301,83 @@ async fn removing_a_tag_keeps_its_manifest() {
     let other = Digest::of(b"other");
     let found = remove_candidate_tag(&registry, &repository, &tag, other).await.unwrap();
     assert_eq!(found, UntagResult::Elsewhere(subject.digest));
-    assert!(bed.writes().is_empty());
     let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
     assert_eq!(found, UntagResult::Done);
     // The manifest is pushed under its digest before the tag is removed.
     let held = format!("PUT /v2/acme/app/manifests/{}", subject.digest);
-    assert_eq!(list_writes(&bed), [&held, "DELETE /v2/acme/app/manifests/v1"]);
+    assert!(list_writes(&bed).ends_with(&[held, "DELETE /v2/acme/app/manifests/v1".to_owned()]));
     assert_eq!(registry.fetch_manifest(&repository.at_tag("v1".parse().unwrap())).await.unwrap(), None);
     assert!(registry.fetch_manifest(&repository.at_digest(subject.digest)).await.unwrap().is_some());
-    assert!(!registry.list_tags(&repository).await.unwrap().unwrap().contains(tag.tag()));
+    assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap(), [].into());
     // One token covers all requests.
     assert_eq!(response_statuses(&bed, "GET", "/token"), [200]);
-    bed.clear_requests();
     let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
     assert_eq!(found, UntagResult::Absent);
-    assert!(bed.writes().is_empty());
+}
+
+/// Tries to remove the only tag of a repository, and checks that the repository is unchanged.
+async fn remove_in_vain(bed: &Bed) -> Result<UntagResult, Error> {
+    let (subject, registry, repository) = (push_subject(bed), anonymous_client(), repository(bed));
+    let tag = candidate_tag("v1");
+    let result = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await;
+
+    assert_eq!(tag_digest(bed, "v1"), Some(subject.digest.to_string()));
+    assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap(), [tag.tag().clone()].into());
+    assert!(!list_writes(bed).contains(&"DELETE /v2/acme/app/manifests/v1".to_owned()));
+    result
 }
 
 #[tokio::test]
-async fn a_registry_may_not_support_the_removal_of_tags() {
-    let bed = start_registry(true);
-    let subject = push_subject(&bed);
-    let remove = async || {
-        remove_candidate_tag(&anonymous_client(), &repository(&bed), &candidate_tag("v1"), subject.digest)
-            .await
-    };
-    let UntagResult::Cannot(reply) = remove().await.unwrap() else {
-        panic!("the registry cannot");
-    };
-    assert_eq!(reply.status, 405);
-    for (code, expected) in [
-        (400, None),
-        (404, None),
-        (501, None),
-        (403, Some("registry-denied")),
-        (500, Some("registry-server-error")),
-    ] {
-        bed.clear_requests();
-        bed.add_fault(Fault::new(respond_with(code)).method("DELETE"));
-        match (remove().await, expected) {
-            (Ok(UntagResult::Cannot(reply)), None) => assert_eq!(reply.status, code),
-            (Err(error), Some(reason)) => assert!(error.to_string().contains(reason), "{error}"),
-            other => panic!("{code}: {other:?}"),
-        }
-        // The request has the name of the tag, and never its digest. It is only repeated to confirm a 404.
-        let deletions = vec!["DELETE /v2/acme/app/manifests/v1"; if code == 404 { 2 } else { 1 }];
-        assert_eq!(list_writes(&bed)[1..], deletions);
-        bed.clear_faults();
-    }
-    assert_eq!(tag_digest(&bed, "v1"), Some(subject.digest.to_string()));
-}
-
-#[tokio::test]
-async fn the_result_of_a_removal_is_checked() {
-    // The registry confirms and does nothing. Or it removes the manifest, too, and refuses it afterwards.
-    let gone = [
-        Fault::manifest_unknown().method("HEAD").path("/manifests/sha256:"),
-        Fault::new(respond_with(403)).method("PUT").path("/manifests/sha256:").skip(1),
-    ];
-    for (faults, says) in [
-        (vec![Fault::new(respond_with(202)).method("DELETE")], "it still exists"),
-        (gone.to_vec(), "does not accept it again"),
-    ] {
-        let bed = start_registry_with(|options| options.tag_deletion = true);
-        let subject = push_subject(&bed);
-        for fault in faults {
-            bed.add_fault(fault);
-        }
-        let error = remove_candidate_tag(
-            &anonymous_client(),
-            &repository(&bed),
-            &candidate_tag("v1"),
-            subject.digest,
-        )
-        .await
-        .unwrap_err();
-        assert!(error.to_string().contains("registry-malformed"), "{error}");
-        assert!(error.causes()[0].contains(says), "{:?}", error.causes());
+async fn each_form_of_an_impossible_removal_changes_nothing() {
+    let with_status = [202, 400, 403, 404, 405, 412, 501].map(|code| (Fault::new(respond_with(code)), code));
+    for (fault, status) in with_status.into_iter().chain([(Fault::manifest_unknown(), 202)]) {
+        let bed = start_registry(true);
+        bed.add_fault(fault.method("DELETE"));
+        let result = remove_in_vain(&bed).await.unwrap();
+        assert!(
+            matches!(&result, UntagResult::Cannot(reply) if reply.status == status),
+            "{status}: {result:?}"
+        );
     }
 }
 
 #[tokio::test]
-async fn a_manifest_that_is_removed_with_its_tag_is_pushed_again() {
+async fn an_outage_does_not_show_that_a_removal_is_impossible() {
+    let bed = start_registry_with(|options| options.tag_deletion = true);
+    bed.add_fault(Fault::status(500).method("DELETE"));
+    let error = remove_in_vain(&bed).await.unwrap_err();
+    assert!(error.to_string().contains("registry-server-error"), "{error}");
+}
+
+#[tokio::test]
+async fn a_tag_stays_if_its_manifest_would_go_with_it() {
     let bed = start_registry_with(|options| {
         (options.tag_deletion, options.tag_deletion_removes_manifest) = (true, true);
     });
+    let result = remove_in_vain(&bed).await.unwrap();
+    assert!(
+        matches!(&result, UntagResult::Cannot(reply) if reply.text.contains("with its tag")),
+        "{result:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_registry_may_delete_only_tags() {
+    let bed = start_registry_with(|options| options.tag_deletion = true);
     let (subject, registry, repository) = (push_subject(&bed), anonymous_client(), repository(&bed));
-    attach_named_bundle(&registry, &bed, &subject, "a").await;
-    let found =
-        remove_candidate_tag(&registry, &repository, &candidate_tag("v1"), subject.digest).await.unwrap();
-    assert_eq!(found, UntagResult::Done);
-    assert_eq!(tag_digest(&bed, "v1"), None);
-    assert_eq!(tag_digest(&bed, &subject.digest.to_string()), Some(subject.digest.to_string()));
-    assert_eq!(collect_bundle_names(&anonymous_client(), &bed, &subject, &[]).await.unwrap(), ["a"]);
+    bed.add_fault(Fault::status(405).method("DELETE").path("/manifests/sha256:"));
+
+    // The first probe cannot remove its tag, so the second one does.
+    bed.add_fault(Fault::status(500).method("DELETE").path(".probe").skip(1).times(4));
+    let tag = candidate_tag("v1");
+    remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap_err();
+    assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap().len(), 2);
+
+    assert_eq!(
+        remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap(),
+        UntagResult::Done
+    );
+    assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap(), [].into());
 }
 
 #[tokio::test]
@@ -408,6 +393,8 @@ async fn a_token_service_may_have_no_tokens_for_removal() {
     bed.add_fault(Fault::new(FaultAction::Status(unknown)).path("delete"));
     bed.add_fault(Fault::new(respond_with(202)).method("DELETE"));
     bed.add_fault(Fault::manifest_unknown().method("HEAD").path("/manifests/v1"));
+    bed.add_fault(Fault::manifest_unknown().method("HEAD").path(".probe"));
+    bed.add_fault(Fault::manifest_unknown().method("HEAD").path("/manifests/sha256:").times(1));
     let found = remove_candidate_tag(
         &logged_in_client(&bed),
         &repository(&bed),

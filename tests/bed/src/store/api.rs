@@ -72,9 +72,23 @@ impl Store {
             ("PUT", Resource::Tag(reference) | Resource::Manifest(reference)) => {
                 self.push_manifest(name, reference, request)
             }
+            ("DELETE", Resource::Tag(reference) | Resource::Manifest(reference)) => {
+                self.delete(name, reference)
+            }
             ("POST" | "PUT", Resource::Upload) => self.push_blob(name, request),
             _ => CannedResponse::registry_error(405, "UNSUPPORTED"),
         }
+    }
+
+    fn delete(&mut self, name: &str, reference: &str) -> CannedResponse {
+        let deletes_manifest = reference.contains(':') || self.kind == StoreKind::WithoutReferrers;
+        let repository = self.repository_mut(name);
+        match repository.find(reference).map(|found| found.digest.clone()) {
+            None => return CannedResponse::registry_error(404, "MANIFEST_UNKNOWN"),
+            Some(digest) if deletes_manifest => repository.delete_manifest(&digest),
+            Some(_) => repository.delete_tag(reference),
+        }
+        CannedResponse::status(202)
     }
 
     /// A page of tags. It has no `Link`, which is optional.

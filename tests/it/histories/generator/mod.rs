@@ -249,6 +249,7 @@ impl Generator {
             (PromoteOption::Record, 5),
             (PromoteOption::DryRunFirst, 8),
             (PromoteOption::Abandon, 20),
+            (PromoteOption::Untag, 10),
         ] {
             promotion.options.extend(self.uses(Feature::Options, percent).then_some(option));
         }

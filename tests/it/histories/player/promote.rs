@@ -11,6 +11,7 @@ use crate::histories::process::Outcome;
 use crate::histories::promises::promote::{Request, check_newest_tags, check_result, check_success};
 use crate::histories::promises::recovery::{Attempt, check_dry_run_is_dry, check_prediction, check_recovery};
 use crate::histories::promises::tag_writes::check_tag_write;
+use crate::histories::promises::untag::check_nothing_is_lost;
 use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole, Step};
 
 /// Everything that a promotion changes, except for the transparency log.
@@ -25,6 +26,9 @@ impl Player<'_> {
         let before = self.read_model();
         let request = Request::new(promotion, step.build.commit, &before);
         match &promotion.meanwhile {
+            ConcurrentEvent::Nothing if request.has(PromoteOption::Untag) => {
+                self.promote_and_untag(&before, &request, step);
+            }
             ConcurrentEvent::Nothing => self.promote_alone(&before, &request, step),
             ConcurrentEvent::LateSteps { steps, are_slow } => {
                 self.promote_and_wait(&before, &request, step.fault, steps, *are_slow);
@@ -50,6 +54,12 @@ impl Player<'_> {
         if step.is_repeated && first.outcome.is_success() {
             self.repeat(|player| drop(player.attempt_promotion(request, None)));
         }
+    }
+
+    /// The candidate tag may be gone after the first attempt, so there is no repeat.
+    fn promote_and_untag(&mut self, before: &Model, request: &Request<'_>, step: &Step) {
+        let Attempt { outcome, after } = self.attempt_promotion(request, step.fault);
+        self.record_violation(check_nothing_is_lost(before, &after, &outcome));
     }
 
     fn run_dry(&mut self, before: &Model, request: &Request<'_>) -> Outcome {
@@ -158,6 +168,10 @@ impl Player<'_> {
         }
         if request.has(PromoteOption::Record) {
             add(&["--record", "--key", &self.project.fixtures.path("record.key")]);
+        }
+        if request.has(PromoteOption::Untag) && *target == RepositoryRole::Origin {
+            let candidate = request.commit.candidate_tag();
+            add(&["--untag", &format!("{candidate},{candidate}-amd64,{candidate}-arm64")]);
         }
         if self.policy.setup.has_release_log {
             add(&["--anchor", "releases.key"]);

@@ -19,6 +19,7 @@ pub mod disputes;
 pub mod promote;
 pub mod recovery;
 pub mod tag_writes;
+pub mod untag;
 pub mod wait;
 
 use super::process::Outcome;
@@ -40,6 +41,8 @@ pub enum Promise {
     TagsAfterSuccess,
     /// A release keeps its images, whatever happens to the candidate tags (invariant 31).
     ReleasesLast,
+    /// `--untag` deletes no manifest, leaves each release a lasting name, and adds no tag.
+    UntagLosesNothing,
     /// A repeated `push` leaves the tag on the image that has the votes.
     PushKeepsTag,
     /// `attest` stores its vote, with at most one tag (invariants 13 and 34).
