@@ -8,6 +8,7 @@ use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_imag
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_verify::policy::Policy;
+use quorate_verify::policy::advice::list_load_warnings;
 use url::Url;
 
 use super::certificate::certificate_expiry;
@@ -111,7 +112,7 @@ pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result
         audit_arguments: request.has_audit.then(|| audit.concat()),
     };
 
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(list_load_warnings(&policy));
     if let Some(cluster) = &cluster
         && let Some(warning) = describe_refusal_by_nodes(request.image, &policy, cluster)
     {

@@ -168,7 +168,7 @@ impl CliCommand for PushArgs {
             zstd: self.compress == Some(CompressionArg::Zstd),
             reuse: !self.no_reuse,
             usual: self.compress.is_none(),
-            policy: self.policy.as_deref().map(files::read_policy).transpose()?,
+            policy: self.policy.as_deref().map(|path| session.read_policy(path)).transpose()?,
             dry_run: self.dry_run,
         };
 
