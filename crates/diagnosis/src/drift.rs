@@ -9,7 +9,7 @@ use crate::content::{FileFacts, SHADOW_PATH};
 use crate::difference::cut_long_value;
 use crate::dockerfile::{DockerfileInstruction, parse_instructions};
 use crate::entries::REMOVE_SHADOW_DAYS;
-use crate::fix::{FixAction, SuggestedFix, is_safe_word};
+use crate::fix::{FixAction, MAX_LINE_BYTES, SuggestedFix, is_safe_word};
 use crate::installers::check_installer;
 use crate::listing::LayerListing;
 use crate::shell::COMMAND_PREFIX_WORDS;
@@ -103,10 +103,39 @@ fn warn_about_shadow_day(detail: &str) -> DriftWarning {
     DriftWarning::new(LATE_SHADOW_DAY, detail, SuggestedFix::new(action, line))
 }
 
+/// An instruction that names an image, without this name.
+#[derive(Debug, Default)]
+pub(super) struct ImageInstruction {
+    /// The text before and after the name. `None` if the instruction is too long for a fix.
+    around: Option<(String, String)>,
+}
+
+impl ImageInstruction {
+    /// `name` must be a slice of the instruction's arguments, which can contain its text several times.
+    fn new(instruction: &DockerfileInstruction, name: &str) -> Self {
+        let DockerfileInstruction { keyword, arguments, .. } = instruction;
+        let at = name.as_ptr().addr() - arguments.as_ptr().addr();
+        let around = (arguments.len() <= MAX_LINE_BYTES)
+            .then(|| (format!("{keyword} {}", &arguments[..at]), arguments[at + name.len()..].to_owned()));
+        Self { around }
+    }
+
+    /// The instruction with a digest after this image.
+    pub(super) fn replace_image(&self, image: &str) -> SuggestedFix {
+        match &self.around {
+            Some((before, after)) => {
+                SuggestedFix::new(FixAction::ReplaceFrom, format!("{before}{image}@sha256:DIGEST{after}"))
+            }
+            None => SuggestedFix::new(FixAction::PinVersion, format!("{image}@sha256:DIGEST")),
+        }
+    }
+}
+
 /// What the instructions of a stage have set so far.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct BuildStage {
+    pub(super) from: ImageInstruction,
     pub(super) has_snapshot: bool,
     pub(super) is_ubuntu: bool,
     has_epoch: bool,
@@ -167,10 +196,10 @@ impl DockerfileScan<'_> {
     fn check_instruction(&mut self, instruction: &DockerfileInstruction) -> Vec<DriftWarning> {
         let DockerfileInstruction { keyword, arguments, .. } = instruction;
         let words: Vec<&str> = arguments.split_whitespace().collect();
-        let mut warnings = self.check_sources(keyword, &words);
+        let mut warnings = self.check_sources(instruction, &words);
 
         match (keyword.as_str(), self.stages.last_mut()) {
-            ("FROM", _) => warnings.extend(self.check_from(&words)),
+            ("FROM", _) => warnings.extend(self.check_from(instruction, &words)),
             ("ARG", None) => {
                 let defaults = words.iter().filter_map(|word| word.split_once('='));
                 self.arguments.extend(
@@ -180,11 +209,11 @@ impl DockerfileScan<'_> {
             ("ARG" | "ENV", Some(stage)) => {
                 stage.has_epoch |= arguments.contains("SOURCE_DATE_EPOCH");
                 stage.has_fixed_go |= arguments.contains("GOTOOLCHAIN=go");
-                stage.note_snapshot(arguments);
+                stage.note_snapshot(instruction);
             }
-            ("COPY", Some(stage)) => stage.note_snapshot(arguments),
+            ("COPY", Some(stage)) => stage.note_snapshot(instruction),
             ("ADD", _) if !arguments.contains("--checksum") && words.iter().any(|word| is_url(word)) => {
-                warnings.push(warn_about_download("`ADD`"));
+                warnings.push(warn_about_download("ADD"));
             }
             ("RUN", Some(stage)) => warnings.extend(stage.check_run(instruction, self.context)),
             _ => {}
@@ -194,7 +223,7 @@ impl DockerfileScan<'_> {
     }
 
     /// Checks the stages and images in `COPY --from=…` and `RUN --mount=from=…`.
-    fn check_sources(&mut self, keyword: &str, words: &[&str]) -> Vec<DriftWarning> {
+    fn check_sources(&mut self, instruction: &DockerfileInstruction, words: &[&str]) -> Vec<DriftWarning> {
         let options = words.iter().map_while(|word| word.strip_prefix("--"));
         let fields = options.flat_map(|option| option.trim_start_matches("mount=").split(','));
 
@@ -207,15 +236,14 @@ impl DockerfileScan<'_> {
             }
 
             if let Some(image) = self.find_unpinned_image(name).filter(|image| image.contains([':', '/'])) {
-                let option = if keyword == "RUN" { "RUN --mount=from" } else { "COPY --from" };
-                warnings.push(warn_about_image(&image, format!("{option}={image}@sha256:DIGEST")));
+                warnings.push(warn_about_image(&image, &ImageInstruction::new(instruction, name)));
             }
         }
 
         warnings
     }
 
-    fn check_from(&mut self, words: &[&str]) -> Option<DriftWarning> {
+    fn check_from(&mut self, instruction: &DockerfileInstruction, words: &[&str]) -> Option<DriftWarning> {
         let at = words.iter().position(|word| !word.starts_with("--"))?;
         let unpinned = self.find_unpinned_image(words[at]);
         let name = self.replace_arguments(words[at]).unwrap_or_default();
@@ -223,6 +251,7 @@ impl DockerfileScan<'_> {
         let inherited = parent.map(|parent| &self.stages[parent]);
 
         let stage = BuildStage {
+            from: ImageInstruction::new(instruction, words[at]),
             has_snapshot: inherited.is_some_and(|parent| parent.has_snapshot),
             is_ubuntu: inherited.map_or_else(
                 || UBUNTU_SIGNS.iter().any(|sign| name.contains(sign)),
@@ -237,12 +266,10 @@ impl DockerfileScan<'_> {
         if let Some(stage_name) = words.get(at + 2) {
             self.stage_numbers.insert(stage_name.to_lowercase(), self.stages.len());
         }
-        self.stages.push(stage);
 
-        let image = unpinned?;
-        let pinned = format!("{image}@sha256:DIGEST");
-        let line = [&["FROM"], &words[..at], &[pinned.as_str()], &words[at + 1..]].concat().join(" ");
-        Some(warn_about_image(&image, cut_long_value(&line)))
+        let warning = unpinned.map(|image| warn_about_image(&image, &stage.from));
+        self.stages.push(stage);
+        warning
     }
 
     fn find_unpinned_image(&self, written: &str) -> Option<String> {
@@ -277,25 +304,24 @@ impl DockerfileScan<'_> {
 }
 
 impl BuildStage {
-    fn note_snapshot(&mut self, text: &str) {
-        self.has_snapshot |= SNAPSHOT_SIGNS.iter().any(|sign| text.contains(sign));
+    fn note_snapshot(&mut self, step: &DockerfileInstruction) {
+        self.has_snapshot |= SNAPSHOT_SIGNS.iter().any(|sign| step.mentions(sign));
     }
 
     fn check_run(&mut self, step: &DockerfileInstruction, context: &DriftContext<'_>) -> Vec<DriftWarning> {
-        let script = &step.arguments;
-        let edits_shadow = script.contains("/etc/shadow");
-        let verifies_downloads = VERIFYING_COMMANDS.iter().any(|command| script.contains(command));
-        self.has_fixed_go |= script.contains("GOTOOLCHAIN=go");
-        self.note_snapshot(script);
+        let edits_shadow = step.mentions("/etc/shadow");
+        let verifies_downloads = VERIFYING_COMMANDS.iter().any(|command| step.mentions(command));
+        self.has_fixed_go |= step.mentions("GOTOOLCHAIN=go");
+        self.note_snapshot(step);
 
         let mut warnings = Vec::new();
         for command in step.list_commands() {
-            let words: Vec<&str> = command
-                .iter()
-                .map(String::as_str)
-                .skip_while(|word| word.contains('=') || COMMAND_PREFIX_WORDS.contains(word))
-                .collect();
-            let program_warning = match words[..] {
+            let command: Vec<&str> = command.iter().map(String::as_str).collect();
+            let is_prefix = |word: &&&str| word.contains('=') || COMMAND_PREFIX_WORDS.contains(word);
+            let first = command.iter().take_while(is_prefix).count();
+
+            let words = &command[first..];
+            let program_warning = match *words {
                 ["echo" | "printf", ..] => continue,
                 ["go", "build" | "install", ..] => self.warn_once_about_go(),
                 // `useradd` reads `SOURCE_DATE_EPOCH`. The `adduser` of Alpine does not.
@@ -303,13 +329,14 @@ impl BuildStage {
                 ["useradd" | "adduser", ..] if !edits_shadow => {
                     Some(warn_about_shadow_day("a new user gets the day of the build in /etc/shadow"))
                 }
-                [program, ..] if is_download(&words) && !verifies_downloads => {
+                [program, ..] if is_download(words) && !verifies_downloads => {
                     Some(warn_about_download(program))
                 }
                 _ => None,
             };
 
-            for warning in check_installer(&words, self, context).into_iter().chain(program_warning) {
+            for warning in check_installer(&command, first, self, context).into_iter().chain(program_warning)
+            {
                 if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
                     warnings.push(warning);
                 }
@@ -345,24 +372,23 @@ fn is_url(word: &str) -> bool {
 }
 
 fn warn_about_download(program: &str) -> DriftWarning {
-    let line = if program == "git" {
-        "git clone URL PATH && git -C PATH checkout COMMIT"
-    } else {
-        "ADD --checksum=sha256:DIGEST"
+    let (advice, action, line) = match program {
+        "ADD" => ("", FixAction::BeginCommandWith, "ADD --checksum=sha256:DIGEST"),
+        "git" => ("", FixAction::AddAfterCommand, "&& git -C PATH checkout COMMIT"),
+        _ => (
+            "; save the file, and check it",
+            FixAction::AddAfterCommand,
+            "&& echo 'DIGEST  PATH' | sha256sum -c",
+        ),
     };
-    DriftWarning::new(
-        "unpinned-download",
-        &format!("{program} downloads without a checksum"),
-        SuggestedFix::new(FixAction::ChangeCommand, line),
-    )
+
+    let detail = format!("`{program}` downloads without a checksum{advice}");
+    DriftWarning::new("unpinned-download", &detail, SuggestedFix::new(action, line))
 }
 
-fn warn_about_image(image: &str, line: String) -> DriftWarning {
-    let warning = DriftWarning::new(
-        "unpinned-base",
-        &format!("{image} has no digest"),
-        SuggestedFix::new(FixAction::ReplaceFrom, line),
-    );
+fn warn_about_image(image: &str, instruction: &ImageInstruction) -> DriftWarning {
+    let detail = format!("{image} has no digest");
+    let warning = DriftWarning::new("unpinned-base", &detail, instruction.replace_image(image));
     DriftWarning { unpinned_image: Some(complete_image_name(image)), ..warning }
 }
 

@@ -365,7 +365,7 @@ fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFindi
         TimedFormat::Zip if JAVA_ARCHIVES.contains(&extension_of(pair.path)) => {
             let mut finding = CauseFinding::from_cause(DifferenceCause::JarTimes);
             if step.is_some_and(copies_files) {
-                finding.fixes.retain(|fix| fix.action != FixAction::ChangeCommand);
+                finding.fixes.retain(|fix| fix.action != FixAction::BeginCommandWith);
             }
             finding
         }

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 
 /// The longest name or version that a fix repeats.
 const MAX_WORD_BYTES: usize = 255;
+/// The longest command or instruction that a fix repeats as a whole.
+pub(super) const MAX_LINE_BYTES: usize = 1_000;
 
 /// A line that removes a cause.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +24,7 @@ impl SuggestedFix {
 
 macro_rules! actions {
     ($($variant:ident = $code:literal, $label:literal;)+) => {
-        /// Where the line of a fix goes.
+        /// Where the line of a fix goes. A line only replaces a command if it has the other arguments of this command.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
         pub enum FixAction {
             $(#[doc = $label] $variant,)+
@@ -65,6 +67,9 @@ actions! {
     AddToDerivation = "add-to-derivation", "add to the derivation that writes these files";
     AppendToBuildScript = "append-to-build-script", "append to the script that writes these files";
     FindImport = "find-import", "make the imported derivation reproducible, which this command names";
+    BeginCommandWith = "begin-command-with", "keep the other arguments, and begin the command with";
+    AddAfterCommand = "add-after-command", "add after the command";
+    UseLockFile = "use-lock-file", "move the packages to the lock file, and install them with";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.
@@ -74,6 +79,11 @@ pub(super) fn is_safe_word(text: &str) -> bool {
         && text.bytes().all(is_safe)
         && !text.starts_with(['-', '~'])
         && !text.split('/').any(|part| part == ".." || part == ".")
+}
+
+/// Whether a word of a command means the same with and without quotes.
+pub(super) fn is_plain_argument(word: &str) -> bool {
+    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+:@/=,".contains(&byte))
 }
 
 /// The later of two versions, by the numbers in them.

@@ -127,7 +127,7 @@ impl GoBuild {
         let mut fixes = if has_other_time_flag(&ours, &theirs) {
             [EPOCH_ARGUMENT, COMMIT_DATE].map(|(action, line)| SuggestedFix::new(action, line)).into()
         } else {
-            vec![set_variable("GOFLAGS=\"-trimpath -buildvcs=false\"")]
+            vec![set_variable("GOFLAGS=\"${GOFLAGS:-} -trimpath -buildvcs=false\"")]
         };
         fixes.extend(
             ours.iter().filter(|setting| is_go_variable(setting)).map(|variable| set_variable(variable)),

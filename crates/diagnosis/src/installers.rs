@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::drift::{BuildStage, DriftContext, DriftWarning};
-use crate::fix::{FixAction, SuggestedFix, is_safe_word};
+use crate::fix::{FixAction, MAX_LINE_BYTES, SuggestedFix, is_plain_argument, is_safe_word};
 
 /// Tools that have no dependencies, so that a version is enough.
 const SELF_CONTAINED_TOOLS: [&str; 7] = ["corepack", "npm", "pip", "pnpm", "setuptools", "uv", "yarn"];
@@ -46,32 +46,43 @@ struct InstallCommand<'a> {
     packages: Vec<&'a str>,
     /// All words after the program.
     words: &'a [&'a str],
+    /// The whole command, with its variables and wrappers.
+    command: &'a [&'a str],
+    /// The position of the verb in the whole command.
+    verb_at: usize,
 }
 
+/// `first` is the position of the first word after the variables and keywords of the shell.
 pub(super) fn check_installer(
-    words: &[&str],
+    command: &[&str],
+    first: usize,
     stage: &BuildStage,
     context: &DriftContext<'_>,
 ) -> Option<DriftWarning> {
     // The program can follow a wrapper, such as `sudo` or `python -m`.
-    let mut commands = (0..words.len().min(20)).filter_map(|start| InstallCommand::parse(&words[start..]));
+    let mut commands =
+        (first..command.len()).take(20).filter_map(|start| InstallCommand::parse(command, start));
     let (detail, fix) = commands.find_map(|command| command.find_drift(stage, context))?;
     Some(DriftWarning::new("unpinned-packages", &detail, fix))
 }
 
 impl<'a> InstallCommand<'a> {
-    fn parse(words: &'a [&'a str]) -> Option<Self> {
+    /// Reads the command as if the program were at `start`.
+    fn parse(command: &'a [&'a str], start: usize) -> Option<Self> {
+        let words = &command[start..];
         let program = words.first()?.rsplit('/').next()?;
         let has_value = |option: &str| {
             OPTIONS_WITH_VALUE.contains(&option) && (option != "-f" || program.starts_with("pip"))
         };
-        let mut operands = words
-            .windows(2)
-            .take_while(|pair| !pair[1].trim_start_matches(['1', '2']).starts_with(['>', '<']))
-            .filter(|pair| !has_value(pair[0]) && !pair[1].starts_with('-') && pair[1] != "global")
-            .map(|pair| pair[1]);
+        let mut operands = (start + 1..)
+            .zip(words.windows(2))
+            .take_while(|(_, pair)| !pair[1].trim_start_matches(['1', '2']).starts_with(['>', '<']))
+            .filter(|(_, pair)| !has_value(pair[0]) && !pair[1].starts_with('-') && pair[1] != "global")
+            .map(|(at, pair)| (at, pair[1]));
 
-        Some(Self { program, verb: operands.next()?, packages: operands.collect(), words: &words[1..] })
+        let (verb_at, verb) = operands.next()?;
+        let packages = operands.map(|(_, package)| package).collect();
+        Some(Self { program, verb, packages, words: &words[1..], command, verb_at })
     }
 
     fn has_option(&self, names: &[&str]) -> bool {
@@ -89,23 +100,15 @@ impl<'a> InstallCommand<'a> {
             ("apk", _) if self.has_option(&["--no-network"]) => None,
             ("apt-get" | "apt" | "apk", "install" | "add" | "upgrade" | "build-dep")
             | ("dnf" | "microdnf" | "yum" | "zypper", "install" | "update" | "upgrade") => {
-                Some(self.use_own_base_image())
+                Some(self.use_own_base_image(stage))
             }
             ("pip" | "pip3" | "pipx", "install" | "wheel") if !self.is_locked_for_pip(context) => {
-                Some(self.use_lock_file(
-                    "the output of `pip-compile --generate-hashes`",
-                    "pip install --require-hashes -r requirements.txt",
-                ))
+                Some(self.lock_for_pip())
             }
             ("npm" | "pnpm" | "yarn", "install" | "i" | "add" | "update" | "upgrade")
                 if !self.is_locked_for_node(context) =>
             {
-                Some(match self.program {
-                    "npm" => self.use_lock_file("package-lock.json", "npm ci"),
-                    program => {
-                        self.use_lock_file("the lock file", &format!("{program} install --frozen-lockfile"))
-                    }
-                })
+                Some(self.lock_for_node())
             }
             ("gem", "install" | "update") if !self.has_option(&["--local", "--ignore-dependencies"]) => {
                 Some(self.use_lock_file("Gemfile.lock", "bundle install"))
@@ -114,7 +117,7 @@ impl<'a> InstallCommand<'a> {
                 Some(self.use_lock_file("composer.lock", "composer install"))
             }
             ("cargo", "install") if !self.has_option(&["--locked", "--frozen"]) => {
-                let fix = SuggestedFix::new(FixAction::ChangeCommand, "cargo install --locked");
+                let fix = self.replace_verb("install --locked");
                 Some(("cargo ignores the lock file of the program".to_owned(), fix))
             }
             ("cargo" | "go", "install" | "get") if !self.has_option(&["--version", "--path", "--rev"]) => {
@@ -173,12 +176,60 @@ impl<'a> InstallCommand<'a> {
         is_locked && !self.verb.starts_with("up")
     }
 
-    fn use_lock_file(&self, lock_file: &str, command: &str) -> (String, SuggestedFix) {
-        let detail = format!("{} installs the newest dependencies; commit {lock_file}", self.program);
-        (detail, SuggestedFix::new(FixAction::ChangeCommand, command))
+    fn lock_for_pip(&self) -> (String, SuggestedFix) {
+        const COMPILED: &str = "the output of `pip-compile --generate-hashes`";
+        if self.program == "pipx" {
+            return self.use_lock_file(COMPILED, "pip install --require-hashes -r requirements.txt");
+        }
+
+        // Hashes only work if a file has all packages. Constraints also work with other operands, such as `.`.
+        if self.packages.is_empty() && !self.has_option(&["-e", "--editable"]) {
+            let fix = self.replace_verb(&format!("{} --require-hashes", self.verb));
+            return (self.advise_lock_file(COMPILED), fix);
+        }
+        let fix = self.replace_verb(&format!("{} -c constraints.txt", self.verb));
+        (self.advise_lock_file("and copy a constraints.txt with the version of each package"), fix)
     }
 
-    fn use_own_base_image(&self) -> (String, SuggestedFix) {
+    fn lock_for_node(&self) -> (String, SuggestedFix) {
+        let (lock_file, verb) = match self.program {
+            "npm" => ("package-lock.json", "ci"),
+            _ => ("the lock file", "install --frozen-lockfile"),
+        };
+
+        let installs_project = self.packages.is_empty()
+            && matches!(self.verb, "install" | "i")
+            && !self.has_option(&["-g", "--global", "global", "--no-frozen-lockfile", "--no-package-lock"]);
+        if installs_project {
+            return (self.advise_lock_file(lock_file), self.replace_verb(verb));
+        }
+        self.use_lock_file(lock_file, &format!("{} {verb}", self.program))
+    }
+
+    /// The user's command with other words instead of its verb.
+    ///
+    /// The words have lost their quotes. So if a word may need them, the fix only has the beginning of the command.
+    fn replace_verb(&self, replacement: &str) -> SuggestedFix {
+        let (before, after) = (&self.command[..self.verb_at], &self.command[self.verb_at + 1..]);
+        let line = [before, &[replacement], after].concat().join(" ");
+
+        if line.len() <= MAX_LINE_BYTES && self.command.iter().all(|word| is_plain_argument(word)) {
+            SuggestedFix::new(FixAction::ChangeCommand, line)
+        } else {
+            SuggestedFix::new(FixAction::BeginCommandWith, format!("{} {replacement}", self.program))
+        }
+    }
+
+    /// Advice for a command that no option can lock.
+    fn use_lock_file(&self, lock_file: &str, command: &str) -> (String, SuggestedFix) {
+        (self.advise_lock_file(lock_file), SuggestedFix::new(FixAction::UseLockFile, command))
+    }
+
+    fn advise_lock_file(&self, lock_file: &str) -> String {
+        format!("{} installs the newest dependencies; commit {lock_file}", self.program)
+    }
+
+    fn use_own_base_image(&self, stage: &BuildStage) -> (String, SuggestedFix) {
         let despite_version = match self.packages.first().and_then(|package| strip_version(package)) {
             Some(name) if self.program.starts_with('a') => format!(", also with {name}=VERSION"),
             _ => String::new(),
@@ -188,7 +239,7 @@ impl<'a> InstallCommand<'a> {
             "{} installs the newest packages{despite_version}; move this step to a base image that you push once",
             self.program
         );
-        (detail, SuggestedFix::new(FixAction::ReplaceFrom, "FROM IMAGE@sha256:DIGEST"))
+        (detail, stage.from.replace_image("IMAGE"))
     }
 
     /// For Go and `cargo --locked`, a version also fixes the dependencies.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fix::FixAction::{
-    AddToDerivation, AddToGradle, AddToPom, AppendToBuildScript, AppendToStep, BuildWith, ChangeCommand,
+    AddToDerivation, AddToGradle, AddToPom, AppendToBuildScript, AppendToStep, BeginCommandWith, BuildWith,
     CheckOutWith, FindImport, SetInNixImage,
 };
 use crate::fix::SuggestedFix;
@@ -57,7 +57,7 @@ fn list_nix_fixes(cause: DifferenceCause) -> &'static [FixLine] {
         DifferenceCause::FileTimes => &[FIXED_CREATED, FIXED_MTIME],
         DifferenceCause::JarTimes => &[(AddToDerivation, "nativeBuildInputs = [ stripJavaArchivesHook ];")],
         DifferenceCause::PycTimes => {
-            &[(ChangeCommand, "python -m compileall -f --invalidation-mode unchecked-hash")]
+            &[(BeginCommandWith, "python -m compileall -f --invalidation-mode unchecked-hash")]
         }
         DifferenceCause::MissingSubmodule => &[(BuildWith, "nix build '.?submodules=1#NAME'")],
         _ => &[],
@@ -68,7 +68,7 @@ fn list_nix_fixes(cause: DifferenceCause) -> &'static [FixLine] {
 fn adapt_fix(fix: &SuggestedFix) -> Option<SuggestedFix> {
     match fix.action {
         // The standard environment of nixpkgs sets `SOURCE_DATE_EPOCH`.
-        ChangeCommand | AddToPom | AddToGradle | CheckOutWith => Some(fix.clone()),
+        BeginCommandWith | AddToPom | AddToGradle | CheckOutWith => Some(fix.clone()),
         AppendToStep => {
             let words: Vec<String> = fix.line.trim_start_matches("&& ").split(' ').map(adapt_path).collect();
             Some(SuggestedFix::new(AppendToBuildScript, words.join(" ")))

@@ -4,8 +4,8 @@ use quorate_types::reason::{CodeExplanation, CodeTopic};
 use serde::{Deserialize, Serialize};
 
 use crate::fix::FixAction::{
-    AddBeforeStep, AddBuildOption, AddBuildahOption, AddToGradle, AddToPom, AppendToStep, BuildWith,
-    ChangeCommand, CheckOutWith, RunBeforeBuild,
+    AddBeforeStep, AddBuildOption, AddBuildahOption, AddToGradle, AddToPom, AppendToStep, BeginCommandWith,
+    BuildWith, CheckOutWith, RunBeforeBuild,
 };
 use crate::fix::{FixAction, is_safe_word};
 
@@ -13,7 +13,7 @@ use crate::fix::{FixAction, is_safe_word};
 pub(super) type FixLine = (FixAction, &'static str);
 
 pub(super) const EPOCH_ARGUMENT: FixLine = (AddBeforeStep, "ARG SOURCE_DATE_EPOCH");
-pub(super) const COMMIT_DATE: FixLine = (ChangeCommand, "date -u -d \"@$SOURCE_DATE_EPOCH\"");
+pub(super) const COMMIT_DATE: FixLine = (BeginCommandWith, "date -u -d \"@$SOURCE_DATE_EPOCH\"");
 pub(super) const NO_UV_METADATA: FixLine = (AddBeforeStep, "ENV UV_NO_INSTALLER_METADATA=1");
 const BUILDAH_TIMESTAMP: FixLine = (AddBuildahOption, "--timestamp \"$SOURCE_DATE_EPOCH\"");
 const ONE_BUILD_TOOL: FixLine = (BuildWith, "sh ./build-image");
@@ -241,23 +241,23 @@ causes! {
         lines: [
             (AddToPom, "<project.build.outputTimestamp>2020-01-01T00:00:00Z</project.build.outputTimestamp>"),
             (AddToGradle, "tasks.withType(AbstractArchiveTask).configureEach { preserveFileTimestamps = false }"),
-            (ChangeCommand, "jar --date=2020-01-01T00:00:00Z"),
+            (BeginCommandWith, "jar --date=2020-01-01T00:00:00Z"),
         ];
     ZipTimes = "zip-times", Bytes,
         meaning: "Only the times of the entries differ in zip archives or wheels.",
         fix: "add `ARG SOURCE_DATE_EPOCH`; for `zip`, also set the times of the files, and use `-X`",
         lines: [
             EPOCH_ARGUMENT,
-            (ChangeCommand, "find . -exec touch -d \"@$SOURCE_DATE_EPOCH\" {} + && TZ=UTC zip -X"),
+            (BeginCommandWith, "find . -exec touch -d \"@$SOURCE_DATE_EPOCH\" {} + && TZ=UTC zip -X"),
         ];
     GzipTimes = "gzip-times", Bytes,
         meaning: "Only the time in the header differs in gzip files.",
         fix: "compress with `gzip -n`",
-        lines: [(ChangeCommand, "gzip -n")];
+        lines: [(BeginCommandWith, "gzip -n")];
     ArTimes = "ar-times", Bytes,
         meaning: "Only the times of the members differ in static libraries or other ar archives.",
         fix: "use `ar -D` and `ranlib -D`",
-        lines: [(ChangeCommand, "ar -D")];
+        lines: [(BeginCommandWith, "ar -D")];
     TextTimes = "text-times", Bytes,
         meaning: "Only dates with a time of day differ in text files.",
         fix: "write the time of the commit instead of the current time",
@@ -276,7 +276,7 @@ causes! {
     FileOwners = "file-owners", Bytes,
         meaning: "All files of a layer belong to the user of the build machine.",
         fix: "use `COPY --chown`, or write the layer with a fixed owner",
-        lines: [(ChangeCommand, "tar --owner=0 --group=0 --numeric-owner")];
+        lines: [(BeginCommandWith, "tar --owner=0 --group=0 --numeric-owner")];
     FileTimes = "file-times", Bytes,
         meaning: "Only the modification times of files differ.",
         fix: "set `SOURCE_DATE_EPOCH`, and add `rewrite-timestamp=true` to the output of BuildKit",
@@ -288,7 +288,7 @@ causes! {
     FileOrder = "file-order", Bytes,
         meaning: "The files of a layer are in another order.",
         fix: "sort the files",
-        lines: [(ChangeCommand, "tar --sort=name")];
+        lines: [(BeginCommandWith, "tar --sort=name")];
     TarHeaders = "tar-headers", Bytes,
         meaning: "Equal files have tar headers in different formats.",
         fix: "use one version of one tool on both machines",

@@ -389,7 +389,7 @@ fn inputs_without_a_version_are_named() {
         "2 unpinned-base FROM --platform=$BUILDPLATFORM golang:1.25@sha256:DIGEST AS build",
         "3 unpinned-go ENV GOTOOLCHAIN=goVERSION",
         "3 unpinned-packages a.example/b@VERSION",
-        "5 unpinned-packages pip install --require-hashes -r requirements.txt",
+        "5 unpinned-packages python -m pip install --require-hashes -r /app/requirements.txt",
         "5 unpinned-packages npm ci",
         "10 unpinned-packages FROM IMAGE@sha256:DIGEST",
         r"10 late-shadow-day && sed -i -E 's/^([^:]*:[^:]*:)[1-9][0-9]*/\1/' /etc/shadow*",
@@ -401,6 +401,68 @@ fn inputs_without_a_version_are_named() {
         ARG SOURCE_DATE_EPOCH\nCOPY --from=build /app /\nRUN apt-get update && apt-get install --snapshot 20260101T000000Z -y jq >/dev/null\n\
         RUN useradd app; pip install --no-deps . bottle==0.13.4; npm ci; yarn install --frozen-lockfile # not apk add jq\n";
     assert_eq!(list_warnings(pinned), [] as [&str; 0]);
+}
+
+#[test]
+fn a_fix_keeps_the_other_arguments_of_a_command() {
+    for (command, expected) in [
+        ("pip install --user .", "change-command: pip install -c constraints.txt --user ."),
+        ("A=1 pip3 -q wheel -e . -w /w", "change-command: A=1 pip3 -q wheel -c constraints.txt -e . -w /w"),
+        (
+            "pip install -U -r requirements.txt",
+            "change-command: pip install --require-hashes -U -r requirements.txt",
+        ),
+        ("pip install 'flask>=3'", "begin-command-with: pip install -c constraints.txt"),
+        ("pipx install black", "use-lock-file: pip install --require-hashes -r requirements.txt"),
+        ("npm --prefix install i --omit=dev", "change-command: npm --prefix install ci --omit=dev"),
+        ("npm install --prefix \"$DIR\"", "begin-command-with: npm ci"),
+        ("npm install -g serve", "use-lock-file: npm ci"),
+        (
+            "sudo yarn install --production",
+            "change-command: sudo yarn install --frozen-lockfile --production",
+        ),
+        ("pnpm add vite", "use-lock-file: pnpm install --frozen-lockfile"),
+        ("gem install rake", "use-lock-file: bundle install"),
+        ("composer update --no-dev", "use-lock-file: composer install"),
+        ("cargo install --path . --root /out", "change-command: cargo install --locked --path . --root /out"),
+        ("git clone -b v1 https://a.example/b", "add-after-command: && git -C PATH checkout COMMIT"),
+        ("curl -LO https://a.example/b", "add-after-command: && echo 'DIGEST  PATH' | sha256sum -c"),
+        ("apk add jq", "replace-from: FROM --platform=$P IMAGE@sha256:DIGEST AS app"),
+        (
+            "--mount=target=/a/b,from=a/b,ro cp 'c  d' /",
+            "replace-from: RUN --mount=target=/a/b,from=a/b@sha256:DIGEST,ro cp 'c  d' /",
+        ),
+        (&format!("--mount=from=a/b {}", "c".repeat(1_000)), "pin-version: a/b@sha256:DIGEST"),
+        (&format!("cargo install {}", "c".repeat(1_000)), "begin-command-with: cargo install --locked"),
+    ] {
+        let files = [("requirements.txt".to_owned(), "flask".to_owned())].into();
+        let dockerfile = format!("FROM --platform=$P scratch AS app\nRUN {command}");
+        let warnings = find_drifting_inputs(&dockerfile, &DriftContext { files, ..DriftContext::default() });
+
+        let fixes: Vec<String> =
+            warnings.iter().map(|found| format!("{}: {}", found.fix.action.code(), found.fix.line)).collect();
+        assert_eq!(fixes, [expected]);
+    }
+
+    let copy = "FROM scratch\nCOPY --link --from=a/uv:1 /uv /bin/";
+    assert_eq!(list_warnings(copy), ["2 unpinned-base COPY --link --from=a/uv:1@sha256:DIGEST /uv /bin/"]);
+}
+
+#[test]
+fn a_changed_command_gets_no_further_warning() {
+    for command in
+        ["pip install --user .", "npm install --omit=dev", "yarn install", "cargo install --path ."]
+    {
+        let warnings =
+            find_drifting_inputs(&format!("FROM scratch\nRUN {command}"), &DriftContext::default());
+        assert_eq!(list_warnings(&format!("FROM scratch\nRUN {}", warnings[0].fix.line)), [] as [&str; 0]);
+    }
+}
+
+#[test]
+fn no_cause_replaces_a_command_that_it_has_not_read() {
+    let mut lines = DifferenceCause::ALL.iter().flat_map(|cause| cause.fix_lines());
+    assert!(lines.all(|(action, _)| *action != crate::FixAction::ChangeCommand));
 }
 
 #[test]
