@@ -31,18 +31,27 @@ build:
   before_script:
     - apk add coreutils git git-lfs gnupg openssh-keygen
   script:
+    - mkdir builds
     - ./quorate rebuild --build-only builds --work work.json --build 'sh ./build-image'
   artifacts: { paths: [builds], when: always, expire_in: 1 day }
 
 sign:
   extends: .with-login
-  needs: [build]
+  # With its job token, a build can upload any artifact. Its files would replace those of this checkout, and a dotenv report
+  # would set variables of this job. So the job downloads the results itself.
+  needs: [{ job: build, artifacts: false }]
   when: always
   id_tokens:
     SIGSTORE_ID_TOKEN: { aud: sigstore }
+  variables:
+    GIT_STRATEGY: clone
+  before_script:
+    - apt-get update && apt-get install -y jq unzip
   script:
-    # The artifact of a build can replace files of the checkout, so they are cloned again.
-    - builds="$PWD/builds"
-    - cd "$(mktemp -d)"
-    - git clone --quiet --depth 1 "$CI_REPOSITORY_URL" .
-    - ./quorate rebuild --sign-only "$builds"
+    - |
+      call_api() { curl --fail --silent --show-error --header "JOB-TOKEN: $CI_JOB_TOKEN" "$CI_API_V4_URL/$1"; }
+      download="$(mktemp -d)"
+      call_api "projects/$CI_PROJECT_ID/pipelines/$CI_PIPELINE_ID/jobs" >"$download/jobs.json"
+      call_api "jobs/$(jq '.[] | select(.name == "build") | .id' "$download/jobs.json")/artifacts" >"$download/artifacts.zip"
+      unzip -q "$download/artifacts.zip" 'builds/*' -d "$download"
+      ./quorate rebuild --sign-only "$download/builds"

@@ -6,7 +6,9 @@
 spec:
   inputs:
     job-image:
-      description: A container image with bash, git and the tools of the build. Without `quorate`, it also needs curl
+      description: >-
+        A container image with bash, git, curl or wget, unzip or Nix, and the tools of the build. Without `quorate`, it
+        needs curl
     compile-from:
       description: >-
         The source of `quorate`, as `HOST/OWNER/quorate@COMMIT`. cargo compiles it if the job image has no `quorate`, and
@@ -312,7 +314,9 @@ quorate:build:
                     -C "$(dirname -- "$image")" "./$(basename -- "$image")" "${paths[@]}"
         }
 
-        work="$(mktemp -d "${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.XXXXXX")"
+        # The names of mktemp have capital letters, which ko refuses in the path of its result.
+        work="${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.$$.$RANDOM$RANDOM"
+        mkdir -m 700 "$work"
         trap 'rm -rf "$work"' EXIT
         if [ -n "$KEEP" ]; then rm -rf "$KEEP"; fi
         if [ -n "$BUILD" ]; then
@@ -510,7 +514,10 @@ quorate:image:
   stage: $[[ inputs.build-stage ]]
   image: $[[ inputs.job-image ]]
   tags: [nix-$QUORATE_JOB_SYSTEM]
-  needs: ["quorate:build"]
+  # With its job token, a build can upload any artifact, and write any cache. Their files would replace those of this
+  # checkout, and a dotenv report would set variables of this job. So the job downloads the images itself.
+  needs: [{ job: "quorate:build", artifacts: false }]
+  cache: []
   environment: { name: quorate, action: access }
   parallel:
     matrix:
@@ -591,9 +598,55 @@ quorate:image:
         exit 2
       fi
     - |
+      # Writes a response of GitLab's API to the file `response`: call_api PATH
+      call_api() {
+        if command -v curl >/dev/null; then
+          curl --disable --fail --silent --show-error --retry 3 ${CI_SERVER_TLS_CA_FILE:+--cacert "$CI_SERVER_TLS_CA_FILE"} \
+            --header @- --output "$download/response" "$CI_API_V4_URL/$1" <<<"JOB-TOKEN: $CI_JOB_TOKEN"
+        else
+          env ${CI_SERVER_TLS_CA_FILE:+"SSL_CERT_FILE=$CI_SERVER_TLS_CA_FILE"} \
+            wget -q --header "JOB-TOKEN: $CI_JOB_TOKEN" -O "$download/response" "$CI_API_V4_URL/$1"
+        fi
+      }
+      # Prints the ID of the job that built the images of this system. Each job begins with these four fields.
+      find_build_job() {
+        local page=1 jobs
+        local job='\{"id":([0-9]+),"status":"success","stage":"[^"]*","name":"quorate:build: \['"$QUORATE_JOB_SYSTEM"'[],]'
+        while call_api "projects/$CI_PROJECT_ID/pipelines/$CI_PIPELINE_ID/jobs?per_page=100&page=$((page++))"; do
+          jobs="$(cat "$download/response")"
+          if [[ $jobs =~ $job ]]; then echo "${BASH_REMATCH[1]}" && return; fi
+          if [[ $jobs != '[{'* ]]; then break; fi
+        done
+        return 1
+      }
+      download="$(mktemp -d)" builds="quorate-builds/$QUORATE_JOB_SYSTEM"
+      # The folder is there if the project has overridden `needs`. Only the build may provide it, not the commit.
+      if [ -n "$(git ls-files -- quorate-builds)" ]; then rm -rf quorate-builds; fi
+      if [ ! -d quorate-builds ]; then
+        # The runner uses this address too. In the free tier, the address below `projects/` refuses a job token.
+        if ! { id="$(find_build_job)" && call_api "jobs/$id/artifacts"; }; then
+          echo "error: cannot download the images of the job \`quorate:build: [$QUORATE_JOB_SYSTEM]\`" >&2
+          echo "hint: if the build is more than a day old, run it again. The job image needs curl or wget" >&2
+          echo "hint: if the job tokens of your GitLab cannot list jobs, upgrade it, or give \`quorate:image\` the line" \
+            "\`needs: [\"quorate:build\"]\`. A build can then read the builder's key" >&2
+          exit 3
+        elif command -v unzip >/dev/null; then
+          builds="$download/images"
+          mkdir "$builds"
+          unzip -q -j -o "$download/response" -d "$builds"
+        elif command -v nix-prefetch-url >/dev/null; then
+          unpacked="$(nix-prefetch-url --unpack --print-path "file://$download/response")"
+          builds="${unpacked#*$'\n'}/$QUORATE_JOB_SYSTEM"
+        else
+          echo "error: cannot unpack the images, because the job image has neither unzip nor Nix" >&2
+          echo "hint: add unzip to the job image" >&2
+          exit 2
+        fi
+      fi
+    - |
       mkdir -p quorate-images
       failed=0
-      for build in "quorate-builds/$QUORATE_JOB_SYSTEM"/*.tar; do
+      for build in "$builds"/*.tar; do
         if [ ! -f "$build" ]; then continue; fi
         package="${build##*/}" package="${package%.tar}" name=image repository="$QUORATE_JOB_REPOSITORY"
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then
@@ -612,6 +665,7 @@ quorate:image:
           failed=$?
         chmod -R u+w "$built" && rm -rf "$built"
       done
+      rm -rf "$download"
       exit "$failed"
   artifacts:
     paths: [quorate-images, quorate-program]
@@ -621,6 +675,7 @@ quorate:assemble:
   stage: $[[ inputs.release-stage ]]
   image: $[[ inputs.job-image ]]
   needs: ["quorate:image"]
+  cache: []
   environment: { name: quorate, action: access }
   variables:
     GIT_STRATEGY: clone
@@ -671,6 +726,7 @@ quorate:promote:
   stage: $[[ inputs.release-stage ]]
   image: $[[ inputs.job-image ]]
   needs: [{ job: "quorate:assemble" }, { job: "quorate:wait", optional: true }]
+  cache: []
   environment: { name: quorate, action: access }
   rules:
     - if: $[[ inputs.promote-if ]]
@@ -757,13 +813,13 @@ quorate:wait:
     - *policy
     - |
       # With all votes, the next job only has to outlast an outage.
-            echo 5m >quorate-wait
+      echo 5m >quorate-wait
       invalid='' judged=''
       for index in quorate-indexes/*; do
         if [ ! -f "$index" ]; then continue; fi
         repository="$QUORATE_JOB_REPOSITORY"
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
-                status=0
+        status=0
         quorate promote --dry-run ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
           "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$CI_COMMIT_SHA" "--wait=$QUORATE_JOB_WAIT" \
           ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} -- "$repository@$(cat "$index")" || status=$?

@@ -182,7 +182,9 @@ pack_image() {
             -C "$(dirname -- "$image")" "./$(basename -- "$image")" "${paths[@]}"
 }
 
-work="$(mktemp -d "${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.XXXXXX")"
+# The names of mktemp have capital letters, which ko refuses in the path of its result.
+work="${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.$$.$RANDOM$RANDOM"
+mkdir -m 700 "$work"
 trap 'rm -rf "$work"' EXIT
 if [ -n "$KEEP" ]; then rm -rf "$KEEP"; fi
 if [ -n "$BUILD" ]; then
