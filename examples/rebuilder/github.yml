@@ -37,6 +37,8 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: plan, path: plan }
+      # The runner is logged in to Docker Hub, and `--build-only` refuses each login for the registry of the image.
+      - run: docker logout
       - run: ./quorate rebuild --build-only builds --work plan/work.json --build 'sh ./build-image'
       - if: always()
         run: mkdir -p builds results && tar -cf results/builds.tar -C builds .

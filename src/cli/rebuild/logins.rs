@@ -10,7 +10,7 @@ use crate::cli::value_parsers::flatten_lists;
 use crate::credentials::pull_login::contains_secret;
 use crate::credentials::{Credentials, Login};
 use crate::rebuild::machine::BuildMachine;
-use crate::registry::Registry;
+use crate::registry::{Registry, RegistryError};
 
 const READ_ONLY_HINT: &str = "give the build a token of its own that can only read";
 
@@ -81,7 +81,9 @@ impl LoginCheck<'_> {
             && (self.images.contains(&repository)
                 || self.can_push(&self.registry.for_new_run(), repository).await?)
         {
-            return Err(readable_secret_error(&found.key));
+            return Err(readable_secret_error(&found.key).hint(
+                "build without logins: on GitHub's runners, run `docker logout` first. For a private registry, see `--work`",
+            ));
         }
 
         let own_registry = std::env::var("CI_REGISTRY_IMAGE").unwrap_or_default();
@@ -107,8 +109,12 @@ impl LoginCheck<'_> {
             return Ok(false);
         }
 
+        // A registry that is read-only refuses the uploads of every login.
+        let is_unknown = |error: &RegistryError| {
+            matches!(error, RegistryError::Refused { .. }) || self.may_be_offline && error.is_outage()
+        };
         match client.login_can_push(repository).await {
-            Err(error) if self.may_be_offline && error.is_outage() => {
+            Err(error) if is_unknown(&error) => {
                 self.session.warn(&format!(
                     "cannot check whether the build's login can push to `{repository}`: {error}"
                 ));
