@@ -14,12 +14,12 @@ declare -rA GROUP_TOOLS=(
     [histories]='docker-registry'
     [peers]="golang npm docker-registry olareg distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
-        nix nix2container musl-gcc bwrap just mandoc runc newuidmap"
+        nix nix2container musl-gcc bwrap just mandoc runc newuidmap vault"
     [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
-        buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip ssh-keygen'
+        buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip unzip wget ssh-keygen'
     [dockerfiles]='golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
         mount nix nix2container skopeo git-lfs mmdebstrap debian-keys base-images go other-go dpkg rpm zip jar ssh-keygen gpg
-        dbus-uuidgen'
+        dbus-uuidgen ko goreleaser dockerfile-parser'
     [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper'
     [page]='clang llvm-ar npm chromium mdbook'

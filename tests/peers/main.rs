@@ -76,6 +76,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::gitlab::trials,
             jobs::ci_builder::trials,
             jobs::first_releases::trials,
+            jobs::printed_jobs::trials,
             jobs::page_upload::trials,
         ],
     ),
@@ -90,6 +91,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             builds::rebuild_check::trials,
             builds::reproducible::trials,
             builds::causes::trials,
+            builds::dockerfile_parser::trials,
         ],
     ),
     (

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderName, Response};
+use http::{HeaderMap, HeaderName, Response};
 use tokio::sync::oneshot;
 
 use crate::fault::CannedResponse;
@@ -28,6 +28,7 @@ pub struct Exchange {
     pub content_type: String,
     /// The body.
     pub body: Bytes,
+    headers: HeaderMap,
     query: String,
     response: oneshot::Sender<CannedResponse>,
 }
@@ -65,6 +66,7 @@ impl Exchange {
             user: header(AUTHORIZATION).and_then(parse_basic_user),
             content_type: header(CONTENT_TYPE).unwrap_or_default().to_owned(),
             body: request.body().clone(),
+            headers: request.headers().clone(),
             query: request.uri().query().unwrap_or_default().to_owned(),
             response,
         }
@@ -73,6 +75,11 @@ impl Exchange {
     /// Whether the method can change data.
     pub fn is_write(&self) -> bool {
         !matches!(self.method.as_str(), "GET" | "HEAD")
+    }
+
+    /// The first value of a header.
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
     }
 
     /// The first value of a query parameter.

@@ -205,10 +205,10 @@ impl<'a> Release<'a> {
         let output =
             matrix["outputs"].as_str().map_or(format!(".#packages.{system}.{}", self.target), str::to_owned);
 
-        self.machines.switch_machine();
+        let runner = self.machines.switch_to_github("v1.0.0", &self.commit);
         self.machines.check_out("v1.0.0");
         let mut job = self.machines.shell("job", &format!("exec bash {ACTIONS}/build/build.sh"));
-        job.envs([
+        job.envs(runner.variables).envs([
             ("OUTPUT", &*output),
             ("SYSTEM", system),
             ("RESULT", "result"),
@@ -230,9 +230,9 @@ impl<'a> Release<'a> {
             quorate attest {image}@$(cat ~/digest) --result ~/build/result --built-image ~/build/image --target {target} \
                 --builder github --key ../forge/acme/ci.key --transparency none --source-uri git+https://github.com/acme/app"
         );
-        machines.switch_machine();
+        let runner = machines.switch_to_github("v1.0.0", commit);
         machines.check_out("v1.0.0");
-        machines.run("job", &script).exits(0);
+        ProgramOutput::from_command(machines.shell("job", &script).envs(runner.variables)).exits(0);
     }
 
     /// The first command of `init` that begins with these words.

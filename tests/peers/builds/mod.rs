@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 mod apt_mirror;
 pub(crate) mod causes;
+pub(crate) mod dockerfile_parser;
 pub(crate) mod dockerfiles;
 pub(crate) mod installables;
 pub(crate) mod nar;

@@ -13,6 +13,7 @@ use quorate_support::{ProgramOutput, quorate_program, run_git};
 use tempfile::TempDir;
 
 use super::nix::nix_variables;
+use crate::jobs::hosted_runner::{DOCKER_HUB, HostedRunner};
 
 /// The folder of the project's own checkout, which the git host serves.
 pub(super) const CHECKOUT: &str = "forge/acme/app";
@@ -85,6 +86,13 @@ impl NixMachines {
         run_successfully(Command::new("chmod").args(["-R", "u+w"]).args(&folders));
         run_successfully(Command::new("rm").arg("-r").args(&folders));
         fs::create_dir(self.path("home")).unwrap();
+    }
+
+    /// Like [`Self::switch_machine`], for a job on GitHub. Add the variables of the result to each command of the job.
+    pub(super) fn switch_to_github(&self, git_tag: &str, commit: &str) -> HostedRunner {
+        self.switch_machine();
+        let server = format!("http://{}", self.forge.host());
+        HostedRunner::github(&self.path("home"), DOCKER_HUB).with_github_job(&server, git_tag, commit)
     }
 
     /// Clones a ref into the folder `job`, as `actions/checkout` does.

@@ -1,6 +1,6 @@
 //! Runs the code blocks of the tutorial, with Nix, nix2container, a registry and Rekor.
 //!
-//! Only the addresses of GitHub and its registry are replaced. The steps of the workflow get GitHub's variables.
+//! Only the addresses of GitHub and its registry are replaced. The steps of the workflow run on [`HostedRunner::github`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,6 +16,8 @@ use quorate_support::{ProgramOutput, run_git};
 use serde_json::Value;
 
 use super::nix_machines::{CHECKOUT, NixMachines};
+use crate::jobs::hosted_runner::{HostedRunner, JOB_TOKEN};
+use crate::jobs::manual::list_printed_blocks;
 
 const GIT_TAG: &str = "v1.4.2";
 
@@ -108,10 +110,11 @@ impl Drop for StopOnDrop {
 }
 
 fn read_code_blocks(machines: &NixMachines) -> Vec<String> {
-    let page = include_str!("../../../docs/tutorial.md")
-        .replace("ghcr.io", machines.registry.host())
-        .replace("https://github.com/acme/app", &machines.forge.url("acme/app"));
-    page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap().1.to_owned()).collect()
+    let url = machines.forge.url("acme/app");
+    let adapt = |block: String| {
+        block.replace("ghcr.io", machines.registry.host()).replace("https://github.com/acme/app", &url)
+    };
+    list_printed_blocks("tutorial.md").into_iter().map(adapt).collect()
 }
 
 /// The run of a workflow for a pushed git tag.
@@ -127,7 +130,7 @@ impl WorkflowRun<'_> {
         let job = &self.workflow["jobs"][job];
         let (last, steps) = job["steps"].as_array().unwrap().split_last().unwrap();
 
-        self.machines.switch_machine();
+        let runner = self.machines.switch_to_github(GIT_TAG, &self.commit);
         for step in steps {
             match step["uses"].as_str().and_then(|action| action.split('@').next()) {
                 Some("actions/checkout") => {
@@ -136,16 +139,18 @@ impl WorkflowRun<'_> {
                 // The machine has both programs.
                 Some("cachix/install-nix-action" | "OWNER/quorate/.github/actions/setup") => {}
                 Some(other) => panic!("the action {other} is not known"),
-                None => drop(ProgramOutput::from_command(&mut self.prepare_step(job, step, matrix)).exits(0)),
+                None => drop(
+                    ProgramOutput::from_command(&mut self.prepare_step(&runner, job, step, matrix)).exits(0),
+                ),
             }
         }
-        self.prepare_step(job, last, matrix)
+        self.prepare_step(&runner, job, last, matrix)
     }
 
-    fn prepare_step(&self, job: &Value, step: &Value, matrix: &Value) -> Command {
+    fn prepare_step(&self, runner: &HostedRunner, job: &Value, step: &Value, matrix: &Value) -> Command {
         let Self { machines, workflow, commit } = self;
         let mut context = BTreeMap::from([
-            ("github.token".to_owned(), "job-token".to_owned()),
+            ("github.token".to_owned(), JOB_TOKEN.to_owned()),
             ("github.sha".to_owned(), commit.clone()),
             (
                 "secrets.BUILDER_KEY".to_owned(),
@@ -167,21 +172,7 @@ impl WorkflowRun<'_> {
         );
 
         let mut shell = machines.shell("job", step["run"].as_str().unwrap());
-        shell.envs([
-            ("CI", "true"),
-            ("GITHUB_ACTIONS", "true"),
-            ("GITHUB_EVENT_NAME", "push"),
-            ("GITHUB_SHA", commit),
-            ("GITHUB_REF", &format!("refs/tags/{GIT_TAG}")),
-            ("GITHUB_REF_NAME", GIT_TAG),
-            ("GITHUB_REF_TYPE", "tag"),
-            ("GITHUB_REPOSITORY", "acme/app"),
-            ("GITHUB_SERVER_URL", &format!("http://{}", machines.forge.host())),
-        ]);
-        for name in ["GITHUB_OUTPUT", "GITHUB_STEP_SUMMARY"] {
-            machines.write(&format!("home/{name}"), "");
-            shell.env(name, machines.path(&format!("home/{name}")));
-        }
+        shell.envs(runner.variables.iter().cloned());
         for level in [workflow, job, step] {
             shell.envs(list_entries(&level["env"]).map(|(name, value)| (name, evaluate(value))));
         }

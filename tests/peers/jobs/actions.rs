@@ -19,6 +19,7 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::{AMD64, ARM64, TestEnv};
 use serde_json::{Value, json};
 
+use super::hosted_runner::{DOCKER_HUB, HostedRunner, JOB_TOKEN};
 use crate::builds::nix::nix_variables;
 
 /// The repository of this project.
@@ -104,12 +105,14 @@ pub(crate) struct Checkout<'a> {
     pub(crate) installed: bool,
     /// A folder that is first on `PATH`.
     pub(crate) left: Option<PathBuf>,
+    /// The registry to which GitHub's runners are logged in.
+    pub(crate) docker_hub: String,
     /// Where policies come from.
     default_branch: &'static str,
     /// The variables of every job.
     pub(crate) environment: Vec<(&'static str, String)>,
     /// What `vars` has.
-    variables: Vec<(&'static str, String)>,
+    pub(crate) variables: Vec<(&'static str, String)>,
     /// Names, and their values, which are secrets.
     pub(crate) secrets: Vec<(&'static str, String)>,
 }
@@ -135,7 +138,7 @@ impl WorkflowResult {
     }
 
     #[track_caller]
-    fn logs(self, text: &str) -> Self {
+    pub(crate) fn logs(self, text: &str) -> Self {
         assert!(self.log.contains(text), "{text:?} is not in\n{}", self.log);
         self
     }
@@ -149,9 +152,17 @@ impl<'a> Checkout<'a> {
             ("KEY_OF_GARNIX", fs::read_to_string(env.path("garnix.key")).unwrap()),
         ];
         let variables = vec![("REGISTRY", env.host()), ("KEY", "env:BUILDER_KEY".to_owned())];
-        let (default_branch, environment) = ("main", Vec::new());
-        let checkout =
-            Self { act, env, installed: true, left: None, default_branch, environment, variables, secrets };
+        let checkout = Self {
+            act,
+            env,
+            installed: true,
+            left: None,
+            docker_hub: DOCKER_HUB.to_owned(),
+            default_branch: "main",
+            environment: Vec::new(),
+            variables,
+            secrets,
+        };
         for folder in ["repository/builds", "artifacts", "seen"] {
             fs::create_dir_all(checkout.path(folder)).unwrap();
         }
@@ -294,10 +305,10 @@ impl<'a> Checkout<'a> {
         let binary = Path::new(env!("CARGO_BIN_EXE_quorate"));
         let steps = tempfile::tempdir().unwrap();
         let mut act = Command::new(self.act);
-        act.current_dir(self.path("repository"))
-            .env_clear()
+        HostedRunner::github(&self.path("runner"), &self.docker_hub)
+            .prepare(&mut act)
+            .current_dir(self.path("repository"))
             .env("PATH", self.search_path())
-            .env("HOME", self.env.folder())
             // Jobs of a matrix write to one map of act without a lock. With several threads, that can crash it.
             .env("GOMAXPROCS", "1")
             .args(event)
@@ -337,9 +348,12 @@ impl<'a> Checkout<'a> {
         for (name, value) in &self.variables {
             act.arg("--var").arg(format!("{name}={value}"));
         }
-        for (name, value) in &self.secrets {
-            act.arg("--secret").arg(name).env(name, value);
-        }
+        // Steps get all variables of act, so the secrets are in a file.
+        let mut secrets: Value = self.secrets.iter().cloned().collect();
+        secrets["GITHUB_TOKEN"] = JOB_TOKEN.into();
+        self.env.write("secrets.yml", secrets.to_string());
+        act.arg("--secret-file").arg(self.path("secrets.yml"));
+
         let output = act.output().unwrap();
         let outputs = fs::read_to_string(self.path("outputs")).unwrap_or_default();
         for (name, value) in self.secrets.iter().filter(|(_, value)| !value.is_empty()) {
@@ -375,7 +389,7 @@ pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Every action of others that ours use, as it is pinned. Where each pin was read is written down.
-fn pinned_actions() -> Vec<String> {
+pub(crate) fn pinned_actions() -> Vec<String> {
     let root = Path::new(ROOT);
     let read = |file: &Path| fs::read_to_string(file).unwrap();
     let written = read(&root.join(".github/actions/PINS.md"));
@@ -769,8 +783,7 @@ fn separate_build_and_signing(act: &Path) {
     assert_eq!(checkout.env.bed.log.size(), 1, "{}", ran.log);
     let seen = fs::read_to_string(checkout.path("seen/env")).unwrap();
     assert!(seen.contains("SOURCE_DATE_EPOCH="), "{seen}");
-    // act has the secrets themselves as variables, by other names than the steps.
-    for secret in ["BUILDER_KEY=", "LOGIN=", "GITHUB_TOKEN=", "ACTIONS_RUNTIME_TOKEN="] {
+    for secret in ["PRIVATE KEY", "LOGIN=", JOB_TOKEN, "ACTIONS_RUNTIME_TOKEN="] {
         assert!(!seen.contains(secret), "{secret}: {seen}");
     }
 

@@ -12,6 +12,8 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::{ProgramOutput, run_git};
 use tempfile::TempDir;
 
+use super::hosted_runner::{DOCKER_HUB, HostedRunner};
+
 const JOB_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.github/actions/build/build.sh");
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -77,6 +79,9 @@ impl Checkout {
     /// Runs the build step of a CI job.
     fn run_job(&self, build: &str, variables: &[(&str, &str)]) -> ProgramOutput {
         let mut job = self.command("bash");
+        let commit = run_git(&self.path(""), &["rev-parse", "HEAD"]);
+        let runner = HostedRunner::github(&self.0.path().join("runner"), DOCKER_HUB);
+        job.envs(runner.with_github_job("https://github.com", "v1.0.0", &commit).variables);
         job.arg(JOB_SCRIPT).envs([
             ("BUILD", build),
             ("RESULT", "result"),

@@ -99,11 +99,7 @@ impl<'a> SecondBuilder<'a> {
         file
     }
 
-    /// Commits the files. The jobs have the test's folder as their home, so it must not have keys.
     fn commit(&self) -> String {
-        for builder in ["github", "garnix", "basement"] {
-            fs::remove_file(self.checkout.path(&format!("{builder}.key"))).unwrap();
-        }
         self.checkout.git(&["add", "--all"]);
         self.checkout.git(&["commit", "--quiet", "--message", "Rebuild"]);
         self.checkout.git(&["rev-parse", "HEAD"])
@@ -135,16 +131,14 @@ fn vote_on_github([act, _]: [&Path; 2]) {
     let issuer = Issuer::start("https://token.actions.githubusercontent.com");
     let _fulcio = checkout.trust_issuer(&issuer);
 
-    // Unlike GitHub, act passes each secret to all jobs.
-    checkout.secrets.clear();
-
     // GitHub sets these variables only in the job with the permission. act has no permissions.
     let variables: Value = checkout.environment.drain(..).collect();
     let example = include_str!("../../../examples/rebuilder/github.yml")
         .replace("id-token: write }", &format!("id-token: write }}\n    env: {variables}"));
 
     let host = checkout.env.host();
-    let builder = SecondBuilder::new(checkout, "github.com", &host);
+    let mut builder = SecondBuilder::new(checkout, "github.com", &host);
+    builder.checkout.docker_hub = builder.project.env.host();
     let file = builder.write_jobs(".github/workflows/rebuild.yml", &example, "ghcr.io");
     issuer.set_job_claims(github_job("home/rebuild", "rebuild.yml", "refs/heads/main", &builder.commit()));
 
@@ -160,7 +154,12 @@ fn vote_on_gitlab([node, modules, _]: [&Path; 3]) {
 
     let host = checkout.env.host();
     let builder = SecondBuilder::new(checkout, "gitlab.com", &host);
-    let example = include_str!("../../../examples/rebuilder/gitlab-ci.yml").replace("apk add", "echo");
+    // A real build could upload these artifacts with its job token. Each of them would make the next job fail.
+    let example = include_str!("../../../examples/rebuilder/gitlab-ci.yml");
+    let uploads = "    - echo QUORATE_SIGNED_BY=absent >build.env; echo >allowed_signers\n  \
+                   artifacts: { paths: [builds, allowed_signers], reports: { dotenv: build.env },";
+    assert!(example.contains("  artifacts: { paths: [builds],"));
+    let example = example.replace("  artifacts: { paths: [builds],", uploads);
     builder.write_jobs(".gitlab-ci.yml", &example, "registry.gitlab.com");
     let token = issuer.token(&gitlab_job("home/rebuild", "main", &builder.commit()));
 

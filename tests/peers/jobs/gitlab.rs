@@ -1,17 +1,21 @@
 //! The component for GitLab, run by gitlab-ci-local with the registry of the test bed.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ProgramOutput, run_git};
+use quorate_support::{AMD64, run_git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::actions::{Checkout, GITLAB_TEMPLATE, files_below};
+use super::gitlab_api::PipelineFiles;
+use super::hosted_runner::HostedRunner;
+use super::manual::read_printed_block;
 
 const BUILD: &str = "quorate:build";
 const IMAGE: &str = "quorate:image";
@@ -21,7 +25,10 @@ const PROMOTE: &str = "quorate:promote";
 type Scenario = fn(&Checkout, &mut GitLab);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let scenarios: [(&str, Scenario); 4] = [
+    let scenarios: [(&str, Scenario); 7] = [
+        ("the_component_of_the_manual_runs_as_printed", run_printed_component),
+        ("a_build_cannot_steer_the_job_that_signs", ignore_uploads_of_build),
+        ("a_job_image_needs_neither_curl_nor_unzip", download_with_other_tools),
         ("a_release_gets_its_tags_a_page_and_a_record", run_release),
         ("bad_inputs_are_text_and_move_no_tag", refuse_bad_inputs),
         ("the_images_of_a_flake_are_found", find_images),
@@ -49,14 +56,15 @@ pub(crate) struct GitLab {
     program: PathBuf,
     /// The variables of the project, and those that a server sets, in the format of gitlab-ci-local.
     variables: Value,
+    /// The number of jobs that the project has in addition to the jobs of the test.
+    other_jobs: usize,
 }
 
 impl GitLab {
     /// A project on a GitLab that has no container registry, with the builder's key as the manual requires it.
     pub(crate) fn new(checkout: &Checkout, [node, modules]: [&Path; 2]) -> Self {
         let program = modules.join("gitlab-ci-local/dist/index.js");
-        let mut gitlab = Self { node: node.to_owned(), program, variables: json!({}) };
-        gitlab.set("GITLAB_CI", "true");
+        let mut gitlab = Self { node: node.to_owned(), program, variables: json!({}), other_jobs: 0 };
         gitlab.set("CI_REPOSITORY_URL", checkout.path("repository").to_str().unwrap());
         gitlab.set("CI_DEFAULT_BRANCH", "main");
         // The project's own variables override those of a job. The component must not use such names.
@@ -91,7 +99,6 @@ impl GitLab {
         let clone = folder.path().join("app");
         checkout.git(&["clone", "--quiet", ".", clone.to_str().unwrap()]);
         run_git(&clone, &["remote", "set-url", "origin", "https://gitlab.example/acme/app.git"]);
-        fs::write(folder.path().join("variables.yml"), self.variables.to_string()).unwrap();
         Pipeline { gitlab: self, checkout, folder }
     }
 }
@@ -106,18 +113,44 @@ pub(crate) struct Pipeline<'a> {
 impl Pipeline<'_> {
     /// Writes a `.gitlab-ci.yml` that includes the component with these inputs.
     fn include(&self, inputs: &Value) -> &Self {
-        let file = json!({
+        self.include_with(inputs, &json!({}))
+    }
+
+    /// Like [`Self::include`], with further keys of the file.
+    fn include_with(&self, inputs: &Value, more: &Value) -> &Self {
+        let mut file = json!({
             "include": [{ "local": "component.yml", "inputs": inputs }],
             "variables": { "QUORATE_TRUSTED_ROOT": "trusted_root.json", "QUORATE_SIGNING_CONFIG": "signing_config.json" },
         });
-        fs::write(self.folder.path().join("app/.gitlab-ci.yml"), file.to_string()).unwrap();
+        file.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        self.write_jobs(&file.to_string())
+    }
+
+    fn write_jobs(&self, text: &str) -> &Self {
+        fs::write(self.path("app/.gitlab-ci.yml"), text).unwrap();
         self
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
     }
 
     /// Runs these jobs, or all jobs if there is none, each in a checkout of its own.
     pub(crate) fn run(&self, jobs: &[&str]) -> PipelineResult {
+        let files =
+            PipelineFiles { log: self.path("log"), artifacts: self.path("app/.gitlab-ci-local/artifacts") };
+        let api = files.serve(self.gitlab.other_jobs);
+        let runner = HostedRunner::gitlab(&self.path("runner"), &api.host());
+
+        // As variables of the project, they replace the values that gitlab-ci-local predefines.
+        let predefined =
+            runner.variables.iter().filter(|(name, _)| name.starts_with("CI_") || *name == "GITLAB_CI");
+        let mut variables: Value = predefined.cloned().collect();
+        variables.as_object_mut().unwrap().extend(self.gitlab.variables.as_object().unwrap().clone());
+        fs::write(self.path("variables.yml"), variables.to_string()).unwrap();
+
         let mut command = Command::new(&self.gitlab.node);
-        command.arg(&self.gitlab.program).args(jobs).current_dir(self.folder.path().join("app"));
+        command.arg(&self.gitlab.program).args(jobs).current_dir(self.path("app"));
         command.args(["--force-shell-executor", "--shell-isolation", "--artifacts-to-source=false"]);
         command.args(["--variables-file=../variables.yml", "--no-color"]);
         // The jobs share one Nix store. `actions::files_are_as_their_schemas_say` checks the schema, which takes long.
@@ -128,14 +161,20 @@ impl Pipeline<'_> {
                 command.arg(format!("--unset-variable={name}"));
             }
         }
-        command.env_clear().env("PATH", self.checkout.search_path()).env("HOME", self.checkout.env.folder());
-        let run = ProgramOutput::from_command(command.envs(self.checkout.environment.iter().cloned()));
-        PipelineResult { has_passed: run.code == 0, log: run.stdout + &run.stderr }
+        runner.prepare(&mut command).env("PATH", self.checkout.search_path());
+        command.envs(self.checkout.environment.iter().cloned());
+
+        let log = fs::File::options().create(true).append(true).open(self.path("log")).unwrap();
+        let earlier = usize::try_from(log.metadata().unwrap().len()).unwrap();
+        let status =
+            command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log).status().unwrap();
+        let log = String::from_utf8_lossy(&fs::read(self.path("log")).unwrap()[earlier..]).into_owned();
+        PipelineResult { has_passed: status.success(), log }
     }
 
     /// The release page in the artifacts of the promote job.
     fn read_page(&self) -> Option<String> {
-        let artifacts = files_below(&self.folder.path().join("app/.gitlab-ci-local/artifacts"));
+        let artifacts = files_below(&self.path("app/.gitlab-ci-local/artifacts"));
         let page = artifacts.iter().find(|file| file.ends_with("quorate-pages/app.html"))?;
         Some(fs::read_to_string(page).unwrap())
     }
@@ -209,6 +248,72 @@ fn run_release(checkout: &Checkout, gitlab: &mut GitLab) {
     // Only the time of the commit distinguishes the index.
     pipeline.include(&inputs_with(&json!({ "commit-time": false }))).run(&[ASSEMBLE]).assert_passed();
     assert_ne!(checkout.tag_digest(&candidate).unwrap(), released);
+}
+
+fn run_printed_component(checkout: &Checkout, gitlab: &mut GitLab) {
+    let job = read_printed_block("other-ci.md", "component:")
+        .replace("component: $CI_SERVER_FQDN/GROUP/quorate/quorate@COMMIT", "local: component.yml");
+    let rules = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n[[builder]]\nname = \"gitlab\"";
+    commit_policy(checkout, &checkout.env.policy_text(1).replace("[[builder]]\nname = \"github\"", rules));
+
+    gitlab.set("CI_COMMIT_TAG", "v1.4.2");
+    gitlab.set("QUORATE_TRUSTED_ROOT", "trusted_root.json");
+    gitlab.set("QUORATE_SIGNING_CONFIG", "signing_config.json");
+    gitlab.set_for("quorate", "QUORATE_KEY", "env:BUILDER_KEY");
+    gitlab.create_pipeline(checkout).write_jobs(&job).run(&[]).assert_passed();
+    assert!(checkout.tag_digest("1.4.2").is_some());
+}
+
+/// The file declares the artifacts and the cache that a real build could upload with its job token.
+fn ignore_uploads_of_build(checkout: &Checkout, gitlab: &mut GitLab) {
+    let build = "echo QUORATE_TRANSPARENCY=planted >build.env; echo planted | tee signing_config.json >quorate.toml; \
+                 cp builds/$SYSTEM $RESULT";
+    let inputs = inputs_with(&json!({ "build": build }));
+    let mut uploads = json!({
+        "default": { "cache": { "paths": ["signing_config.json"] } },
+        BUILD: { "artifacts": { "paths": ["quorate-builds", "quorate.toml"], "reports": { "dotenv": "build.env" } } },
+    });
+
+    // The build is on the second page of the list of jobs.
+    gitlab.other_jobs = 100;
+    let pipeline = gitlab.create_pipeline(checkout);
+    pipeline.include_with(&inputs, &uploads).run(&[]).assert_passed();
+    assert!(checkout.tag_digest("1.4.2").is_some());
+
+    // If the project overrides `needs`, the uploads arrive.
+    uploads[IMAGE] =
+        json!({ "needs": [BUILD], "before_script": ["echo \"$QUORATE_TRANSPARENCY $(cat quorate.toml)\""] });
+    pipeline.include_with(&inputs, &uploads).run(&[IMAGE]).assert_job_failed(IMAGE, 2, "planted planted");
+}
+
+/// The image of BuildKit has wget instead of curl, and the image of Nix has no unzip.
+fn download_with_other_tools(checkout: &Checkout, gitlab: &mut GitLab) {
+    let programs = checkout.path("job-image");
+    fs::create_dir(&programs).unwrap();
+    // The stand-in for bash needs the real program in another folder.
+    symlink("/bin/bash", programs.join("bash")).unwrap();
+    for folder in std::env::split_paths(&checkout.search_path()).filter(|folder| folder.is_dir()) {
+        for program in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+            // An earlier folder may have a program of this name.
+            let _ = symlink(program.path(), programs.join(program.file_name()));
+        }
+    }
+    for name in ["curl", "unzip"] {
+        fs::remove_file(programs.join(name)).unwrap();
+    }
+
+    let inputs = inputs_with(&json!({}));
+    let job_image = json!({ IMAGE: { "variables": { "PATH": programs } } });
+    let pipeline = gitlab.create_pipeline(checkout);
+    pipeline.include_with(&inputs, &job_image).run(&[]).assert_passed();
+    assert!(checkout.tag_digest("1.4.2").is_some());
+
+    fs::remove_file(programs.join("nix-prefetch-url")).unwrap();
+    pipeline.run(&[IMAGE]).assert_job_failed(IMAGE, 2, "add unzip to the job image");
+
+    // The artifacts have expired.
+    fs::remove_dir_all(pipeline.path("app/.gitlab-ci-local/artifacts")).unwrap();
+    pipeline.run(&[IMAGE]).assert_job_failed(IMAGE, 3, "cannot download the images");
 }
 
 fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {

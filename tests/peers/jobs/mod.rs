@@ -8,4 +8,8 @@ pub(crate) mod forge;
 pub(crate) mod forge_project;
 pub(crate) mod gitea;
 pub(crate) mod gitlab;
+mod gitlab_api;
+pub(crate) mod hosted_runner;
+pub(crate) mod manual;
 pub(crate) mod page_upload;
+pub(crate) mod printed_jobs;

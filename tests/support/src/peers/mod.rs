@@ -105,6 +105,13 @@ pub enum Peer {
     Go,
     /// A second version of Go, 1.21 or later.
     OtherGo,
+    /// Builds images of Go programs, in the version that `init` writes.
+    Ko,
+    Goreleaser,
+    /// Prints the instructions that BuildKit's parser finds, from `dockerfile-parser`.
+    DockerfileParser,
+    /// Keeps a key, and signs with it.
+    Vault,
     /// The package manager of Debian. Its tests also use the base programs of Debian, `ar` and `zip`.
     Dpkg,
     /// The package manager of Fedora, with `rpmbuild`.
@@ -196,6 +203,10 @@ impl Peer {
         Self::ForgeModules,
         Self::Go,
         Self::OtherGo,
+        Self::Ko,
+        Self::Goreleaser,
+        Self::DockerfileParser,
+        Self::Vault,
         Self::Dpkg,
         Self::Rpm,
         Self::Npm,
@@ -270,6 +281,10 @@ impl Peer {
             Self::ForgeModules => "forge-modules",
             Self::Go => "go",
             Self::OtherGo => "other-go",
+            Self::Ko => "ko",
+            Self::Goreleaser => "goreleaser",
+            Self::DockerfileParser => "dockerfile-parser",
+            Self::Vault => "vault",
             Self::Dpkg => "dpkg",
             Self::Rpm => "rpm",
             Self::Npm => "npm",
