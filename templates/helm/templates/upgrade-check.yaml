@@ -7,7 +7,7 @@ namespace: {{ quote . }}
 labels:
   app.kubernetes.io/name: quorate-upgrade-check
 annotations:
-  helm.sh/hook: pre-upgrade
+  helm.sh/hook: pre-upgrade,pre-rollback
   helm.sh/hook-weight: "-1"
   helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
 {{- end -}}
@@ -134,7 +134,7 @@ subjects:
 {{- end }}
 {{- $job := include "quorate.checkJob" . }}
 ---
-# The Job stays for a day, with its log.
+# The Job stays for a day, with its log. It also checks a rollback: Helm's previous revision may be one that it has refused.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -144,7 +144,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-upgrade-check
   annotations:
-    helm.sh/hook: pre-upgrade
+    helm.sh/hook: pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation
     helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
 spec:

@@ -59,7 +59,7 @@ subjects:
     name: quorate
     namespace: {{ quote .Release.Namespace }}
 ---
-# The webhook refreshes the votes on running images.
+# The webhook refreshes the votes on the images of Pods and workloads, and reports refused images as Events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -68,8 +68,17 @@ metadata:
     app.kubernetes.io/name: quorate
 rules:
   - apiGroups: [""]
-    resources: [pods]
+    resources: [pods, replicationcontrollers]
     verbs: [list]
+  - apiGroups: [apps]
+    resources: [controllerrevisions, daemonsets, deployments, replicasets, statefulsets]
+    verbs: [list]
+  - apiGroups: [batch]
+    resources: [cronjobs, jobs]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -8,7 +8,7 @@ const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 const RBAC_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
 impl WebhookInstallation {
-    /// The resource for kept votes, and the webhook's account, which can also list Pods.
+    /// The resource for kept votes, and the webhook's account, which can also list Pods and workloads, and write Events.
     pub(super) fn vote_store_objects(&self) -> [Value; 6] {
         let rules = json!([{
             "apiGroups": ["quorate.dev"],
@@ -17,8 +17,14 @@ impl WebhookInstallation {
         }]);
         let [role, binding] = self.role_with_binding("Role", &self.object_metadata(WEBHOOK_NAME), &rules);
 
-        let list_pods = json!([{ "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] }]);
-        let [cluster_role, cluster_binding] = self.cluster_role_with_binding(WEBHOOK_NAME, &list_pods);
+        let apps = ["controllerrevisions", "daemonsets", "deployments", "replicasets", "statefulsets"];
+        let cluster_rules = json!([
+            { "apiGroups": [""], "resources": ["pods", "replicationcontrollers"], "verbs": ["list"] },
+            { "apiGroups": ["apps"], "resources": apps, "verbs": ["list"] },
+            { "apiGroups": ["batch"], "resources": ["cronjobs", "jobs"], "verbs": ["list"] },
+            { "apiGroups": [""], "resources": ["events"], "verbs": ["create", "patch"] },
+        ]);
+        let [cluster_role, cluster_binding] = self.cluster_role_with_binding(WEBHOOK_NAME, &cluster_rules);
 
         [
             cache_entry_definition(),
