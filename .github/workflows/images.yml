@@ -58,6 +58,10 @@ on:
         description: The path before the name of the image, in lower case, or `""`
         type: string
         default: ${{ github.repository }}
+      commit-prefix:
+        description: The text before the commit in the tags of candidates. Each variant of an image needs its own
+        type: string
+        default: git-
       tags:
         description: Further candidate tags, separated by commas
         type: string
@@ -293,6 +297,7 @@ jobs:
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
         env:
+          QUORATE_COMMIT_PREFIX: ${{ inputs.commit-prefix }}
           QUORATE_STORE_ROOT: ${{ steps.build.outputs.store-root }}
       - uses: $/.github/actions/attest
         with:

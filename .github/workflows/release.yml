@@ -40,6 +40,32 @@ on:
           withdrawal, this moves `latest` to the newest valid release
         type: string
         default: ""
+      late-votes:
+        description: >-
+          For a scheduled run. The workflow assembles nothing, and promotes each approved version that lacks its version
+          tag. It fails if a builder disagrees about a version
+        type: boolean
+        default: false
+      allow-pending:
+        description: >-
+          If a version still lacks the votes of other builders after `wait`, the workflow succeeds and moves no tag. Only
+          set this together with a scheduled run
+        type: boolean
+        default: false
+      commit-prefix:
+        description: The text before the commit in the tags of candidates. Each variant of an image needs its own
+        type: string
+        default: git-
+      description:
+        description: One line for the annotation `org.opencontainers.image.description` of the index
+        type: string
+        default: ""
+      copy-to:
+        description: >-
+          A second repository, such as `docker.io/acme/app`. It gets each release with its votes and tags. The policy
+          needs a rule for it, with the first repository in `names`
+        type: string
+        default: ""
       commit-time:
         description: Whether the index gets the time of the commit as its creation time
         type: boolean
@@ -133,6 +159,12 @@ on:
       REGISTRY_PASSWORD:
         description: The password for `REGISTRY_USERNAME`
         required: false
+      COPY_USERNAME:
+        description: The user name for the registry of `copy-to`, unless that is ghcr.io or the first registry
+        required: false
+      COPY_PASSWORD:
+        description: The password for `COPY_USERNAME`
+        required: false
       anchor-key:
         description: The private key of the release log, if the policy has one (`[[anchor]]`)
         required: false
@@ -172,15 +204,16 @@ jobs:
       digest: ${{ inputs.digest || steps.index.outputs.digest }}
       quorate: ${{ steps.setup.outputs.built }}
       votes: ${{ steps.votes.outcome }}
+      releases: ${{ steps.late.outputs.releases }}
     steps:
       # Only the time is read from this commit. The next checkout replaces its files.
-      - if: inputs.commit-time && inputs.digest == '' && inputs.release == ''
+      - if: inputs.commit-time && inputs.digest == '' && inputs.release == '' && !inputs.late-votes
         uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.sha }}
           persist-credentials: false
       - id: commit
-        if: inputs.commit-time && inputs.digest == '' && inputs.release == ''
+        if: inputs.commit-time && inputs.digest == '' && inputs.release == '' && !inputs.late-votes
         run: |
           time="$(git show --no-patch --format=%ct HEAD)"
           echo "time=$time" >>"$GITHUB_OUTPUT"
@@ -202,18 +235,21 @@ jobs:
           keep: ${{ inputs.image-name }}-release
       - id: ref
         if: inputs.tag-with-ref
-        run: echo "tag=git-$GITHUB_SHA-$(printf %.50s "$GITHUB_REF_NAME" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_OUTPUT"
+        env:
+          PREFIX: ${{ inputs.commit-prefix }}
+        run: echo "tag=$PREFIX$GITHUB_SHA-$(printf %.50s "$GITHUB_REF_NAME" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_OUTPUT"
       - id: index
-        if: inputs.digest == '' && inputs.release == ''
+        if: inputs.digest == '' && inputs.release == '' && !inputs.late-votes
         uses: $/.github/actions/assemble
         with:
-          target: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}:git-${{ github.sha }}
+          target: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}:${{ inputs.commit-prefix }}${{ github.sha }}
           artifacts: ${{ inputs.arch == '' && format('image-{0}-*', inputs.image-name) || '' }}
           from-tags: >-
-            ${{ inputs.arch && format('{0}/{1}{2}:git-{3}', inputs.registry,
-            inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, github.sha) || '' }}
+            ${{ inputs.arch && format('{0}/{1}{2}:{3}{4}', inputs.registry,
+            inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, inputs.commit-prefix, github.sha) || '' }}
           arch: ${{ inputs.arch }}
           tags: ${{ steps.ref.outputs.tag }}
+          annotations: ${{ inputs.description && format('org.opencontainers.image.description={0}', inputs.description) }}
           commit-time: ${{ steps.commit.outputs.time }}
           policy: ${{ inputs.policy }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
@@ -221,7 +257,7 @@ jobs:
       # In the next job, a release without votes would hold up hotfixes and withdrawals. That job reports a failure.
       - id: votes
         name: Wait for the votes
-        if: inputs.release == '' && inputs.wait != ''
+        if: inputs.release == '' && !inputs.late-votes && inputs.wait != ''
         continue-on-error: true
         uses: $/.github/actions/promote
         with:
@@ -241,9 +277,52 @@ jobs:
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
         env:
           QUORATE_CI: none
+      - if: inputs.late-votes || inputs.allow-pending
+        uses: $/.github/actions/late-votes
+      # Reviewers are only asked if there is something to promote.
+      - id: late
+        name: Find late and pending versions
+        if: inputs.late-votes || inputs.allow-pending && inputs.release == '' && steps.votes.outcome != 'success'
+        env:
+          IS_LATE: ${{ inputs.late-votes }}
+          REPOSITORY: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}
+          DIGEST: ${{ inputs.digest || steps.index.outputs.digest }}
+          PREFIX: ${{ inputs.commit-prefix }}
+          GITHUB_TOKEN: ${{ github.token }}
+          LOGIN: ${{ format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
+          ANCHOR_KEY: ${{ secrets.anchor-key }}
+          QUORATE_CREDS_ENV: ${{ secrets.REGISTRY_PASSWORD && format('{0}=LOGIN', inputs.registry) }}
+          QUORATE_ANCHOR: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
+          QUORATE_PROMOTE_TAG: ${{ inputs.tags }}
+          QUORATE_POLICY: ${{ inputs.policy }}
+          QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
+          QUORATE_QUORUM: ${{ inputs.quorum }}
+          QUORATE_ADOPT: ${{ inputs.adopt }}
+          QUORATE_EVIDENCE_FROM: ${{ inputs.evidence-from }}
+          QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
+        run: |
+          if [ "$IS_LATE" = true ]; then
+            found="$(late-votes list "$REPOSITORY" "$PREFIX")" || status=$?
+            releases="$(jq -Rnc '[inputs | select(. != "") | split("@")[1] | split(" ") | {digest: .[0], commit: .[1], version: .[3]}]' <<<"$found")"
+          elif late-votes is-pending "$REPOSITORY@$DIGEST" "$GITHUB_SHA"; then
+            releases='[]'
+          fi
+          echo "releases=${releases-}" >>"$GITHUB_OUTPUT"
+          exit "${status-0}"
+  # Late versions pass through this job too, so they need the same reviewers.
   promote:
-    name: promote ${{ inputs.image-name }}
+    name: promote ${{ inputs.image-name }} ${{ matrix.version }}
     needs: assemble
+    # A dissent fails the scheduled run, but does not hold up other versions.
+    if: >-
+      ${{ !cancelled() && needs.assemble.outputs.releases != '[]'
+      && (needs.assemble.result == 'success' || needs.assemble.outputs.releases != '') }}
+    strategy:
+      fail-fast: false
+      max-parallel: 1
+      matrix:
+        include: >-
+          ${{ fromJSON(needs.assemble.outputs.releases || '[{"version": ""}]') }}
     runs-on: ${{ inputs.runs-on }}
     environment: ${{ inputs.environment }}
     permissions:
@@ -265,12 +344,36 @@ jobs:
       - uses: $/.github/actions/setup
         with:
           built: ${{ needs.assemble.outputs.quorate }}
+      - if: inputs.late-votes
+        uses: $/.github/actions/late-votes
+      # While this job waited for a review, another job may have released the version, and a person may have rolled it back.
+      - id: late
+        if: inputs.late-votes
+        env:
+          IMAGE: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}@${{ matrix.digest }}
+          COMMIT: ${{ matrix.commit }}
+          GITHUB_TOKEN: ${{ github.token }}
+          LOGIN: ${{ format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
+          ANCHOR_KEY: ${{ secrets.anchor-key }}
+          QUORATE_CREDS_ENV: ${{ secrets.REGISTRY_PASSWORD && format('{0}=LOGIN', inputs.registry) }}
+          QUORATE_ANCHOR: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
+          QUORATE_PROMOTE_TAG: ${{ inputs.tags }}
+          QUORATE_POLICY: ${{ inputs.policy }}
+          QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
+          QUORATE_QUORUM: ${{ inputs.quorum }}
+          QUORATE_ADOPT: ${{ inputs.adopt }}
+          QUORATE_EVIDENCE_FROM: ${{ inputs.evidence-from }}
+          QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
+        run: |
+          tags="$(late-votes tags "$IMAGE" "$COMMIT")"
+          echo "tags=$tags" >>"$GITHUB_OUTPUT"
       - id: promote
+        if: ${{ !inputs.late-votes || steps.late.outputs.tags != '' }}
         uses: $/.github/actions/promote
         with:
-          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}${{ inputs.release && ':' || '@' }}${{ inputs.release || needs.assemble.outputs.digest }}
-          expect-commit: ${{ inputs.release && 'any' || github.sha }}
-          tags: ${{ inputs.tags }}
+          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}${{ inputs.release && ':' || '@' }}${{ inputs.release || matrix.digest || needs.assemble.outputs.digest }}
+          expect-commit: ${{ inputs.release && 'any' || matrix.commit || github.sha }}
+          tags: ${{ steps.late.outputs.tags || inputs.tags }}
           policy: ${{ inputs.policy }}
           policy-digest: ${{ inputs.policy-digest }}
           quorum: ${{ inputs.quorum }}
@@ -279,7 +382,7 @@ jobs:
           evidence-from: ${{ inputs.evidence-from }}
           trusted-root: ${{ inputs.trusted-root }}
           # The votes are there, so this only outlasts an outage.
-          wait: ${{ needs.assemble.outputs.votes == 'success' && '5m' || '' }}
+          wait: ${{ (inputs.late-votes || needs.assemble.outputs.votes == 'success') && '5m' || '' }}
           anchor-key: ${{ secrets.anchor-key }}
           record-key: ${{ secrets.record-key }}
           signing-config: ${{ inputs.signing-config }}
@@ -309,3 +412,23 @@ jobs:
           path: ${{ steps.page.outputs.folder }}
           if-no-files-found: error
           overwrite: true
+      - name: Copy the release
+        if: inputs.copy-to != '' && steps.promote.outputs.image != ''
+        uses: $/.github/actions/promote
+        with:
+          image: ${{ inputs.release && format('{0}/{1}{2}:{3}', inputs.registry, inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, inputs.release) || steps.promote.outputs.image }}
+          to: ${{ inputs.copy-to }}
+          expect-commit: ${{ inputs.release && 'any' || matrix.commit || github.sha }}
+          tags: ${{ steps.late.outputs.tags || inputs.tags }}
+          policy: ${{ inputs.policy }}
+          policy-digest: ${{ inputs.policy-digest }}
+          quorum: ${{ inputs.quorum }}
+          adopt: ${{ inputs.adopt }}
+          dry-run: ${{ inputs.dry-run }}
+          evidence-from: ${{ inputs.evidence-from }}
+          trusted-root: ${{ inputs.trusted-root }}
+          anchor-key: ${{ secrets.anchor-key }}
+          registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
+          registry-password: ${{ secrets.REGISTRY_PASSWORD }}
+          to-username: ${{ secrets.COPY_USERNAME || github.actor }}
+          to-password: ${{ secrets.COPY_PASSWORD }}

@@ -38,6 +38,8 @@ pub(crate) mod init {
     pub fn next(project: &ProjectSettings) -> String {
         let advice = InitAdvice {
             project,
+            run: None,
+            other_builds: &[],
             settings: &[],
             old_jobs: &ExistingCiJobs::default(),
             linked_sources: &SubmodulesAndLfsFiles::default(),

@@ -65,6 +65,24 @@ spec:
     wait:
       description: The longest time to wait for missing votes
       default: 30m
+    allow-pending:
+      description: >-
+        If a version still lacks the votes of other builders after `wait`, the pipeline succeeds and moves no tag. In a
+        scheduled pipeline, `quorate:promote` then promotes each approved version that lacks its version tag. Needs
+        `package-name`, and jq in the job image
+      type: boolean
+      default: false
+    commit-prefix:
+      description: The text before the commit in the tags of candidates. Each variant of an image needs its own
+      default: git-
+    description:
+      description: One line for the annotation `org.opencontainers.image.description` of the index
+      default: ""
+    copy-to:
+      description: >-
+        A second repository, such as `docker.io/acme/app`. It gets each release with its votes and tags. The policy needs
+        a rule for it, with the first repository in `names`
+      default: ""
     adopt:
       description: >-
         The digest of an image from before the project used quorate. Tags such as `latest` may move away from this image
@@ -533,6 +551,7 @@ quorate:image:
     QUORATE_JOB_LOGIN: $CI_REGISTRY_USER:$CI_REGISTRY_PASSWORD
     QUORATE_CREDS_ENV: $CI_REGISTRY=QUORATE_JOB_LOGIN
     QUORATE_JOB_PACKAGE: { value: "$[[ inputs.package-name ]]", expand: false }
+    QUORATE_JOB_PREFIX: { value: "$[[ inputs.commit-prefix ]]", expand: false }
     QUORATE_JOB_BUILDER: { value: "$[[ inputs.builder ]]", expand: false }
     QUORATE_JOB_KEY: { value: "$[[ inputs.key ]]", expand: false }
     # The policy of the commit only prepares the vote, for example by choosing its log. It approves nothing.
@@ -657,7 +676,7 @@ quorate:image:
           { [ -e "$built/image" ] || ln -s result "$built/image"; } &&
           quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--system=$QUORATE_JOB_SYSTEM" \
             "--policy=$QUORATE_JOB_POLICY" "--store-root=$built" "--descriptor=quorate-images/$name" \
-            --digest-file=quorate-digest -- "$built/image" "$repository" &&
+            "--commit-prefix=${QUORATE_COMMIT_PREFIX:-$QUORATE_JOB_PREFIX}" --digest-file=quorate-digest -- "$built/image" "$repository" &&
           quorate attest "--builder=$QUORATE_JOB_BUILDER" "--result=$built/result" "--built-image=$built/image" \
             "--system=$QUORATE_JOB_SYSTEM" "--target=${QUORATE_JOB_PACKAGE:-$package}" \
             "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
@@ -686,6 +705,8 @@ quorate:assemble:
     QUORATE_JOB_PACKAGE: { value: "$[[ inputs.package-name ]]", expand: false }
     QUORATE_JOB_POLICY: { value: "$[[ inputs.policy ]]", expand: false }
     QUORATE_JOB_POLICY_REF: { value: "$[[ inputs.policy-ref ]]", expand: false }
+    QUORATE_JOB_PREFIX: { value: "$[[ inputs.commit-prefix ]]", expand: false }
+    QUORATE_JOB_DESCRIPTION: { value: "$[[ inputs.description ]]", expand: false }
     QUORATE_JOB_TAG_WITH_REF: { value: "$[[ inputs.tag-with-ref ]]", expand: false }
     QUORATE_JOB_COMMIT_TIME: { value: "$[[ inputs.commit-time ]]", expand: false }
   script:
@@ -712,8 +733,9 @@ quorate:assemble:
         name="${images##*/}" repository="$QUORATE_JOB_REPOSITORY"
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/$name"; fi
         quorate assemble "--descriptor=$images" "--policy=$QUORATE_JOB_POLICY" "--digest-file=quorate-indexes/$name" \
-          ${seconds:+"--commit-time=$seconds"} ${ref:+"--tag=git-$CI_COMMIT_SHA-$ref"} \
-          -- "$repository:git-$CI_COMMIT_SHA" || failed=$?
+          ${seconds:+"--commit-time=$seconds"} ${ref:+"--tag=$QUORATE_JOB_PREFIX$CI_COMMIT_SHA-$ref"} \
+          ${QUORATE_JOB_DESCRIPTION:+"--annotation=org.opencontainers.image.description=$QUORATE_JOB_DESCRIPTION"} \
+          -- "$repository:$QUORATE_JOB_PREFIX$CI_COMMIT_SHA" || failed=$?
       done
       # For later jobs, if `package-name` names one image.
       if [ -n "$QUORATE_JOB_PACKAGE" ] && [ -f quorate-indexes/image ]; then cp quorate-indexes/image quorate-index; fi
@@ -725,7 +747,8 @@ quorate:assemble:
 quorate:promote:
   stage: $[[ inputs.release-stage ]]
   image: $[[ inputs.job-image ]]
-  needs: [{ job: "quorate:assemble" }, { job: "quorate:wait", optional: true }]
+  # A scheduled pipeline has only this job. So late versions pass the same reviewers as all others.
+  needs: [{ job: "quorate:assemble", optional: true }, { job: "quorate:wait", optional: true }]
   cache: []
   environment: { name: quorate, action: access }
   rules:
@@ -749,6 +772,94 @@ quorate:promote:
     QUORATE_JOB_DRY_RUN: { value: "$[[ inputs.dry-run ]]", expand: false }
     QUORATE_JOB_PAGE: { value: "$[[ inputs.page ]]", expand: false }
     QUORATE_JOB_RECORD_KEY: { value: "$[[ inputs.record-key ]]", expand: false }
+    QUORATE_JOB_COPY_TO: { value: "$[[ inputs.copy-to ]]", expand: false }
+    QUORATE_JOB_PREFIX: { value: "$[[ inputs.commit-prefix ]]", expand: false }
+    QUORATE_JOB_ALLOW_PENDING: { value: "$[[ inputs.allow-pending ]]", expand: false }
+    # .github/actions/late-votes/late-votes.sh
+    QUORATE_JOB_LATE_VOTES:
+      value: |
+        #!/usr/bin/env bash
+        # Finds the work of a job that releases versions after their last vote. It writes nothing. Options of `quorate`, such as the
+        # policy and the login, come from the variables QUORATE_….
+        #
+        #   late-votes is-pending IMAGE COMMIT   succeeds if this version only lacks the votes of other builders
+        #   late-votes list REPOSITORY PREFIX    prints `IMAGE COMMIT TAGS VERSION` for each approved version that lacks its tag
+        #   late-votes tags IMAGE COMMIT         prints the TAGS of one such version, or nothing if it is released
+        #
+        # The GitLab component cannot have files, so it contains a copy of this script. A test compares the two.
+        # shellcheck disable=SC2016 # single quotes contain programs for jq
+        set -euo pipefail
+
+        # Without any counted vote, the policy does not fit the job itself, and no later vote would repair that.
+        readonly IS_PENDING='.verdict == "short" and .version != null and all(.platforms[]; .have > 0)'
+
+        plan_promotion() { quorate promote --dry-run --output=json "--expect-commit=$2" -- "$1"; }
+
+        is_pending() { { plan_promotion "$@" 2>/dev/null || :; } | jq --exit-status --null-input "input | $IS_PENDING" >/dev/null; }
+
+        # Without `--tag`, the promotion of a fix would also move `latest` to the newest release, which undoes a rollback. So these
+        # are only the tags that move to this version. A release that gets no new tag was promoted before.
+        print_tags() {
+            local plan status=0
+            plan="$(plan_promotion "$@")" || status=$?
+            if [ "$status" != 0 ]; then
+                # The job can require more votes than the policy.
+                if jq --exit-status --null-input "input | $IS_PENDING" <<<"$plan" >/dev/null; then return; fi
+                return "$status"
+            fi
+            jq --raw-output 'select(any(.tags[]; .action == "created"))
+                | [.tags[] | select(.action == "created" or .action == "moved") | .tag] | join(",")' <<<"$plan"
+        }
+
+        # A failure does not hide the other versions: the script prints them, and fails afterwards.
+        list_releases() {
+            local report rows status=0 state digest commit version tags
+            report="$(quorate status --output=json -- "$1")" || status=$?
+            # Each variant has its own PREFIX in the tags of its candidates, and its own job, which may need other reviewers.
+            # `status` cannot know that the job adopts the image under `latest`. Before 0.4.0, its rows have no `promotion`.
+            rows="$(jq --raw-output --arg prefix "$2" '[.repositories[]?.releases[]] | reverse[]
+                | select(.version != null and .commit != null) | .commit as $commit
+                | select((first(.tags[] | split($commit) | select(length > 1)[0]) // "git-") == $prefix)
+                | select((if has("promotion") then .promotion.createsVersionTag else .state == "ready" end) or .state == "disputed"
+                    or (.reason == "tag-unverified" and all(.tags[]; startswith("git-"))))
+                | "\(.state) \(.digest) \(.commit) \(.version)"' <<<"$report")"
+
+            while read -r state digest commit version && [ -n "$state" ]; do
+                if [ "$state" = disputed ]; then
+                    echo "error: a builder disagrees about $version" >&2
+                    echo "hint: \`quorate verify $1@$digest --expect-commit $commit\` shows why. Resolve the dissent, or withdraw the release" >&2
+                    status=1
+                elif tags="$(print_tags "$1@$digest" "$commit" </dev/null)"; then
+                    if [ -n "$tags" ]; then echo "$1@$digest $commit $tags $version"; fi
+                else
+                    status=$?
+                fi
+            done <<<"$rows"
+            return "$status"
+        }
+
+        if ! command -v jq >/dev/null; then
+            echo 'error: the release job needs jq' >&2
+            echo 'hint: install jq on the runner, or in the job image' >&2
+            exit 2
+        fi
+
+        # A workflow cannot leave out a variable, and `quorate` refuses an empty one.
+        for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_TAG,TRUSTED_ROOT}; do
+            if [ -z "${!name-}" ]; then unset "$name"; fi
+        done
+        export QUORATE_CI=none
+
+        case "${1-} $#" in
+        'is-pending 3')
+            is_pending "$2" "$3"
+            echo "${GITHUB_ACTIONS:+::notice title=quorate::}pending: votes are missing. The scheduled job releases this version when they arrive"
+            ;;
+        'list 3') list_releases "$2" "$3" ;;
+        'tags 3') print_tags "$2" "$3" ;;
+        *) echo 'usage: late-votes is-pending|tags IMAGE COMMIT, or late-votes list REPOSITORY PREFIX' >&2 && exit 2 ;;
+        esac
+      expand: false
   script:
     - *install
     - *registry
@@ -765,22 +876,43 @@ quorate:promote:
           >quorate-indexes/image
       fi
       if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
+      # Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS
+      promote_release() {
+        local repository="${1%@*}" page url options
+        page="quorate-pages/${repository##*/}.html"
+        url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
+        options=(${3:+"--tag=$3"} "--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
+          "--expect-commit=$2" ${wait:+"--wait=$wait"} ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run})
+        quorate promote "${options[@]}" ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} \
+          ${QUORATE_JOB_PAGE:+"--page-url=$url"} -- "$1" || return
+        if [ -n "$QUORATE_JOB_PAGE" ] && [ -z "$dry_run" ]; then
+          quorate pack "--page=$QUORATE_JOB_PAGE" "--out=$page" "--policy=$QUORATE_JOB_POLICY" \
+            "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" -- "$1" || return
+        fi
+        if [ -n "$QUORATE_JOB_COPY_TO" ]; then quorate promote "${options[@]}" "--to=$QUORATE_JOB_COPY_TO" -- "$1"; fi
+      }
+      late_votes() {
+        QUORATE_POLICY="$QUORATE_JOB_POLICY" QUORATE_POLICY_DIGEST="$QUORATE_JOB_POLICY_DIGEST" \
+          QUORATE_PROMOTE_TAG="$QUORATE_JOB_TAGS" QUORATE_ADOPT="${QUORATE_JOB_ADOPT:-${QUORATE_ADOPT-}}" \
+          bash -c "$QUORATE_JOB_LATE_VOTES" late-votes "$@"
+      }
+      allows_pending() { [ "$QUORATE_JOB_ALLOW_PENDING" = true ] && [ -z "${QUORATE_JOB_MANUAL-}" ]; }
       for index in quorate-indexes/*; do
         if [ ! -f "$index" ]; then continue; fi
         repository="$QUORATE_JOB_REPOSITORY"
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
-        page="quorate-pages/${repository##*/}.html"
-        url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
-        quorate promote ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
-          "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$commit" ${wait:+"--wait=$wait"} \
-          ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run} \
-          ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} ${QUORATE_JOB_PAGE:+"--page-url=$url"} \
-          -- "$repository@$(cat "$index")" || { failed=$?; continue; }
-        if [ -n "$QUORATE_JOB_PAGE" ] && [ -z "$dry_run" ]; then
-          quorate pack "--page=$QUORATE_JOB_PAGE" "--out=$page" "--policy=$QUORATE_JOB_POLICY" \
-            "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" -- "$repository@$(cat "$index")" || failed=$?
-        fi
+        image="$repository@$(cat "$index")"
+        if allows_pending && late_votes is-pending "$image" "$commit"; then continue; fi
+        promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" || failed=$?
       done
+      # The source of a child pipeline is always `parent_pipeline`, so its trigger job passes on the real one.
+      if allows_pending && [ "${QUORATE_JOB_PARENT_SOURCE:-$CI_PIPELINE_SOURCE}" = schedule ]; then
+        releases="$(late_votes list "$QUORATE_JOB_REPOSITORY" "$QUORATE_JOB_PREFIX")" || failed=$?
+        wait=5m
+        while read -r image commit tags _ && [ -n "$image" ]; do
+          promote_release "$image" "$commit" "$tags" </dev/null || failed=$?
+        done <<<"$releases"
+      fi
       exit "$failed"
   artifacts:
     paths: [quorate-pages]

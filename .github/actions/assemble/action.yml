@@ -32,6 +32,9 @@ inputs:
   platforms:
     description: The exact list of platforms that the index must have. If empty, the policy sets the platforms
     default: ""
+  annotations:
+    description: Annotations of the index, one `KEY=VALUE` on each line
+    default: ""
   commit:
     description: The commit that every image must name as its revision
     default: ""
@@ -87,6 +90,7 @@ runs:
         PLAN: ${{ inputs.plan }}
         TAGS: ${{ inputs.tags }}
         PLATFORMS: ${{ inputs.platforms }}
+        ANNOTATIONS: ${{ inputs.annotations }}
         COMMIT: ${{ inputs.commit }}
         COMMIT_TIME: ${{ inputs.commit-time }}
         POLICY: ${{ inputs.policy }}
@@ -101,6 +105,7 @@ runs:
         ${PLAN:+"--plan=$PLAN"}
         ${TAGS:+"--tag=$TAGS"}
         ${PLATFORMS:+"--platforms=$PLATFORMS"}
+        ${ANNOTATIONS:+"--annotation=$ANNOTATIONS"}
         ${COMMIT:+"--commit=$COMMIT"}
         ${COMMIT_TIME:+"--commit-time=$COMMIT_TIME"}
         ${POLICY:+"--policy=$POLICY"}

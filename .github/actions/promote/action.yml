@@ -39,6 +39,12 @@ inputs:
   to:
     description: Another repository. The action copies the image to it, and moves the tags there
     default: ""
+  to-username:
+    description: The user name for `to-password`
+    default: ${{ github.actor }}
+  to-password:
+    description: The password for the registry of `to`, if that is another registry than the candidate's
+    default: ""
   anchor-key:
     description: >-
       The private key of the release log (`[[anchor]]` in the policy), from a secret. The release is added to the log
@@ -112,6 +118,7 @@ runs:
         ADOPT: ${{ inputs.adopt }}
         DRY_RUN: ${{ inputs.dry-run != 'false' && inputs.dry-run || '' }}
         TO: ${{ inputs.to }}
+        TO_LOGIN: ${{ inputs.to-password && format('{0}:{1}', inputs.to-username, inputs.to-password) }}
         ANCHOR_KEY: ${{ inputs.anchor-key }}
         RECORD: ${{ (inputs.record == 'true' || inputs.record-key != '') && 'yes' || '' }}
         PROMOTE_KEY: ${{ inputs.record-key }}
@@ -138,5 +145,6 @@ runs:
         ${PAGE_URL:+"--page-url=$PAGE_URL"}
         ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"}
         ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
-        ${LOGIN:+--creds-env=LOGIN}
+        ${LOGIN:+"--creds-env=${TO:+${IMAGE%%/*}=}LOGIN"}
+        ${TO_LOGIN:+"--creds-env=${TO%%/*}=TO_LOGIN"}
         -- "$IMAGE"

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_diagnosis::dockerfile::parse_instructions;
 use quorate_diagnosis::shell::variable_name_length;
 
-use crate::existing::guess_value;
+use crate::existing::{find_description, guess_value};
 use crate::{BuildMethod, DerivedSetting, DockerfileBuild, ForgeRepository, GitTagFormat};
 
 /// The path of the script, from the top of the checkout.
@@ -73,6 +73,21 @@ impl DockerfileBuild {
                 self.options.entry(format!("label:{label}")).or_insert_with(|| value.to_owned());
             }
         }
+    }
+
+    /// The description in the labels of a Dockerfile.
+    pub fn find_description(dockerfile: &str) -> Option<String> {
+        let mut labels =
+            parse_instructions(dockerfile).into_iter().rev().filter(|step| step.keyword == "LABEL");
+        labels.find_map(|step| find_description(&format!("LABEL {}", step.arguments)))
+    }
+
+    /// Whether a script that `init` wrote builds this file and stage.
+    pub fn is_built_by(&self, script: &str) -> bool {
+        let has_stage =
+            |target: &String| script.split_whitespace().any(|word| word == format!("target={target}"));
+        script.contains(&format!("\ndockerfile={}\n", self.file))
+            && self.target.as_ref().is_none_or(has_stage)
     }
 
     /// The script that builds this Dockerfile with BuildKit.

@@ -30,7 +30,12 @@ impl fmt::Display for FirstPolicy<'_> {
         )?;
         writeln!(f, "agree = \"image\" # builders must agree on the image; their archives may differ")?;
         // Without a checkout, the form of the git tags is not known.
-        write!(f, "\n{}{}", format_version_rules("v1.4.2", ""), format_latest_rule("refs/tags/*"))?;
+        write!(
+            f,
+            "\n{}{}",
+            format_version_rules("v1.4.2", "", ""),
+            format_latest_rule("latest", "refs/tags/*")
+        )?;
 
         for (name, key) in &self.builders {
             writeln!(f, "\n[[builder]]\nname = {name:?}\noperator = {name:?}")?;

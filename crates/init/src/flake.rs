@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_types::oci::NixSystem;
+use quorate_types::oci::{NixSystem, Repository};
 
 use crate::{FileLine, FlakePackage};
 
@@ -34,6 +34,8 @@ pub struct FlakeImage {
     pub line: FileLine,
     /// The system in `packages.SYSTEM`, if the flake writes it out.
     pub host: Option<NixSystem>,
+    /// The repository that quorate's own module has for the image.
+    pub repository: Option<Repository>,
 }
 
 /// `name = value;` in a Nix file. The whole file is a binding too, with the name under which it is imported.
@@ -95,6 +97,7 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
         if let Some(package) = package.filter(|package| images.iter().all(|image| image.package != *package))
         {
             images.push(FlakeImage {
+                repository: find_module_repository(&package, &bindings, files),
                 package,
                 host: binding.path.iter().find_map(|name| name.trim_matches('"').parse().ok()),
                 line: FileLine { path: (*path).clone(), number: binding.line },
@@ -123,7 +126,7 @@ pub fn find_image_package(flake: &str) -> Option<FlakePackage> {
 
 /// The only image, or the image whose name begins all other names, as `app-image` begins `app-image-debug`. `default` is
 /// another name for one of them.
-pub(super) fn select_main_image(images: &[FlakeImage]) -> Option<&FlakeImage> {
+fn select_main_image(images: &[FlakeImage]) -> Option<&FlakeImage> {
     let candidates =
         || images.iter().filter(|image| images.len() == 1 || image.package.as_str() != "default");
     candidates()
@@ -134,6 +137,25 @@ pub(super) fn select_main_image(images: &[FlakeImage]) -> Option<&FlakeImage> {
 fn find_module_image(path: &[&str]) -> Option<String> {
     let option = path.windows(4).find(|names| names[..3] == ["quorate", "images", "images"])?;
     Some(format!("{}-image", option[3]))
+}
+
+/// The repository from the options `registry` and `name` of quorate's own module, if they are plain strings.
+fn find_module_repository(
+    package: &FlakePackage,
+    bindings: &[(&String, NixBinding<'_>)],
+    files: &BTreeMap<String, String>,
+) -> Option<Repository> {
+    let image = package.as_str().strip_suffix("-image")?;
+    let read_option = |option: &[&str]| {
+        let path = [&["quorate", "images"][..], option].concat();
+        let (file, binding) = bindings.iter().find(|(_, binding)| binding.path.ends_with(&path))?;
+        let line = files.get(*file)?.lines().nth(binding.line.checked_sub(1)?)?;
+        let (_, value) = line.split_once(&format!("{} = \"", option.last()?))?;
+        value.split('"').next()
+    };
+
+    let registry = read_option(&["images", image, "registry"]).or_else(|| read_option(&["registry"]))?;
+    format!("{registry}/{}", read_option(&["images", image, "name"]).unwrap_or(image)).parse().ok()
 }
 
 /// The last part of an attribute path, or the name of an imported file or folder.

@@ -23,14 +23,18 @@ mod released;
 mod secrets;
 mod tag_rules;
 mod template;
+mod variant;
 mod workflow;
 
 use std::str::FromStr;
 
 pub use build_script::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
-pub use derived::{BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingSource};
+pub use derived::{
+    BuildChoice, BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingSource, UnclearBuild,
+    have_same_name, is_named_like_project, list_flake_builds,
+};
 pub use existing::{
-    DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, PushingLineKind,
+    DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, JobExtra, LatestTagState, PushingLineKind,
 };
 pub use flake::{FlakeImage, find_flake_images, find_image_package};
 pub use flake_outputs::{FlakeOutputError, FlakeOutputs};
@@ -44,6 +48,7 @@ use quorate_verify::policy::TransparencyLevel;
 pub use release_branch::ReleaseBranch;
 pub use release_tags::GitTagFormat;
 pub use secrets::CiSecret;
+pub use variant::ImageVariant;
 pub use workflow::list_required_secrets;
 
 /// The path of the policy, from the top of the checkout.
@@ -97,6 +102,13 @@ pub struct ProjectSettings {
     image_tag_prefix: String,
     /// `None` if the owner has not chosen a level.
     transparency: Option<TransparencyLevel>,
+    variant: Option<ImageVariant>,
+    /// The tag that follows the newest release.
+    latest_tag: String,
+    /// The description of the index.
+    description: Option<String>,
+    /// Whether the project has the workflows and actions of a `quorate` before 0.4.0, which refuse later inputs.
+    has_older_workflows: bool,
 }
 
 /// The settings that every project needs.
@@ -317,6 +329,10 @@ impl ProjectSettings {
             workflow_path: forge.release_workflow_path(),
             image_tag_prefix: String::new(),
             transparency: None,
+            variant: None,
+            latest_tag: "latest".to_owned(),
+            description: None,
+            has_older_workflows: false,
         })
     }
 
@@ -425,7 +441,56 @@ impl ProjectSettings {
     /// The tag of the image for a version.
     #[doc(hidden)]
     pub fn image_tag(&self, version: &str) -> String {
-        format!("{}{version}", self.image_tag_prefix)
+        format!("{}{version}{}", self.image_tag_prefix, self.variant_suffix())
+    }
+
+    /// `latest_tag` is `latest`, or one of the variant's [own names](ImageVariant::list_latest_tags) for it.
+    #[doc(hidden)]
+    pub fn with_variant(self, variant: Option<ImageVariant>, latest_tag: String) -> Self {
+        Self { variant, latest_tag, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn variant(&self) -> Option<&ImageVariant> {
+        self.variant.as_ref()
+    }
+
+    fn variant_suffix(&self) -> String {
+        self.variant.as_ref().map(|variant| format!("-{}", variant.as_str())).unwrap_or_default()
+    }
+
+    /// The tag that follows the newest release.
+    #[doc(hidden)]
+    pub fn latest_tag(&self) -> &str {
+        &self.latest_tag
+    }
+
+    /// The text before the commit in the tags of candidates. The variants of a commit must not replace each other.
+    #[doc(hidden)]
+    pub fn commit_prefix(&self) -> String {
+        format!("git{}-", self.variant_suffix())
+    }
+
+    #[doc(hidden)]
+    pub fn with_description(self, description: Option<String>) -> Self {
+        Self { description, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn with_older_workflows(self, has_older_workflows: bool) -> Self {
+        Self { has_older_workflows, ..self }
+    }
+
+    /// Whether a scheduled job promotes the versions whose last vote is late. The builds of a branch have no version.
+    #[doc(hidden)]
+    pub fn has_scheduled_job(&self) -> bool {
+        self.releases_git_tags() && !self.has_older_workflows
+    }
+
+    /// Whether the project had a release workflow before, for another image.
+    #[doc(hidden)]
+    pub fn is_further_image(&self) -> bool {
+        self.workflow_path != self.forge.release_workflow_path()
     }
 
     /// The label of the runner that builds for a system, on GitLab, Forgejo and Gitea.

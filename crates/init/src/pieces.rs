@@ -6,7 +6,7 @@ use quorate_types::oci::Repository;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::attestation::predicate::CommitHashError;
 
-use crate::{ForgeRepository, ForgeRepositoryError};
+use crate::{ForgeRepository, ForgeRepositoryError, ImageVariant};
 
 const MAX_PACKAGE_CHARS: usize = 100;
 /// Leaves room for the prefix `image-`.
@@ -56,6 +56,14 @@ impl FlakePackage {
         let name = image.path().rsplit('/').next().unwrap_or_default();
         let name: String = name.replace('.', "-").chars().take(MAX_DERIVED_PACKAGE_CHARS).collect();
         name.parse().unwrap_or_else(|_| Self(format!("image-{name}")))
+    }
+
+    /// The name for a variant of this image.
+    #[doc(hidden)]
+    pub fn with_variant(self, variant: Option<&ImageVariant>) -> Self {
+        let Some(variant) = variant else { return self };
+        let suffix = format!("-{}", variant.as_str().replace('.', "-"));
+        Self(self.0.chars().take(MAX_PACKAGE_CHARS - suffix.len()).chain(suffix.chars()).collect())
     }
 }
 

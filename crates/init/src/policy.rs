@@ -72,14 +72,18 @@ refs = {refs:?} # votes that name another branch or git tag do not count
 
     fn generate_tag_rules(&self) -> String {
         let version_rules = if self.releases_git_tags() {
-            format_version_rules(&self.git_tags.format_tag("1.4.2"), &self.image_tag_prefix)
+            format_version_rules(
+                &self.git_tags.format_tag("1.4.2"),
+                &self.image_tag_prefix,
+                &self.variant_suffix(),
+            )
         } else {
             String::new()
         };
 
         let followed =
             self.branch.as_ref().map_or_else(|| self.git_tags.refs_pattern(), crate::ReleaseBranch::git_ref);
-        version_rules + &format_latest_rule(&followed)
+        version_rules + &format_latest_rule(&self.latest_tag, &followed)
     }
 
     /// The operator of the builder.

@@ -3,6 +3,7 @@
 use quorate_types::oci::NixSystem;
 use quorate_verify::policy::TransparencyLevel;
 
+use crate::existing::DESCRIPTION_KEY;
 use crate::template::{TemplateValues, quote_yaml};
 use crate::{CiSecret, Forge, ProjectSettings};
 
@@ -85,6 +86,22 @@ fn format_github_system(project: &ProjectSettings, system: NixSystem) -> String 
     format!(r#"{{"system": "{system}", "runs-on": "{runner}"{}}}"#, package.unwrap_or_default())
 }
 
+/// The expression that tells whether a run builds its ref. Other runs promote existing candidates. `inputs` is the name
+/// under which the forge has the inputs of a dispatch.
+fn format_build_condition(project: &ProjectSettings, inputs: &str) -> String {
+    let is_git_tag = "startsWith(github.ref, 'refs/tags/')";
+    let is_released_ref = match &project.branch {
+        None => is_git_tag.to_owned(),
+        Some(branch) => {
+            format!(
+                "github.event_name != 'schedule' && ({is_git_tag} || github.ref == '{}')",
+                branch.git_ref()
+            )
+        }
+    };
+    format!("github.event_name == 'push' || !{inputs}.release && {is_released_ref}")
+}
+
 /// The values that all templates use.
 fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
     let extras = &project.extras;
@@ -94,15 +111,31 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
     let publishes_name = project.uses_public_log_by_default() && !project.has_key();
     let has_variables =
         extras.trusted_root || extras.signing_config || project.transparency.is_some() || publishes_name;
+    let commit_prefix = project.commit_prefix();
 
-    TemplateValues::default()
+    let mut values = TemplateValues::default();
+    if !project.has_older_workflows {
+        values = values
+            .with_plain("allows_pending", &project.has_scheduled_job().to_string())
+            .with_quoted("description", project.description.as_deref());
+    }
+
+    values
+        .with_condition("has_schedule", project.has_scheduled_job())
+        .with_plain("latest_tag", &project.latest_tag)
+        .with_plain("commit_prefix", &commit_prefix)
+        .with_quoted("variant_prefix", project.variant.is_some().then_some(commit_prefix.as_str()))
         .with_plain("release_refs", &project.describe_release_refs())
         .with_condition("has_git_tags", project.releases_git_tags())
         .with_quoted("branch", project.branch.as_ref().map(ToString::to_string).as_deref())
         .with_plain("trigger", &trigger)
         .with_plain(
             "example_tag",
-            &if project.branch.is_some() { "git-COMMIT".to_owned() } else { project.image_tag("1.4.1") },
+            &if project.branch.is_some() {
+                format!("{commit_prefix}COMMIT")
+            } else {
+                project.image_tag("1.4.1")
+            },
         )
         .with_quoted("package", project.package.as_str())
         .with_quoted("build", project.build_command())
@@ -135,7 +168,13 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
             .map(|file| format!("./{file}")),
     };
 
+    // docker/metadata-action takes the description from there too.
+    let description = (project.description.is_none() && !project.has_older_workflows)
+        .then_some("${{ github.event.repository.description }}");
+
     collect_common_values(project)
+        .with_plain("is_build", &format_build_condition(project, "inputs"))
+        .with_quoted("description", description)
         .with_condition("has_pinned_signer", project.workflow_source.is_some() && !project.has_key())
         .with_plain("images_workflow", &images_workflow)
         .with_plain("release_workflow", &release_workflow)
@@ -172,6 +211,11 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
     }
     let is_release = conditions.join(" || ");
 
+    // The jobs of a further image are a child pipeline, whose own source is always `parent_pipeline`.
+    let event = if project.is_further_image() { "QUORATE_JOB_PARENT_SOURCE" } else { "CI_PIPELINE_SOURCE" };
+    let is_schedule = format!("${event} == \"schedule\"");
+    conditions.extend(project.has_scheduled_job().then(|| is_schedule.clone()));
+
     let to_matrix_entry = |system: &NixSystem| {
         let installable = project.find_own_installable(*system)?.to_string();
         let values = TemplateValues::default()
@@ -185,7 +229,12 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
 
     collect_common_values(project)
         .with_quoted("is_release", is_release.as_str())
-        .with_condition("own_build_job", !packages.is_empty() || project.build_command().is_some())
+        .with_plain("is_schedule", &is_schedule)
+        .with_quoted("promote_if", conditions.join(" || ").as_str())
+        .with_condition(
+            "own_build_job",
+            !packages.is_empty() || project.build_command().is_some() || project.has_scheduled_job(),
+        )
         .with_condition("has_packages", !packages.is_empty())
         .with_plain("include_kind", include_kind)
         .with_plain("component", &component)
@@ -212,9 +261,9 @@ fn format_tag_condition(refs_pattern: &str) -> String {
 /// The workflow for Forgejo and Gitea. Each system has two jobs: one runs the code of the commit, and the other has the
 /// secrets.
 fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
-    let locate_action = |name: &str| match &project.workflow_source {
+    let locate_action = |folder: &str, name: &str| match &project.workflow_source {
         Some(workflow_source) => format!(
-            "{}/.forgejo/actions/{name}@{}",
+            "{}/{folder}/actions/{name}@{}",
             workflow_source.repository().url(),
             workflow_source.commit()
         ),
@@ -226,10 +275,15 @@ fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
     let build_programs = if flake_output.is_some() { "nix" } else { "the programs that `build` runs" };
     let user = if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" };
 
+    let annotation = project.description.as_ref().map(|text| format!("{DESCRIPTION_KEY}={text}"));
+
     let values = collect_common_values(project)
+        .with_plain("is_build", &format_build_condition(project, "github.event.inputs"))
+        .with_quoted("annotation", annotation.as_deref())
+        .with_plain("late_votes_action", &locate_action(".github", "late-votes"))
         .with_plain("build_programs", build_programs)
-        .with_plain("build_action", &locate_action("build"))
-        .with_plain("image_action", &locate_action("image"))
+        .with_plain("build_action", &locate_action(".forgejo", "build"))
+        .with_plain("image_action", &locate_action(".forgejo", "image"))
         .with_quoted("flake_output", flake_output.as_deref())
         .with_quoted("registry", project.image.host())
         .with_quoted("name", project.image.path())

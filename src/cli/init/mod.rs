@@ -7,7 +7,8 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_init::{
-    FlakeOutputs, Forge, ForgeRepository, POLICY_PATH, ProjectSettings, ReleaseBranch, WorkflowSource,
+    BUILD_SCRIPT, FlakeOutputs, Forge, ForgeRepository, ImageVariant, POLICY_PATH, ProjectSettings,
+    ReleaseBranch, WorkflowSource,
 };
 use quorate_types::error::Error;
 use quorate_types::nix::Installables;
@@ -17,7 +18,7 @@ use quorate_verify::policy::TransparencyLevel;
 use self::prompt::{TerminalPrompt, parse_one_line_command};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
-use super::option_files::read_public_key;
+use super::option_files::{format_path, read_public_key};
 use super::session::CommandSession;
 use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, parse_image_name, transparency_parser,
@@ -29,7 +30,7 @@ use crate::ops::init::{
     require_files_absent,
 };
 use crate::report::init as report;
-use crate::report::init::ForgeChanges;
+use crate::report::init::{ForgeChanges, InitCommand};
 
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
@@ -40,15 +41,17 @@ const FORGE_TIMEOUT_SECONDS: u64 = 60;
 ///
 /// Afterwards, each git tag such as `v1.4.2` is released by the CI jobs of the project. `init` derives the settings from
 /// the flake or Dockerfile, the git tags, the workflows that push images today, and the current `latest`. It shows each
-/// setting with its source. On a terminal, it asks for values that it cannot find. Existing files are not overwritten.
+/// setting with its source. On a terminal, it asks for values that it cannot find, and lets you choose if several
+/// builds are possible. Existing files are not overwritten.
 ///
 /// For a Dockerfile, `init` also writes the script `build-image`, which the CI jobs and `quorate rebuild` run. To add
-/// another image to the policy, run `init` again with `--image`, and with `--build` or `--package`.
+/// another image to the policy, run `init` again with `--image` or `--variant`, and with `--build` or `--package`.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   quorate init
   quorate init --dry-run
+  quorate init --build Dockerfile.cuda --variant cuda
   quorate init --build 'sh ./build' --platform amd64")]
 pub(super) struct InitArgs {
     /// CI system [default: by the host of the repository, or by the CI files]
@@ -70,8 +73,13 @@ pub(super) struct InitArgs {
     #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
     package: Vec<Installables>,
     /// Without a flake: a Dockerfile, or a command that builds the image as `$RESULT`
+    ///
+    /// `Dockerfile#STAGE` builds one stage.
     #[arg(long, value_name = "COMMAND", value_parser = parse_one_line_command, env = "QUORATE_INIT_BUILD")]
     build: Option<String>,
+    /// Add a variant to the image's repository, with tags such as `1.4.2-NAME`
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true, env = "QUORATE_INIT_VARIANT")]
+    variant: Option<ImageVariant>,
     /// Release each commit of this branch as `latest`
     ///
     /// If no git tag has a version, the default is the branch from which the old workflow moves `latest`.
@@ -89,7 +97,7 @@ pub(super) struct InitArgs {
     /// The login is not stored. The jobs get a new token that can only write packages. Existing secrets do not change.
     #[arg(long, value_name = "VAR", env = "QUORATE_FORGE_LOGIN_ENV")]
     forge_login_env: Option<String>,
-    /// On GitLab: container image of the jobs, with bash, git, quorate, and nix or what `--build` runs
+    /// On GitLab: container image of the jobs, with bash, git, jq, quorate, and nix or what `--build` runs
     #[arg(long, value_name = "IMAGE", value_parser = parse_image_name::<Reference>, env = "QUORATE_JOB_IMAGE")]
     job_image: Option<Reference>,
     /// What confirms a vote [default: rekor; the jobs of a private repository stop until you choose]
@@ -108,7 +116,7 @@ pub(super) struct InitArgs {
 impl CliCommand for InitArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "init",
-        &["image", "platform", "package", "build", "branch", "forge_login_env", "dry_run"],
+        &["image", "platform", "package", "build", "variant", "branch", "forge_login_env", "dry_run"],
     )
     .hide_options(&[NETWORK_OPTIONS])];
 
@@ -125,14 +133,14 @@ impl CliCommand for InitArgs {
         let plan = InitPlan::new(&request, forge, detected, registry.as_ref()).await?;
         if plan.project.build_lacks_result() {
             session.warn(
-                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a Dockerfile, leave \
-                 out `--build`: `init` then writes a build script",
+                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a Dockerfile, remove \
+                 the new files and name it in `--build`: `init` then writes a build script",
             );
         }
         if plan.project.build_runs_nix() {
             session.warn(
                 "`--build` runs Nix, but the jobs install none for a command, and `rebuild` cannot run it. Put the image into a \
-                 flake, and use `--package` instead",
+                 flake, remove the new files, and use `--package` instead",
             );
         }
 
@@ -174,8 +182,8 @@ impl InitArgs {
             && let Some(name) = private_variables.iter().find(|name| read_nonempty_env_var(name).is_some())
         {
             session.warn(&format!(
-                "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
-                 QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
+                "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, remove the new files, \
+                 and run `init` with QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
             ));
         }
 
@@ -192,6 +200,24 @@ impl InitArgs {
         outputs.map(Some).map_err(|why| Error::invalid_request("`--package` cannot be used").caused_by(why))
     }
 
+    /// This run as a command, for the steps that start `init` again.
+    fn to_command(&self) -> InitCommand {
+        let platforms =
+            flatten_lists(&self.platform).into_iter().map(|PlatformArg(platform)| platform.to_string());
+        InitCommand::new(self.offline)
+            .with_values("--forge", self.forge.map(Forge::builder_name))
+            .with_values("--source-uri", self.source_uri.as_ref().map(ForgeRepository::url))
+            .with_values("--image", &self.image)
+            .with_values("--platform", platforms)
+            .with_values("--package", &self.package)
+            .with_values("--build", &self.build)
+            .with_values("--variant", self.variant.as_ref().map(ImageVariant::as_str))
+            .with_values("--branch", &self.branch)
+            .with_values("--public-key", self.public_key.as_deref().map(format_path))
+            .with_values("--job-image", &self.job_image)
+            .with_values("--transparency", self.transparency.map(TransparencyLevel::as_str))
+    }
+
     /// The forge and the options, with the answers of the user for values that cannot be derived.
     async fn complete_request(
         &self,
@@ -206,6 +232,8 @@ impl InitArgs {
                 .collect(),
             package: self.merge_packages()?,
             build: self.build.clone(),
+            variant: self.variant.clone(),
+            command: self.to_command(),
             workflow_source: self.pieces.clone(),
             public_key: self.public_key.as_deref().map(read_public_key).transpose()?,
             job_image: self.job_image.clone(),
@@ -217,10 +245,13 @@ impl InitArgs {
         let mut prompt = TerminalPrompt::new(session.printer);
         let forge = match self.forge.or_else(|| detected.forge()) {
             Some(forge) => forge,
-            None => prompt.ask_for_forge(&request, detected).await?,
+            None => prompt.ask_for_forge(&mut request, detected).await?,
         };
 
-        request.continue_earlier_setup(forge, detected)?;
+        if let Some(variant) = request.continue_earlier_setup(forge, detected)?.filter(|_| !self.dry_run) {
+            prompt.ask_for_values(&mut request, &[variant]).await?;
+            request.continue_earlier_setup(forge, detected)?;
+        }
 
         // Existing files are an error before the other questions.
         let new_files = match &request.earlier {
@@ -232,13 +263,23 @@ impl InitArgs {
                 session.print_note(&format!("{taken}; without `--dry-run` this is an error"));
             }
             Err(taken) if detected.checkout.top.join(POLICY_PATH).is_file() => {
-                return Err(taken.hint("nothing was written; `--dry-run` shows the new content, and another `--image` adds that image"));
+                return Err(taken.hint(format!(
+                    "nothing was written; `--dry-run` shows the new content. To add an image, use `--image` or `--variant`. To start \
+                     again, first remove the files that `init` wrote: `{POLICY_PATH}`, `{}`, and for a Dockerfile `{BUILD_SCRIPT}`",
+                    forge.release_workflow_path()
+                )));
             }
             result => result?,
         }
 
-        prompt.ask_for_missing(&mut request, forge, detected).await?;
-        Ok((forge, request))
+        // The repository of the image can depend on the chosen build, so an answer can raise another question.
+        loop {
+            let missing = request.list_missing(Some(forge), detected);
+            if missing.is_empty() {
+                return Ok((forge, request));
+            }
+            prompt.ask_for_values(&mut request, &missing).await?;
+        }
     }
 
     /// The API of the forge, if `--forge-login-env` is given.

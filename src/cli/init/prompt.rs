@@ -1,15 +1,18 @@
 //! The questions of `init`, and the error that replaces them without a terminal.
 
-use std::fmt::Display;
+use std::fmt::{Display, Write as _};
 use std::path::Path;
 
-use quorate_init::{BUILDKIT_VERSION, FlakeOutputs, Forge};
+use quorate_init::{
+    BUILDKIT_VERSION, BuildChoice, BuildMethod, FlakeOutputs, Forge, ImageVariant, UnclearBuild,
+};
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
 use crate::cli::option_files::read_public_key;
 use crate::cli::value_parsers::parse_image_name;
-use crate::ops::init::{DetectedProject, InitRequest, MissingValue};
+use crate::ops::init::{DetectedProject, InitRequest, MissingValue, is_named_like_dockerfile};
+use crate::report::style::quote_for_shell;
 use crate::terminal::{Printer, is_interactive};
 
 /// The most questions of a run. If more values are missing, it lists the options instead.
@@ -29,40 +32,48 @@ impl TerminalPrompt {
     /// Asks for the forge, if the other missing values can be asked for as well.
     pub(super) async fn ask_for_forge(
         &mut self,
-        request: &InitRequest,
+        request: &mut InitRequest,
         detected: &DetectedProject,
     ) -> Result<Forge, Error> {
         self.check_can_ask(&request.list_missing(None, detected))?;
-        self.ask(&MissingValue::Forge, str::parse).await
+        self.ask(request, &MissingValue::Forge, str::parse).await
     }
 
-    /// Asks for the missing values, and adds them to the request.
-    pub(super) async fn ask_for_missing(
+    /// Asks for these values, and adds them to the request.
+    pub(super) async fn ask_for_values(
         &mut self,
         request: &mut InitRequest,
-        forge: Forge,
-        detected: &DetectedProject,
+        missing: &[MissingValue],
     ) -> Result<(), Error> {
-        let missing = request.list_missing(Some(forge), detected);
-        self.check_can_ask(&missing)?;
+        self.check_can_ask(missing)?;
 
-        for value in &missing {
+        for value in missing {
             match value {
                 MissingValue::Forge => {}
-                MissingValue::Image => request.image = Some(self.ask(value, parse_image_name).await?),
-                MissingValue::JobImage => request.job_image = Some(self.ask(value, parse_image_name).await?),
+                MissingValue::Image => {
+                    request.image = Some(self.ask(request, value, parse_image_name).await?);
+                }
+                MissingValue::JobImage => {
+                    request.job_image = Some(self.ask(request, value, parse_image_name).await?);
+                }
+                MissingValue::Variant(_) => {
+                    request.variant = Some(self.ask(request, value, str::parse::<ImageVariant>).await?);
+                }
                 MissingValue::PublicKey => {
                     request.public_key =
-                        Some(self.ask(value, |file| read_public_key(Path::new(file))).await?);
+                        Some(self.ask(request, value, |file| read_public_key(Path::new(file))).await?);
                 }
-                MissingValue::Build { .. } => {
-                    let answer = self.ask(value, parse_one_line_command).await?;
-                    let is_flake = answer.contains('#')
-                        || detected.flake_images.iter().any(|image| image.package.as_str() == answer);
-                    match answer.parse().ok().and_then(|given| FlakeOutputs::new(&given).ok()) {
-                        Some(outputs) if is_flake => request.package = Some(outputs),
-                        _ => request.build = Some(answer),
-                    }
+                MissingValue::Build(unclear) => {
+                    let build = self
+                        .ask(request, value, |answer| parse_build_answer(answer, &unclear.choices))
+                        .await?;
+                    let (option, text) = build.to_option();
+                    request.command.remove("--build");
+                    request.command.set(option, &text);
+                    (request.package, request.build) = match build {
+                        BuildMethod::Flake(outputs) => (Some(outputs), None),
+                        _ => (None, Some(text)),
+                    };
                 }
             }
         }
@@ -73,9 +84,10 @@ impl TerminalPrompt {
         if missing.len() <= self.questions_left { Ok(()) } else { Err(missing_options_error(missing)) }
     }
 
-    /// Asks until the answer is valid.
+    /// Asks until the answer is valid, and adds it to the command of the request.
     async fn ask<T, E: Display>(
         &mut self,
+        request: &mut InitRequest,
         value: &MissingValue,
         parse: impl Fn(&str) -> Result<T, E>,
     ) -> Result<T, Error> {
@@ -83,11 +95,24 @@ impl TerminalPrompt {
         let option = option_for(value);
         let about = describe_value(value);
 
-        let mut question = format!("{about}:");
+        let mut first_question = format!("{about}:");
+        if let MissingValue::Build(UnclearBuild { choices, .. }) = value
+            && !choices.is_empty()
+        {
+            for (number, choice) in (1..).zip(choices) {
+                let _ = write!(first_question, "\n  {number}. {}", describe_choice(choice));
+            }
+            first_question.push_str("\nits number:");
+        }
+
+        let mut question = first_question.clone();
         while let Some(answer) = self.read_answer(question).await? {
             match parse(&answer) {
-                Ok(value) => return Ok(value),
-                Err(why) => question = format!("{why}\n{about}:"),
+                Ok(value) => {
+                    request.command.set(option, &answer);
+                    return Ok(value);
+                }
+                Err(why) => question = format!("{why}\n{first_question}"),
             }
         }
 
@@ -105,6 +130,40 @@ impl TerminalPrompt {
     }
 }
 
+/// The number or the value of a choice, an installable, a Dockerfile or a command.
+fn parse_build_answer(answer: &str, choices: &[BuildChoice]) -> Result<BuildMethod, &'static str> {
+    let mut builds = choices.iter().map(|choice| &choice.build.value);
+    if let Ok(number) = answer.parse::<usize>() {
+        return number
+            .checked_sub(1)
+            .and_then(|index| builds.nth(index))
+            .cloned()
+            .ok_or("no build has this number");
+    }
+    if let Some(build) = builds.find(|build| build.to_option().1 == answer) {
+        return Ok(build.clone());
+    }
+
+    let is_installable = answer.contains('#') && !is_named_like_dockerfile(answer);
+    let outputs =
+        answer.parse().ok().and_then(|given| FlakeOutputs::new(&given).ok()).filter(|_| is_installable);
+    outputs.map_or_else(
+        || parse_one_line_command(answer).map(BuildMethod::Command),
+        |outputs| Ok(BuildMethod::Flake(outputs)),
+    )
+}
+
+/// The option of a choice, and where `init` found it.
+fn describe_choice(BuildChoice { build, repository, variant }: &BuildChoice) -> String {
+    let (option, value) = build.value.to_option();
+    let pushed = match (repository, variant) {
+        (Some(repository), _) => format!(", pushed to {repository}"),
+        (None, Some(variant)) => format!(", the variant `{}`", variant.as_str()),
+        (None, None) => String::new(),
+    };
+    to_printable_line(&format!("{option} {}  ({}{pushed})", quote_for_shell(&value), build.source))
+}
+
 /// A command for one line of a workflow.
 pub(super) fn parse_one_line_command(text: &str) -> Result<String, &'static str> {
     let is_one_line = !text.trim().is_empty() && !text.contains(char::is_control);
@@ -117,7 +176,8 @@ fn option_for(value: &MissingValue) -> &'static str {
         MissingValue::Image => "--image",
         MissingValue::PublicKey => "--public-key",
         MissingValue::JobImage => "--job-image",
-        MissingValue::Build { .. } => "--build",
+        MissingValue::Build(_) => "--build",
+        MissingValue::Variant(_) => "--variant",
     }
 }
 
@@ -131,15 +191,23 @@ fn describe_value(value: &MissingValue) -> String {
             "the public key of the CI jobs, a file; `quorate key generate ../builder.key` creates ../builder.key.pub"
         }
         MissingValue::JobImage => {
-            "the container image of the jobs, with bash, git, quorate, and nix or BuildKit"
+            "the container image of the jobs, with bash, git, jq, quorate, and nix or BuildKit"
         }
-        MissingValue::Build { .. } => {
+        MissingValue::Variant(image) => {
+            return format!(
+                "the name of the new variant of {image}, such as `cuda` for the tag `1.4.2-cuda` (for another repository, use `--image` instead)"
+            );
+        }
+        MissingValue::Build(unclear) if unclear.choices.len() > 1 => {
+            "the build of the main image, as several are possible"
+        }
+        MissingValue::Build(_) => {
             "a Dockerfile, or the command that builds the image as `$RESULT`; or `--package`, the flake package of the image"
         }
     };
 
     match value {
-        MissingValue::Build { finding: Some(finding) } => {
+        MissingValue::Build(UnclearBuild { finding: Some(finding), .. }) => {
             format!("{description} ({})", to_printable_line(finding))
         }
         _ => description.to_owned(),
@@ -150,9 +218,9 @@ fn describe_value(value: &MissingValue) -> String {
 fn describe_job_image() -> String {
     format!(
         "
-a Dockerfile for the job image (for a flake: `FROM nixos/nix`, without `RUN`):
+a Dockerfile for the job image (for a flake: `FROM nixos/nix` and `RUN nix-env -iA nixpkgs.jq`):
   FROM moby/buildkit:{BUILDKIT_VERSION}
-  RUN apk add --no-cache bash coreutils git git-lfs grep tar
+  RUN apk add --no-cache bash coreutils git git-lfs grep jq tar
   COPY quorate /opt/bin/
   ENV PATH=/opt/bin:$PATH
   ENTRYPOINT []"
@@ -162,12 +230,20 @@ a Dockerfile for the job image (for a flake: `FROM nixos/nix`, without `RUN`):
 /// The error for options that must be given.
 fn missing_options_error(missing: &[MissingValue]) -> Error {
     let options: Vec<String> = missing.iter().map(|value| format!("`{}`", option_for(value))).collect();
-    let lines: Vec<String> =
-        missing.iter().map(|value| format!("\n  {}: {}", option_for(value), describe_value(value))).collect();
+    let mut lines = String::new();
+    for value in missing {
+        let _ = write!(lines, "\n  {}: {}", option_for(value), describe_value(value));
+        if let MissingValue::Build(unclear) = value {
+            for choice in &unclear.choices {
+                let _ = write!(lines, "\n    {}", describe_choice(choice));
+            }
+        }
+    }
+
     let verb = if missing.len() == 1 { "is" } else { "are" };
     let needs_job_image = missing.contains(&MissingValue::JobImage);
     let job_image = if needs_job_image { describe_job_image() } else { String::new() };
 
     Error::invalid_request(format!("{} {verb} missing", options.join(", ")))
-        .hint(format!("add these options:{}{job_image}", lines.concat()))
+        .hint(format!("add these options:{lines}{job_image}"))
 }

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use quorate_init::{
-    ExistingCiJobs, FlakeImage, FlakePackage, Forge, ForgeRepository, ForgeRepositoryError, GitTagFormat,
-    SubmodulesAndLfsFiles, find_image_package,
+    BuildChoice, ExistingCiJobs, FlakeImage, FlakePackage, Forge, ForgeRepository, ForgeRepositoryError,
+    GitTagFormat, SubmodulesAndLfsFiles, find_image_package,
 };
 use quorate_types::error::Error;
 
@@ -91,6 +91,12 @@ impl DetectedProject {
         let linked_sources =
             SubmodulesAndLfsFiles::find(&home, |path| search::read_checkout_file(&checkout.top, path).ok());
         Self { checkout, home, old_jobs, flake_images, linked_sources, sigstore }
+    }
+
+    /// The builds of all images that the old jobs release, each with its repository.
+    pub(super) fn list_old_builds(&self) -> Vec<BuildChoice> {
+        let has_file = |path: &str| self.checkout.top.join(path).is_file();
+        self.old_jobs.select_release_jobs(None).list_old_builds(&self.flake_images, has_file)
     }
 
     /// The forge, by the host of the repository or by its CI files.

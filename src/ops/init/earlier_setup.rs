@@ -3,15 +3,64 @@
 use std::path::Path;
 
 use quorate_init::{
-    BUILD_SCRIPT, FlakePackage, Forge, GeneratedFile, POLICY_PATH, ProjectSettings, WorkflowSource,
+    BUILD_SCRIPT, BuildMethod, FlakePackage, Forge, GeneratedFile, ImageVariant, POLICY_PATH,
+    ProjectSettings, WorkflowSource,
 };
 use quorate_types::error::Error;
-use quorate_types::oci::Repository;
+use quorate_types::oci::{Repository, Tag};
 use quorate_verify::attestation::PublicKey;
-use quorate_verify::policy::{Policy, TransparencyLevel, VerdictPurpose};
+use quorate_verify::policy::{ImageRule, Policy, TransparencyLevel, VerdictPurpose};
 
-use super::search::read_checkout_file;
+use super::search::{list_files, read_checkout_file};
 use crate::files;
+use crate::report::init::format_variant_options;
+use crate::report::style::quote_for_shell;
+
+/// The policy that a checkout has already.
+pub(super) struct EarlierPolicy(Policy);
+
+impl EarlierPolicy {
+    pub(super) fn read(top: &Path) -> Result<Option<Self>, Error> {
+        let path = top.join(POLICY_PATH);
+        let is_file = path.symlink_metadata().is_ok_and(|file| file.is_file());
+        is_file.then(|| files::read_policy(&path).map(Self)).transpose()
+    }
+
+    pub(super) fn find_first_repository(&self) -> Option<Repository> {
+        self.0.image_rules().first()?.repository().parse().ok()
+    }
+
+    /// Whether a rule covers the repository, or the tags of this variant in it.
+    pub(super) fn has_image(&self, image: &Repository, variant: Option<&ImageVariant>) -> bool {
+        let rules = self.0.rules_for_repository(image);
+        let Some(variant) = variant else { return !rules.is_empty() };
+        let mut tags = variant.list_latest_tags().into_iter().filter_map(|tag| tag.parse::<Tag>().ok());
+        tags.any(|tag| rules.iter().any(|rule| rule.find_tag_kind(&tag).is_some()))
+    }
+
+    /// Whether the checkout has jobs of `init`, and none of them has this build.
+    pub(super) fn lacks_build(&self, top: &Path, forge: Forge, build: &BuildMethod) -> bool {
+        let read_files = |folder: &str, start: &str| -> Vec<String> {
+            let paths = list_files(top, folder, 0, |name| name.starts_with(start));
+            paths.iter().filter_map(|path| read_checkout_file(top, path).ok()).collect()
+        };
+        let (folder, name) = forge.release_workflow_path().rsplit_once('/').unwrap_or_default();
+        let workflows = read_files(folder, name.trim_end_matches(".yml"));
+
+        let has_build = match build {
+            BuildMethod::Flake(outputs) => {
+                self.0.image_rules().iter().any(|rule| rule.targets.contains(outputs.target().as_str()))
+            }
+            BuildMethod::Command(command) => {
+                workflows.iter().any(|text| text.contains(&format!("'{}'", command.replace('\'', "''"))))
+            }
+            BuildMethod::Dockerfile(build) => {
+                read_files("", BUILD_SCRIPT).iter().any(|script| build.is_built_by(script))
+            }
+        };
+        !workflows.is_empty() && !has_build
+    }
+}
 
 /// The jobs of the new image sign like the existing jobs, so the policy needs no further builder.
 pub(crate) struct EarlierSetup {
@@ -19,22 +68,29 @@ pub(crate) struct EarlierSetup {
     workflow: String,
     /// The highest quorum of the other images.
     quorum: u32,
+    /// The target of another image in the same repository.
+    sibling_target: Option<String>,
     pub(super) key: Option<PublicKey>,
     pub(crate) new_workflow_path: &'static str,
     pub(super) new_script_path: &'static str,
 }
 
 impl EarlierSetup {
-    /// `None` if the checkout has no policy, or if the policy has the image.
-    pub(crate) fn find(top: &Path, forge: Forge, image: &Repository) -> Result<Option<Self>, Error> {
-        let path = top.join(POLICY_PATH);
-        if !path.symlink_metadata().is_ok_and(|file| file.is_file()) {
-            return Ok(None);
-        }
-
-        let policy = files::read_policy(&path)?;
-        if policy.find_image_rule(image).is_some() {
-            return Ok(None);
+    pub(super) fn new(
+        top: &Path,
+        EarlierPolicy(policy): EarlierPolicy,
+        forge: Forge,
+        image: &Repository,
+        variant: Option<&ImageVariant>,
+    ) -> Result<Self, Error> {
+        let sibling = policy.find_image_rule(image);
+        if let Some(pattern) =
+            sibling.map(ImageRule::repository).filter(|pattern| *pattern != image.to_string())
+        {
+            return Err(Error::invalid_request(format!(
+                "a rule for the variant would replace the rule `{pattern}` for {image}"
+            ))
+            .hint(format!("first give {image} an `[[image]]` of its own in `{POLICY_PATH}`")));
         }
 
         let name = forge.builder_name();
@@ -49,18 +105,33 @@ impl EarlierSetup {
             .iter()
             .map(|rule| rule.required_quorum(&VerdictPurpose::Verify).quorum.get());
 
-        let image_name = FlakePackage::from_image_name(image);
+        let image_name = FlakePackage::from_image_name(image).with_variant(variant);
         let workflow_path = forge.release_workflow_path();
-        Ok(Some(Self {
+        let earlier = Self {
             policy_text: read_checkout_file(top, POLICY_PATH)
                 .map_err(|why| Error::invalid_request(format!("cannot extend `{POLICY_PATH}`: {why}")))?,
             workflow: read_checkout_file(top, workflow_path).unwrap_or_default(),
             quorum: quorums.max().unwrap_or(1),
+            sibling_target: sibling.and_then(|rule| rule.targets.first().cloned()),
             key: builder.unrevoked_keys().last().cloned(),
             // The paths are leaked, because the released type of a generated file has a static path.
             new_workflow_path: workflow_path.replace(".yml", &format!("-{}.yml", image_name.as_str())).leak(),
             new_script_path: format!("{BUILD_SCRIPT}-of-{}", image_name.as_str()).leak(),
-        }))
+        };
+
+        if variant.is_some()
+            && earlier.has_older_workflows()
+            && matches!(forge, Forge::GitHub | Forge::GitLab)
+        {
+            return Err(Error::invalid_request(format!("a variant needs the jobs of quorate 0.4.0, and `{workflow_path}` is older"))
+                .hint("update the commit or the copies that it uses, and add the input `allow-pending: false` next to `policy`"));
+        }
+        Ok(earlier)
+    }
+
+    /// Whether the existing workflow is from before the scheduled job, so that the new one must not use it.
+    pub(super) fn has_older_workflows(&self) -> bool {
+        !self.workflow.contains("allow-pending") && !self.workflow.contains("late-votes")
     }
 
     /// The values of the lines `KEY: VALUE` in the existing workflow.
@@ -119,19 +190,39 @@ impl EarlierSetup {
             }
         }
 
-        if !self.list_values(&["evidence-from", "QUORATE_EVIDENCE_FROM"]).is_empty() {
-            steps.push(format!(
-                "copy the repositories with further votes from the first workflow to {}",
-                self.new_workflow_path
-            ));
+        let settings = [
+            (&["evidence-from", "QUORATE_EVIDENCE_FROM"][..], "the repositories with further votes"),
+            (&["environment"], "the environment with the reviewers"),
+        ];
+        for (keys, setting) in settings {
+            if !self.list_values(keys).is_empty() {
+                steps.push(format!("copy {setting} from the first workflow to {}", self.new_workflow_path));
+            }
         }
 
-        if let Some(build) = project.build_command() {
-            steps.push(format!("a second builder now needs one run for each image, such as `quorate rebuild {} --build '{build}' …`", project.image()));
+        if let Some(target) = &self.sibling_target {
+            steps.push(format!(
+                "a second builder now needs one run for each variant: add `--target {target}` to its command, and run another with `{}`",
+                format_image_options(project)
+            ));
+        } else if project.build_command().is_some() {
+            steps.push(format!(
+                "a second builder now needs one run for each image, such as `quorate rebuild {} …`",
+                format_image_options(project)
+            ));
         }
+        steps.push(format!(
+            "from now on, put each withdrawal into the `[[image]]` of its image: at the end of {POLICY_PATH}, it only applies to the last one"
+        ));
 
         steps
     }
+}
+
+/// The arguments of `rebuild` that select the image and its build.
+fn format_image_options(project: &ProjectSettings) -> String {
+    let build = project.build_command().map(|build| format!(" --build {}", quote_for_shell(build)));
+    format!("{}{}{}", project.image(), format_variant_options(project), build.unwrap_or_default())
 }
 
 /// Reads the value of a `uses:` or `component:` line. Returns `None` if it names no workflow of quorate.

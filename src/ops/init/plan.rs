@@ -3,14 +3,16 @@
 use std::path::Path;
 
 use quorate_init::{
-    BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings, POLICY_PATH,
-    ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
+    BuildChoice, BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings,
+    POLICY_PATH, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
+    have_same_name, list_flake_builds,
 };
 use quorate_types::error::Error;
 use quorate_verify::policy::Policy;
 
 use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
+use super::earlier_setup::EarlierSetup;
 use super::forge_settings::ForgeApi;
 use super::request::InitRequest;
 use super::settings::InitSettings;
@@ -21,7 +23,7 @@ use crate::files::new_files;
 use crate::files::new_files::create_all_or_none;
 use crate::rebuild::committed_files::list_tracked_links;
 use crate::registry::Registry;
-use crate::report::init::{ForgeChanges, InitAdvice, InitReport};
+use crate::report::init::{ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
 
 /// A new project, before anything is written.
 pub(crate) struct InitPlan {
@@ -37,6 +39,9 @@ pub(crate) struct InitPlan {
     extends_policy: bool,
     /// Steps that depend on the existing files.
     further_steps: Vec<String>,
+    command: InitCommand,
+    /// The other images of the checkout.
+    other_builds: Vec<BuildChoice>,
     /// The new files that git ignores.
     ignored_files: Vec<String>,
 }
@@ -93,6 +98,8 @@ impl InitPlan {
             further_steps.extend(list_archive_obstacles(top).await);
         }
 
+        let other_builds =
+            if extends_policy { Vec::new() } else { list_other_builds(&detected, &settings, &project) };
         let paths: Vec<&str> = own_files.iter().chain(&copies).map(|file| file.path).collect();
         let ignored_files = git::list_ignored_paths(top, &paths).await;
 
@@ -105,6 +112,8 @@ impl InitPlan {
             new_key,
             extends_policy,
             further_steps,
+            command: request.command.clone(),
+            other_builds,
             ignored_files,
         })
     }
@@ -140,7 +149,16 @@ impl InitPlan {
         columns: usize,
     ) -> String {
         let Self { project, detected, settings, new_key, .. } = self;
+        let files = self.list_files();
+        let run = InitRun {
+            command: &self.command,
+            checkout_root: &detected.checkout.top,
+            written_files: if is_preview { &[] } else { &files },
+        };
+
         let advice = InitAdvice {
+            run: Some(run),
+            other_builds: &self.other_builds,
             project,
             settings: &settings.to_setting_rows(project),
             old_jobs: &detected.old_jobs,
@@ -182,7 +200,7 @@ fn build_project(
             Error::invalid_request("with `--build`, `--package` is only a name for the votes, such as `app`")
                 .hint("to build a flake, leave out `--build`")
         })?,
-        (None, None) => FlakePackage::from_image_name(&image),
+        (None, None) => FlakePackage::from_image_name(&image).with_variant(request.variant.as_ref()),
     };
 
     let uses_file = |path| {
@@ -212,8 +230,34 @@ fn build_project(
         .with_program_source(source)
         .with_branch(settings.branch.value.clone())
         .with_workflow_path(workflow_path)
+        .with_variant(request.variant.clone(), settings.latest_tag.clone())
+        .with_description(settings.description.clone())
+        .with_older_workflows(request.earlier.as_ref().is_some_and(EarlierSetup::has_older_workflows))
         .with_transparency(request.transparency)
         .with_image_tag_prefix(&settings.image_tag_prefix.value))
+}
+
+/// The images of the old jobs and of the flake that the new jobs do not build.
+fn list_other_builds(
+    detected: &DetectedProject,
+    settings: &InitSettings,
+    project: &ProjectSettings,
+) -> Vec<BuildChoice> {
+    let mut builds = detected.list_old_builds();
+    for build in list_flake_builds(&detected.flake_images) {
+        if builds.iter().all(|old| old.build.value.to_option() != build.value.to_option()) {
+            builds.push(BuildChoice { build, repository: None, variant: None });
+        }
+    }
+
+    for choice in &mut builds {
+        choice.repository.take_if(|repository| have_same_name(repository, project.image()));
+    }
+    builds.retain(|choice| {
+        let is_other_variant = choice.variant.is_some() && choice.variant.as_ref() != project.variant();
+        choice.build.value.to_option() != settings.build.value.to_option() || is_other_variant
+    });
+    builds
 }
 
 /// The files for the project. The policy among them is checked.

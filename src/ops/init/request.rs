@@ -1,8 +1,9 @@
 //! The values that the user gives to `init`, and those that are still missing.
 
 use quorate_init::{
-    BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildMethod, DerivedSetting, FlakeOutputs, Forge, ReleaseBranch,
-    WorkflowSource,
+    BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildChoice, BuildMethod, DerivedSetting, ExistingReleaseJobs,
+    FlakeImage, FlakeOutputs, Forge, ImageVariant, ReleaseBranch, UnclearBuild, WorkflowSource,
+    have_same_name, is_named_like_project,
 };
 use quorate_types::error::Error;
 use quorate_types::oci::{Platform, Reference, Repository};
@@ -11,8 +12,9 @@ use quorate_verify::policy::TransparencyLevel;
 
 use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
-use super::earlier_setup::EarlierSetup;
+use super::earlier_setup::{EarlierPolicy, EarlierSetup};
 use super::search;
+use crate::report::init::InitCommand;
 
 /// The values from options and from the answers of the user. `init` derives the others.
 pub(crate) struct InitRequest {
@@ -20,11 +22,14 @@ pub(crate) struct InitRequest {
     pub(crate) platforms: Vec<Platform>,
     pub(crate) package: Option<FlakeOutputs>,
     pub(crate) build: Option<String>,
+    pub(crate) variant: Option<ImageVariant>,
     pub(crate) workflow_source: Option<WorkflowSource>,
     pub(crate) public_key: Option<PublicKey>,
     pub(crate) job_image: Option<Reference>,
     pub(crate) transparency: Option<TransparencyLevel>,
     pub(crate) branch: Option<ReleaseBranch>,
+    /// The options of this run, with the answers of the user.
+    pub(crate) command: InitCommand,
     /// Set if the image is added to an existing policy.
     pub(crate) earlier: Option<EarlierSetup>,
 }
@@ -36,10 +41,9 @@ pub(crate) enum MissingValue {
     Image,
     PublicKey,
     JobImage,
-    /// `finding` describes what the checkout has instead of one clear build.
-    Build {
-        finding: Option<String>,
-    },
+    Build(UnclearBuild),
+    /// The policy has this repository, with another build.
+    Variant(Repository),
 }
 
 impl InitRequest {
@@ -63,8 +67,8 @@ impl InitRequest {
         if self.job_image.is_none() && forge == Forge::GitLab {
             missing.push(MissingValue::JobImage);
         }
-        if let Err(finding) = self.choose_build(image.as_ref(), detected) {
-            missing.push(MissingValue::Build { finding });
+        if let Err(unclear) = self.choose_build(image.as_ref(), detected) {
+            missing.push(MissingValue::Build(unclear));
         }
 
         missing
@@ -75,43 +79,78 @@ impl InitRequest {
         forge: Forge,
         detected: &DetectedProject,
     ) -> Option<DerivedSetting<Repository>> {
-        match &self.image {
-            Some(image) => Some(DerivedSetting::from_option(image.clone(), "--image")),
-            None => detected.old_jobs.derive_image(forge, &detected.home),
+        if let Some(image) = &self.image {
+            return Some(DerivedSetting::from_option(image.clone(), "--image"));
+        }
+
+        let usual = detected.old_jobs.derive_image(forge, &detected.home);
+        match self.choose_build(usual.as_ref().map(|usual| &usual.value), detected) {
+            Ok(build) if !matches!(build.value, BuildMethod::Command(_)) => {
+                find_repository_of_build(&build.value, usual, detected)
+            }
+            _ => usual,
         }
     }
 
-    /// The given build, or else the build of the checkout. The error describes what was found instead.
+    /// The old jobs that release the image. If the image is only the first of several, all jobs count.
+    pub(super) fn select_old_jobs<'a>(
+        &'a self,
+        image: Option<&'a Repository>,
+        detected: &'a DetectedProject,
+    ) -> ExistingReleaseJobs<'a> {
+        let is_chosen = self.image.is_some() || self.has_build();
+        let image = image.filter(|image| is_chosen || is_named_like_project(image, &detected.home));
+        detected.old_jobs.select_release_jobs(image).with_variant(self.variant.as_ref())
+    }
+
+    fn has_build(&self) -> bool {
+        self.build.is_some() || self.package.is_some()
+    }
+
+    /// The given build, or else the only build of the checkout.
     pub(super) fn choose_build(
         &self,
         image: Option<&Repository>,
         detected: &DetectedProject,
-    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+    ) -> Result<DerivedSetting<BuildMethod>, UnclearBuild> {
         let top = &detected.checkout.top;
-        let jobs = detected.old_jobs.select_release_jobs(image);
+        let jobs = self.select_old_jobs(image, detected);
         let read_file = |path: &str| search::read_checkout_file(top, path).ok();
 
         match (self.build.as_deref(), &self.package) {
-            (Some(path), _) if search::is_named_like_dockerfile(path) => {
-                let found = search::open_dockerfile(top, path.trim_start_matches("./"));
-                found
-                    .map(|found| jobs.use_dockerfile(&found))
-                    .ok_or_else(|| Some(format!("{path} is not a Dockerfile below the top of the checkout")))
+            (Some(value), _) if search::is_named_like_dockerfile(value) => {
+                let given = search::open_given_dockerfile(top, value).ok_or_else(|| {
+                    UnclearBuild::because(format!(
+                        "{value} is not a Dockerfile below the top of the checkout"
+                    ))
+                })?;
+                Ok(jobs.use_dockerfile(&given))
             }
             // This command asks for the script of `init`.
             (Some(BUILD_SCRIPT_COMMAND), _) if read_file(BUILD_SCRIPT).is_none() => {
+                let jobs =
+                    if self.image.is_some() { jobs } else { detected.old_jobs.select_release_jobs(None) };
                 jobs.derive_build(&[], &search::find_dockerfiles(top), read_file)
             }
             (Some(command), _) => {
                 Ok(DerivedSetting::from_option(BuildMethod::Command(command.to_owned()), "--build"))
             }
             (None, Some(given)) => {
-                let outputs =
-                    jobs.use_outputs(given, &detected.flake_images).map_err(|why| Some(why.to_string()))?;
+                let outputs = jobs
+                    .use_outputs(given, &detected.flake_images)
+                    .map_err(|why| UnclearBuild::because(why.to_string()))?;
                 Ok(DerivedSetting::from_option(BuildMethod::Flake(outputs), "--package"))
             }
-            (None, None) if self.earlier.is_some() => {
-                Err(Some("a further image needs its own build".to_owned()))
+            (None, None) if self.earlier.is_some() || self.variant.is_some() => {
+                let mut old_builds =
+                    jobs.list_old_builds(&detected.flake_images, |path| read_file(path).is_some());
+                old_builds.retain(|old| {
+                    old.variant.is_some() && old.variant == self.variant && old.repository.is_none()
+                });
+                match &old_builds[..] {
+                    [only] => Ok(only.build.clone()),
+                    _ => Err(UnclearBuild::because("a further image needs its own build")),
+                }
             }
             (None, None) => {
                 jobs.derive_build(&detected.flake_images, &search::find_dockerfiles(top), read_file)
@@ -119,21 +158,40 @@ impl InitRequest {
         }
     }
 
-    /// Takes over the settings of the existing jobs, if the checkout has a policy without the given image.
+    /// Takes over the settings of the existing jobs, if the request adds an image or a variant to the policy. Returns the
+    /// missing value if it has a new build, but names neither.
     pub(crate) fn continue_earlier_setup(
         &mut self,
         forge: Forge,
         detected: &DetectedProject,
-    ) -> Result<(), Error> {
-        let Some(image) = &self.image else { return Ok(()) };
-        let Some(earlier) = EarlierSetup::find(&detected.checkout.top, forge, image)? else { return Ok(()) };
+    ) -> Result<Option<MissingValue>, Error> {
+        let top = &detected.checkout.top;
+        let policy = match EarlierPolicy::read(top) {
+            Ok(Some(policy)) => policy,
+            Err(error) if self.image.is_some() || self.variant.is_some() => return Err(error),
+            _ => return Ok(None),
+        };
+        let Some(image) = self.image.clone().or_else(|| policy.find_first_repository()) else {
+            return Ok(None);
+        };
 
+        if policy.has_image(&image, self.variant.as_ref()) {
+            let has_new_build = self.variant.is_none()
+                && self.has_build()
+                && self
+                    .choose_build(Some(&image), detected)
+                    .is_ok_and(|build| policy.lacks_build(top, forge, &build.value));
+            return Ok(has_new_build.then_some(MissingValue::Variant(image)));
+        }
+
+        let earlier = EarlierSetup::new(top, policy, forge, &image, self.variant.as_ref())?;
+        self.image = Some(image);
         self.public_key.clone_from(&earlier.key);
         self.transparency = self.transparency.or(earlier.transparency());
         self.workflow_source =
             self.workflow_source.take().or_else(|| earlier.workflow_source(detected.home.host()));
         self.earlier = Some(earlier);
-        Ok(())
+        Ok(None)
     }
 
     /// The path of a new build script.
@@ -157,4 +215,43 @@ impl InitRequest {
         }
         CiBuilderKey::default_path(&detected.home).map(CiBuilderKey::load_or_generate).transpose()
     }
+}
+
+/// The repository that the old jobs or quorate's Nix module have for a build. Otherwise it is the `usual` one, unless that
+/// may belong to another image.
+fn find_repository_of_build(
+    build: &BuildMethod,
+    usual: Option<DerivedSetting<Repository>>,
+    detected: &DetectedProject,
+) -> Option<DerivedSetting<Repository>> {
+    let is_usual = |old: &BuildChoice| {
+        old.repository
+            .as_ref()
+            .zip(usual.as_ref())
+            .is_some_and(|(old, usual)| have_same_name(old, &usual.value))
+    };
+    let (own, others): (Vec<_>, Vec<_>) = detected
+        .list_old_builds()
+        .into_iter()
+        .partition(|old| old.build.value.to_option() == build.to_option());
+    if own.iter().any(is_usual) {
+        return usual;
+    }
+    if let Some(old) = own.iter().find_map(|old| Some(old.build.with_value(old.repository.clone()?))) {
+        return Some(DerivedSetting { doubt: None, ..old });
+    }
+
+    let is_built =
+        |image: &&FlakeImage| build.flake_outputs().is_some_and(|outputs| *outputs.target() == image.package);
+    if let Some(repository) =
+        detected.flake_images.iter().find(is_built).and_then(|image| image.repository.clone())
+    {
+        return Some(DerivedSetting::new(repository, "from the option `registry` of the flake"));
+    }
+
+    let is_of_other_build = others.iter().any(is_usual);
+    usual.filter(|usual| {
+        is_named_like_project(&usual.value, &detected.home)
+            || !is_of_other_build && !detected.old_jobs.pushes_other_image(&usual.value)
+    })
 }

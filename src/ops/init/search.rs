@@ -66,16 +66,25 @@ pub(crate) fn find_dockerfiles(top: &Path) -> Vec<DockerfileBuild> {
     paths.iter().take(MAX_FILES).filter_map(|path| open_dockerfile(top, path)).collect()
 }
 
-pub(super) fn is_named_like_dockerfile(path: &str) -> bool {
+pub(crate) fn is_named_like_dockerfile(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
-    let mut words = name.split(['.', '-', '_']);
+    let mut words = name.split(['.', '-', '_', '#']);
     !path.contains(' ')
         && !matches!(words.clone().next_back(), Some("dockerignore" | "sh"))
         && words.any(|word| matches!(word, "dockerfile" | "containerfile"))
 }
 
+/// The build that a value such as `web/Dockerfile` or `Dockerfile#STAGE` names.
+pub(super) fn open_given_dockerfile(top: &Path, value: &str) -> Option<DockerfileBuild> {
+    let value = value.trim_start_matches("./");
+    match value.split_once('#') {
+        Some((path, stage)) => open_dockerfile(top, path)?.with_target(stage),
+        None => open_dockerfile(top, value),
+    }
+}
+
 /// The build of a Dockerfile. Its context is its folder, unless it copies a file that only the top of the checkout has.
-pub(super) fn open_dockerfile(top: &Path, path: &str) -> Option<DockerfileBuild> {
+fn open_dockerfile(top: &Path, path: &str) -> Option<DockerfileBuild> {
     let instructions = parse_instructions(&read_checkout_file(top, path).ok()?);
     let folder = path.rsplit_once('/').map_or(".", |(folder, _)| folder);
 
@@ -146,7 +155,12 @@ fn read_text_files(top: &Path, paths: impl IntoIterator<Item = String>) -> FileT
 }
 
 /// The paths of the files whose names are wanted, upper levels first. Links to folders are not followed.
-fn list_files(top: &Path, folder: &str, levels: usize, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+pub(super) fn list_files(
+    top: &Path,
+    folder: &str,
+    levels: usize,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Vec<String> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];
 

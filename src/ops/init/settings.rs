@@ -1,8 +1,8 @@
 //! The settings of a new project, each with its source.
 
 use quorate_init::{
-    BuildMethod, DerivedSetting, FlakeOutputs, Forge, LatestTagState, ProjectError, ProjectSettings,
-    ReleaseBranch,
+    BuildMethod, DerivedSetting, DockerfileBuild, FlakeOutputs, Forge, LatestTagState, ProjectError,
+    ProjectSettings, ReleaseBranch,
 };
 use quorate_types::error::Error;
 use quorate_types::oci::{ImageIndex, NixSystem, Platform, Repository};
@@ -21,7 +21,10 @@ pub(super) struct InitSettings {
     pub(super) build: DerivedSetting<BuildMethod>,
     pub(super) image_tag_prefix: DerivedSetting<String>,
     pub(super) branch: DerivedSetting<Option<ReleaseBranch>>,
+    /// The tag that follows the newest release, and its image.
+    pub(super) latest_tag: String,
     pub(super) latest: LatestTagState,
+    pub(super) description: Option<String>,
 }
 
 impl InitSettings {
@@ -35,21 +38,26 @@ impl InitSettings {
         let image = request
             .choose_image(forge, detected)
             .ok_or_else(|| Error::invalid_request("`--image` is missing"))?;
-        let mut build = request.choose_build(Some(&image.value), detected).map_err(|finding| {
-            Error::invalid_request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
+        let mut build = request.choose_build(Some(&image.value), detected).map_err(|unclear| {
+            Error::invalid_request("`--build` or `--package` is missing")
+                .hint(unclear.finding.unwrap_or_default())
         })?;
 
+        let jobs =
+            detected.old_jobs.select_release_jobs(Some(&image.value)).with_variant(request.variant.as_ref());
+        let mut description = jobs.find_description().map(str::to_owned);
         if let BuildMethod::Dockerfile(build) = &mut build.value {
             let dockerfile = read_checkout_file(&detected.checkout.top, build.file()).unwrap_or_default();
             build.add_release_values(&dockerfile, &detected.home);
+            description = description.or_else(|| DockerfileBuild::find_description(&dockerfile));
         }
 
+        let latest_tag = jobs.derive_latest_tag();
         let (latest, published_platforms) = match registry {
-            Some(registry) => fetch_latest_tag(registry, &image.value).await,
+            Some(registry) => fetch_latest_tag(registry, &image.value, &latest_tag).await,
             None => (LatestTagState::Unknown, Vec::new()),
         };
 
-        let jobs = detected.old_jobs.select_release_jobs(Some(&image.value));
         let outputs = build.value.flake_outputs();
         let systems = if !request.platforms.is_empty() {
             let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
@@ -75,18 +83,22 @@ impl InitSettings {
         };
         let image_tag_prefix = jobs.derive_tag_prefix();
 
-        Ok(Self { image, systems, build, image_tag_prefix, branch, latest })
+        Ok(Self { image, systems, build, image_tag_prefix, branch, latest_tag, latest, description })
     }
 
     pub(super) fn to_setting_rows(&self, project: &ProjectSettings) -> [DerivedSettingRow; 5] {
         let (build, build_option) = match &self.build.value {
             BuildMethod::Flake(outputs) => (format_nix_build(outputs, &self.systems.value), "`--package`"),
-            _ => (project.build_command().unwrap_or_default().to_owned(), "`--build`"),
+            BuildMethod::Command(command) => (command.clone(), "`--build`"),
+            BuildMethod::Dockerfile(build) => {
+                let command = project.build_command().unwrap_or_default();
+                (format!("{}, with {command}", build.to_option_value()), "`--build`")
+            }
         };
 
         let versions: &[&str] = if project.releases_git_tags() { &["1.4.2", "1.4", "1"] } else { &[] };
-        let image_tags =
-            versions.iter().map(|version| project.image_tag(version) + ", ").collect::<String>() + "latest";
+        let image_tags = versions.iter().map(|version| project.image_tag(version) + ", ").collect::<String>()
+            + project.latest_tag();
 
         [
             ("image", self.image.with_value(self.image.value.to_string()), "`--image`"),
@@ -141,9 +153,13 @@ fn find_system(platform: &Platform) -> Result<NixSystem, Error> {
         .ok_or_else(|| Error::invalid_request(format!("`--platform`: quorate does not support {platform}")))
 }
 
-/// The image that the tag `latest` names, and its platforms if it is an index.
-async fn fetch_latest_tag(registry: &Registry, repository: &Repository) -> (LatestTagState, Vec<Platform>) {
-    let (Ok(tag), Ok(())) = ("latest".parse(), registry.announce_access(repository, Access::Pull)) else {
+/// The image that a tag such as `latest` names, and its platforms if it is an index.
+async fn fetch_latest_tag(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &str,
+) -> (LatestTagState, Vec<Platform>) {
+    let (Ok(tag), Ok(())) = (tag.parse(), registry.announce_access(repository, Access::Pull)) else {
         return (LatestTagState::Unknown, Vec::new());
     };
 

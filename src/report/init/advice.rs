@@ -5,17 +5,14 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_init::{
-    BUILDKIT_VERSION, CiSecret, DerivedSetting, ExistingCiJobs, Forge, LatestTagState, ProjectSettings,
-    PushingLineKind, SIGNING_RUNNER_LABEL, SettingSource, SubmodulesAndLfsFiles, list_required_secrets,
+    BUILDKIT_VERSION, BuildChoice, CiSecret, DerivedSetting, ExistingCiJobs, Forge, LatestTagState,
+    ProjectSettings, SIGNING_RUNNER_LABEL, SettingSource, SubmodulesAndLfsFiles, list_required_secrets,
 };
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 
-use super::shorten_copy_path;
+use super::{InitRun, shorten_copy_path};
 use crate::report::style::push_line_wrapped_at;
-
-/// More lines of old jobs are only listed by their numbers.
-const MAX_OLD_JOB_LINES: usize = 3;
 
 /// A setting of the project as text, with its source.
 pub(crate) struct DerivedSettingRow {
@@ -37,6 +34,10 @@ pub(crate) struct ForgeChanges {
 /// Everything that the advice depends on.
 pub(crate) struct InitAdvice<'a> {
     pub(crate) project: &'a ProjectSettings,
+    /// `None` if the advice is not for a run of the program.
+    pub(crate) run: Option<InitRun<'a>>,
+    /// The images of the checkout that the new jobs do not build.
+    pub(crate) other_builds: &'a [BuildChoice],
     pub(crate) settings: &'a [DerivedSettingRow],
     pub(crate) old_jobs: &'a ExistingCiJobs,
     pub(crate) linked_sources: &'a SubmodulesAndLfsFiles,
@@ -116,8 +117,8 @@ impl InitAdvice<'_> {
             .into_iter()
             .chain(self.list_ci_steps())
             .chain(self.further_steps.iter().map(AdviceParagraph::new))
-            .chain(self.describe_old_push_lines())
-            .chain(self.describe_other_old_jobs());
+            .chain(self.list_old_release_steps())
+            .chain(self.describe_release_bot());
 
         let mut text = "Next steps:\n".to_owned();
         for (number, step) in steps.chain(self.list_release_steps()).enumerate() {
@@ -178,16 +179,18 @@ impl InitAdvice<'_> {
         let image = self.project.image();
         let mut steps = Vec::new();
 
-        if self.project.has_workflow_copies() && forge == Forge::GitHub {
-            steps.push(
-                AdviceParagraph::new(
-                    "use runners that have `quorate`, or push its source to github.com and start again with `--pieces github.com/OWNER/quorate@COMMIT`"));
+        // A further image uses the workflows that the first one has.
+        if self.project.has_workflow_copies() && forge == Forge::GitHub && !self.project.is_further_image() {
+            let restart =
+                self.run.map(|run| run.format_restart("--pieces", "github.com/OWNER/quorate@COMMIT"));
+            let text = "use runners that have `quorate`, or push its source to github.com and start again:";
+            steps.push(AdviceParagraph::new(text).with_lines(restart));
         }
 
         let workflow = self.project.workflow_path();
-        if forge == Forge::GitLab && workflow != forge.release_workflow_path() {
+        if forge == Forge::GitLab && self.project.is_further_image() {
             let job = format!(
-                "release-{}: {{ stage: build, trigger: {{ include: {workflow}, strategy: depend }} }}",
+                "release-{}: {{ stage: build, trigger: {{ include: {workflow}, strategy: depend }}, variables: {{ QUORATE_JOB_PARENT_SOURCE: $CI_PIPELINE_SOURCE }} }}",
                 self.project.vote_target()
             );
             steps.push(AdviceParagraph::new("add this job to .gitlab-ci.yml:").with_lines([job]));
@@ -196,6 +199,18 @@ impl InitAdvice<'_> {
                 "add `include: {workflow}` to .gitlab-ci.yml, or `- {workflow}` to an existing list. If the file has \
                  `stages`, they must include `build` and `deploy`"
             )));
+        }
+
+        if forge == Forge::GitLab && !self.project.is_further_image() {
+            steps.push(AdviceParagraph::new(
+                "in Settings > CI/CD > Variables, set \"Minimum role to use pipeline variables\" to \"No one allowed\". Otherwise a \
+                 build can start a pipeline with its own variables",
+            ));
+        }
+        if forge == Forge::GitLab && self.project.has_scheduled_job() && !self.project.is_further_image() {
+            let text = "add a schedule for the default branch, such as `17 */3 * * *`. It releases each version whose last vote is late:";
+            let page = format!("{}/-/pipeline_schedules", self.project.repository().url());
+            steps.push(AdviceParagraph::new(text).with_lines([page]));
         }
 
         steps.extend(self.describe_secrets());
@@ -268,7 +283,7 @@ impl InitAdvice<'_> {
             }
             Forge::Forgejo | Forge::Gitea => format!(
                 "provide a runner for each of these labels, or the jobs never start: {labels} (with {programs}), and \
-                 `{SIGNING_RUNNER_LABEL}` (with quorate, and `capacity: 4`). All need git and node"
+                 `{SIGNING_RUNNER_LABEL}` (with quorate, jq and `capacity: 4`). All need git and node"
             ),
         }))
     }
@@ -280,7 +295,11 @@ impl InitAdvice<'_> {
 
         let mut sentences = Vec::new();
         if has_submodules {
-            sentences.push(if flake.is_some_and(|outputs| !outputs.has_submodules()) {
+            let lacks_submodules = flake.is_some_and(|outputs| !outputs.has_submodules());
+            sentences.push(if lacks_submodules && self.project.is_further_image() {
+                "the builders fetch no submodules. If the image needs them, remove the new files and the new `[[image]]`, \
+                 and run `init` with a `--package` such as `.?submodules=1#image`"
+            } else if lacks_submodules {
                 "the builders fetch no submodules. If the image needs them, remove the new files, and run `init` with a \
                  `--package` such as `.?submodules=1#image`"
             } else {
@@ -293,70 +312,6 @@ impl InitAdvice<'_> {
         }
 
         (!sentences.is_empty()).then(|| AdviceParagraph::new(sentences.join(". Also ")))
-    }
-
-    /// The step that stops the old jobs from moving the tags of releases.
-    fn describe_old_push_lines(&self) -> Option<AdviceParagraph> {
-        const CAN_MISS: &str = "`init` can miss such lines";
-        let found = self.old_jobs.select_release_jobs(Some(self.project.image())).list_pushing_lines();
-        if found.is_empty() {
-            let may_have_pushed = !self.old_jobs.is_empty()
-                || matches!(self.latest, LatestTagState::PointsTo(_))
-                || (self.latest == LatestTagState::Unknown && self.old_jobs.has_files());
-            if !may_have_pushed {
-                return None;
-            }
-
-            let text =
-                format!("check that no old job pushes `latest` or a version: none was found, but {CAN_MISS}");
-            return Some(AdviceParagraph::new(text));
-        }
-
-        let text = format!("remove what pushes `latest` or a version ({CAN_MISS})");
-        if found.len() > MAX_OLD_JOB_LINES {
-            let mut last_path = "";
-            let places = found.keys().map(|line| {
-                let is_same_file = last_path == line.path;
-                last_path = &line.path;
-                if is_same_file { line.number.to_string() } else { line.to_string() }
-            });
-            let mut text = format!("{text}: {}", places.collect::<Vec<_>>().join(", "));
-            if found.values().any(|kind| *kind == PushingLineKind::ImplicitLatest) {
-                text.push_str(". docker/metadata-action needs `flavor: latest=false`");
-            }
-            return Some(AdviceParagraph::new(text));
-        }
-
-        let lines = found.iter().map(|(line, kind)| match kind {
-            PushingLineKind::ReleaseTag => format!("{line}: {}", self.old_jobs.line_text(line)),
-            PushingLineKind::ImplicitLatest => format!("{line}: adds `latest`; set `flavor: latest=false`"),
-            PushingLineKind::UnknownTag => {
-                format!("{line} (if it is such a tag): {}", self.old_jobs.line_text(line))
-            }
-            PushingLineKind::Script => {
-                format!("{line} (if it pushes images): {}", self.old_jobs.line_text(line))
-            }
-        });
-        Some(AdviceParagraph::new(text).with_lines(lines))
-    }
-
-    /// The old jobs that move other tags, or delete images.
-    fn describe_other_old_jobs(&self) -> Vec<AdviceParagraph> {
-        let jobs = self.old_jobs.select_release_jobs(Some(self.project.image()));
-        let tags = Vec::from_iter(jobs.list_other_tags());
-
-        let mut steps = Vec::new();
-        if !tags.is_empty() {
-            steps.push(format!(
-                "old jobs still move `{}` without votes: use `[[image.tag]]` instead",
-                tags.join("`, `")
-            ));
-        }
-        if let Some(line) = self.old_jobs.find_clean_up() {
-            steps.push(format!("check the clean-up in {line}: releases need their untagged images, and the tags `git-*` and `sha256-*`"));
-        }
-
-        steps.into_iter().map(AdviceParagraph::new).collect()
     }
 
     fn list_release_steps(&self) -> Vec<AdviceParagraph> {
@@ -389,8 +344,9 @@ impl InitAdvice<'_> {
             Forge::Forgejo | Forge::Gitea => "`QUORATE_ADOPT: DIGEST` to the job `release`",
         };
         Some(AdviceParagraph::new(format!(
-            "if `quorate resolve {}:latest` prints a digest, add {setting}",
-            self.project.image()
+            "if `quorate resolve {}:{}` prints a digest, add {setting}",
+            self.project.image(),
+            self.project.latest_tag()
         )))
     }
 
@@ -418,7 +374,9 @@ impl InitAdvice<'_> {
 
     fn describe_release(&self) -> AdviceParagraph {
         let text = match self.latest {
-            LatestTagState::PointsTo(digest) => format!("release. `latest` then moves from {digest}:"),
+            LatestTagState::PointsTo(digest) => {
+                format!("release. `{}` then moves from {digest}:", self.project.latest_tag())
+            }
             _ if self.project.image().host() == "ghcr.io" => {
                 "release. A new GHCR package can be private: then change its visibility".to_owned()
             }

@@ -30,11 +30,12 @@ impl InitAdvice<'_> {
     /// How to try the new jobs, and how to return to the old ones.
     fn describe_trial_and_rollback(&self) -> Vec<AdviceParagraph> {
         let image = self.project.image();
+        let latest = self.project.latest_tag();
         let workflow = self.project.workflow_path();
         let dry_run = match self.project.forge() {
             Forge::GitHub => "`dry-run: true` below `release:`, `with:`",
             Forge::GitLab => "`dry-run: true` below `inputs:`",
-            Forge::Forgejo | Forge::Gitea => "`--dry-run` to the command `quorate promote`",
+            Forge::Forgejo | Forge::Gitea => "`--dry-run` to the last `quorate promote`",
         };
 
         let mut paragraphs = Vec::new();
@@ -47,8 +48,8 @@ impl InitAdvice<'_> {
 
         if let LatestTagState::PointsTo(digest) = self.latest {
             let text =
-                format!("to go back, restore the old workflow, remove {workflow}, and move `latest` back:");
-            let command = format!("docker buildx imagetools create --tag {image}:latest {image}@{digest}");
+                format!("to go back, restore the old workflow, remove {workflow}, and move `{latest}` back:");
+            let command = format!("docker buildx imagetools create --tag {image}:{latest} {image}@{digest}");
             paragraphs.push(AdviceParagraph::new(text).with_lines([command]));
         }
 
@@ -58,7 +59,7 @@ impl InitAdvice<'_> {
     /// How to sign in the old workflow, instead of replacing its build.
     fn describe_keeping_old_build(&self) -> Option<AdviceParagraph> {
         let project = self.project;
-        if project.forge() != Forge::GitHub {
+        if project.forge() != Forge::GitHub || project.variant().is_some() {
             return None;
         }
 
@@ -111,6 +112,7 @@ impl InitAdvice<'_> {
         let project = self.project;
         let url = project.repository().url();
         let image = project.image();
+        let latest = project.latest_tag();
         let workflow = project.workflow_path();
 
         let (place, page, record) = match project.forge() {
@@ -131,10 +133,10 @@ impl InitAdvice<'_> {
         [
             AdviceParagraph::new("tell users in your README how to check the image:").with_lines([
                 format!("- In a browser: [download the HTML page of a release]({url}/{place}) and open it."),
-                format!("- With quorate, in a clone: `quorate verify {image}:latest --policy {POLICY_PATH}{root}`"),
+                format!("- With quorate, in a clone: `quorate verify {image}:{latest} --policy {POLICY_PATH}{root}`"),
                 format!(
                     "- With cosign, which trusts our release job instead of counting votes: `cosign verify-attestation \
-                     --type {SUMMARY_V1} --key record.key.pub{root} {image}:latest`"
+                     --type {SUMMARY_V1} --key record.key.pub{root} {image}:{latest}`"
                 ),
             ]),
             AdviceParagraph::new(format!(

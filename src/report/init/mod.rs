@@ -1,7 +1,10 @@
 //! `init`: what is written, and what is next.
 
 mod advice;
+mod command;
 mod later;
+mod old_release;
+mod release_bots;
 mod second_builder;
 
 use std::fmt::Write as _;
@@ -13,6 +16,8 @@ use serde_json::Value;
 #[cfg(feature = "cli")]
 pub(crate) use self::advice::DerivedSettingRow;
 pub(crate) use self::advice::{ForgeChanges, InitAdvice};
+pub(crate) use self::command::{InitCommand, InitRun};
+pub(crate) use self::second_builder::format_variant_options;
 use super::json::{json_types, to_json_document};
 use super::render::RenderReport;
 use super::style::TextStyle;

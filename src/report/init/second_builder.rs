@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use quorate_init::{
-    BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, FlakeOutputs, Forge, POLICY_PATH, SIGNING_CONFIG_PATH,
-    TRUSTED_ROOT_PATH,
+    BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, FlakeOutputs, Forge, POLICY_PATH, ProjectSettings,
+    SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH,
 };
 use quorate_types::oci::NixSystem;
 
@@ -63,8 +63,9 @@ impl InitAdvice<'_> {
             project.workflow_path()
         );
         let verify = format!(
-            "quorate verify {}:latest --policy {POLICY_PATH}{} --evidence-from {VOTES_REPOSITORY}",
+            "quorate verify {}:{} --policy {POLICY_PATH}{} --evidence-from {VOTES_REPOSITORY}",
             project.image(),
+            project.latest_tag(),
             self.format_trusted_root()
         );
 
@@ -79,7 +80,7 @@ impl InitAdvice<'_> {
             AdviceParagraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
                 .with_lines([format!("{rebuild} --attach-to {VOTES_REPOSITORY}")]),
             AdviceParagraph::new(read_votes).with_lines([verify]),
-            AdviceParagraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
+            AdviceParagraph::new(format!("when it has voted for `{}`, set `quorum = 2` in the policy", project.latest_tag())),
         ]
     }
 
@@ -110,6 +111,11 @@ impl InitAdvice<'_> {
             self.format_trusted_root()
         );
 
+        if self.project.is_further_image() {
+            let _ = write!(command, " {}", self.project.image());
+        }
+        command.push_str(&format_variant_options(self.project));
+
         if let Some(level) = self.project.transparency() {
             let _ = write!(command, " --transparency {}", level.as_str());
         }
@@ -139,6 +145,13 @@ impl InitAdvice<'_> {
             None => "bubblewrap and nix".to_owned(),
         }
     }
+}
+
+/// The options with which `rebuild` finds a variant, after a space. Empty for the main image.
+pub(crate) fn format_variant_options(project: &ProjectSettings) -> String {
+    let options =
+        || format!(" --target {} --commit-prefix {}", project.vote_target(), project.commit_prefix());
+    project.variant().map(|_| options()).unwrap_or_default()
 }
 
 /// Whether a build command needs a Docker daemon, which the sandbox of `rebuild` does not have.

@@ -164,8 +164,8 @@ fn forgejo_and_gitea_sign_with_a_key() {
             "{release}"
         );
         for line in [
-            "  build-amd64:\n    if: github.event_name == 'push'\n    runs-on: nix-x86_64-linux\n",
-            "  build-arm64:\n    if: github.event_name == 'push'\n    runs-on: nix-aarch64-linux\n",
+            "  build-amd64:\n    if: IS_BUILD\n    runs-on: nix-x86_64-linux\n",
+            "  build-arm64:\n    if: IS_BUILD\n    runs-on: nix-aarch64-linux\n",
             "  image-arm64:\n    needs: build-arm64\n    runs-on: quorate\n",
             "    needs: [image-amd64, image-arm64]\n",
             "          QUORATE_TARGET: app-image\n",
@@ -173,9 +173,10 @@ fn forgejo_and_gitea_sign_with_a_key() {
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/image@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             &format!("registry: '{host}'\n"),
             "--from-tags \"$CANDIDATE$REF_SUFFIX\" --arch amd64,arm64\n",
-            "run: quorate promote \"$CANDIDATE${REF_SUFFIX-}\" --expect-commit \"$COMMIT\" --wait 5m\n",
+            "uses: https://github.com/OWNER/quorate/.github/actions/late-votes@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
         ] {
-            assert!(jobs.contains(line), "{line}{jobs}");
+            let is_build = "github.event_name == 'push' || !github.event.inputs.release && startsWith(github.ref, 'refs/tags/')";
+            assert!(jobs.contains(&line.replace("IS_BUILD", is_build)), "{line}{jobs}");
         }
     }
 }
@@ -217,13 +218,14 @@ fn jobs_use_only_existing_inputs() {
                 let file = file.split('@').next().unwrap();
                 let file = match file {
                     "quorate" => "templates/quorate/template.yml".to_owned(),
-                    action if action.starts_with(".forgejo") => format!("{action}/action.yml"),
+                    action if action.contains("/actions/") => format!("{action}/action.yml"),
                     workflow => workflow.to_owned(),
                 };
                 called = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap();
             }
-            if let Some((name, _)) =
-                line.split_once(": '").filter(|_| !line.contains("QUORATE_") && !line.contains("- if:"))
+            if let Some((name, _)) = line
+                .split_once(": '")
+                .filter(|_| !line.contains("QUORATE_") && !line.contains(" if:") && !line.contains("- cron:"))
             {
                 assert!(called.contains(&format!(" {}:\n", name.trim())), "{jobs}: {line}");
                 given += 1;
@@ -776,11 +778,8 @@ fn a_build_command_that_leaves_no_image_gets_a_warning() {
 #[test]
 fn the_script_gets_the_name_of_a_containerfile() {
     let checkout = Checkout::with_origin("https://github.com/acme/app");
-    for (file, is_named) in [("Containerfile", true), ("Dockerfile", false)] {
-        fs::write(checkout.root().join(file), "FROM scratch\n").unwrap();
-        let stderr = checkout.run(&["init", "--dry-run"]).exits(0).stderr;
-        assert_eq!(stderr.contains("dockerfile=Containerfile\n"), is_named, "{stderr}");
-    }
+    checkout.write("Containerfile", "FROM scratch\n");
+    checkout.run(&["init", "--dry-run"]).exits(0).notes("dockerfile=Containerfile\n");
 }
 
 #[test]
@@ -882,8 +881,8 @@ fn an_old_build_can_stay() {
             &["--build", "make"][..],
             "build-metadata: ${{ steps.build.",
         ),
-        ("run: ko build --bare ./cmd/app", &[], "--oci-layout-path \"$RESULT\" ./cmd/app'\n"),
-        ("run: ko build ./$(id)", &[], "--oci-layout-path \"$RESULT\" .'\n"),
+        ("run: ko build --bare ./cmd/app", &[], "--oci-layout-path ko-layout ./cmd/app && "),
+        ("run: ko build ./$(id)", &[], "--oci-layout-path ko-layout . && "),
         ("run: mvn compile jib:build", &["--build", "make"], "build-metadata: target/jib-image.id"),
     ] {
         let checkout = Checkout::with_origin("https://github.com/acme/app");

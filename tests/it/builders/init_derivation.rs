@@ -6,7 +6,8 @@ use proptest::prelude::*;
 use quorate::oci::NixSystem;
 use quorate::project::{Forge, find_image_package};
 use quorate_init::{
-    BuildMethod, DerivedSetting, ExistingCiJobs, GitTagFormat, PushingLineKind, find_flake_images,
+    BuildMethod, DerivedSetting, DockerfileBuild, ExistingCiJobs, GitTagFormat, PushingLineKind,
+    find_flake_images,
 };
 
 const WORKFLOW: &str = ".github/workflows/ship.yml";
@@ -59,12 +60,16 @@ impl Checkout {
         self.0.derive_image(Forge::GitHub, &home).unwrap().value.to_string()
     }
 
-    /// The build in a checkout that has every Dockerfile, and this flake.
-    fn derive_build(&self, flake: &str) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+    /// The build in a checkout that has every Dockerfile, and this flake. The error has the possible builds.
+    fn derive_build(&self, flake: &str) -> Result<DerivedSetting<BuildMethod>, Vec<String>> {
         let images = find_flake_images(&BTreeMap::from([("flake.nix".to_owned(), flake.to_owned())]));
+        let at_top = Vec::from_iter(DockerfileBuild::new("Dockerfile", "."));
         self.0
             .select_release_jobs(None)
-            .derive_build(&images, &[], |path| path.ends_with("Dockerfile").then(String::new))
+            .derive_build(&images, &at_top, |path| path.ends_with("Dockerfile").then(String::new))
+            .map_err(|unclear| {
+                unclear.choices.iter().map(|choice| choice.build.value.to_option().1).collect()
+            })
     }
 }
 
@@ -271,8 +276,7 @@ fn list_script_settings(build: &BuildMethod) -> Vec<String> {
 #[test]
 fn the_build_is_the_build_of_the_old_jobs() {
     let build = "- run: docker build --push -t a/b -f ./web/Dockerfile --target run --build-arg A=1 --build-arg V=$GITHUB_SHA --build-arg N=$GITHUB_RUN_ID web/";
-    let DerivedSetting { value, source, doubt } =
-        Checkout::with_steps(build).derive_build("app-image = 1;").unwrap();
+    let DerivedSetting { value, source, doubt } = Checkout::with_steps(build).derive_build("").unwrap();
     let source = source.to_string();
     let settings = [
         "dockerfile=web/Dockerfile",
@@ -297,14 +301,11 @@ fn the_build_is_the_build_of_the_old_jobs() {
         assert!(derived.doubt.is_some(), "{hostile}");
     }
     let two = Checkout::with_steps("- run: docker build --push a\n- run: docker build --push b");
-    assert!(two.derive_build("").unwrap_err().unwrap().ends_with("a/Dockerfile, b/Dockerfile"));
+    assert_eq!(two.derive_build("").unwrap_err(), ["a/Dockerfile", "b/Dockerfile"]);
     let script = Checkout::with_steps("- run: nix run .#publish-images");
-    assert!(
-        script
-            .derive_build("a-image = 1; b-image = 2;")
-            .unwrap_err()
-            .unwrap()
-            .ends_with("`a-image`, `b-image`")
+    assert_eq!(
+        script.derive_build("a-image = 1; b-image = 2;").unwrap_err(),
+        ["a-image", "b-image", "Dockerfile"]
     );
     assert_eq!(script.list_lines(), [(6, PushingLineKind::Script)]);
 }

@@ -33,7 +33,7 @@ jobs:
       - uses: actions/delete-package-versions@v5
 "#;
 
-fn project_with(files: &[(&str, &str)]) -> Checkout {
+pub(crate) fn project_with(files: &[(&str, &str)]) -> Checkout {
     let checkout = Checkout::with_origin("https://github.com/acme/app");
     for (path, text) in files {
         checkout.write(path, text);
@@ -120,7 +120,11 @@ fn each_of_two_dockerfiles_gets_an_image() {
         ("api/Dockerfile", "FROM scratch\nCOPY web /\n"),
     ]);
     for options in [&["init"][..], &["init", "--build", "sh ./build-image"]] {
-        checkout.run(options).exits(2).fails_with("api/Dockerfile, web/Dockerfile");
+        checkout
+            .run(options)
+            .exits(2)
+            .fails_with("--build api/Dockerfile")
+            .fails_with("--build web/Dockerfile");
     }
 
     checkout
@@ -230,7 +234,7 @@ fn a_project_without_versions_keeps_releasing_its_branch() {
     let old = "on: { push: { branches: [trunk] } }\njobs:\n  a:\n    steps:\n      - run: docker build --push -t ghcr.io/acme/app .\n";
     let checkout = project_with(&[("Dockerfile", "FROM scratch\n"), (".github/workflows/old.yml", old)]);
     let preview = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat()).exits(0);
-    preview(&[]).notes("branches: ['trunk']\n      workflow_dispatch").notes("git push origin trunk");
+    preview(&[]).notes("branches: ['trunk']\n      # On a git tag").notes("git push origin trunk");
 
     run_git(&checkout.root(), &["tag", "v1.0.0"]);
     preview(&[]).notes("check the releases (`--branch`)");
@@ -308,7 +312,7 @@ fn a_local_build_of_ko_keeps_its_package_and_its_platform() {
     checkout
         .run(&["init", "--platform", "armv7"])
         .exits(0)
-        .notes("\"$RESULT\" ./cmd/app")
+        .notes("ko-layout ./cmd/app")
         .notes("s,armv7l,arm/v7,");
 }
 
@@ -316,7 +320,7 @@ fn a_local_build_of_ko_keeps_its_package_and_its_platform() {
 fn ko_keeps_an_import_path() {
     let old = "on: push\njobs:\n  a:\n    steps:\n      - run: ko build github.com/acme/app/cmd/app\n";
     let checkout = project_with(&[(".github/workflows/old.yml", old)]);
-    checkout.run(&["init", "--platform", "amd64"]).exits(0).notes("\"$RESULT\" github.com/acme/app/cmd/app");
+    checkout.run(&["init", "--platform", "amd64"]).exits(0).notes("ko-layout github.com/acme/app/cmd/app");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod ci;
 pub(crate) mod init;
+pub(crate) mod init_choices;
 pub(crate) mod init_derivation;
 pub(crate) mod init_existing;
 pub(crate) mod rebuild;

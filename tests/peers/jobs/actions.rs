@@ -125,7 +125,7 @@ fn service_json(url: &str, version: u32) -> Value {
 
 /// What a run of a workflow came to.
 pub(crate) struct WorkflowResult {
-    code: i32,
+    pub(crate) code: i32,
     /// The log of act, followed by the output of each step.
     pub(crate) log: String,
 }

@@ -282,9 +282,10 @@ fn release_flake(act: &Path, nix: &Path) {
 fn release_on_docker_hub([act, buildkit]: [&Path; 2]) {
     let (user, password, lifetime) = ("acme".into(), "secret".into(), Duration::from_secs(300));
     let auth = Auth::Bearer { user, password, lifetime, anonymous_pull: true };
-    Project::new(act, "https://github.com/acme/app", "acme", auth)
-        .with_dockerfile(buildkit)
-        .release_on_github(&["--platform", "amd64"]);
+    let mut project =
+        Project::new(act, "https://github.com/acme/app", "acme", auth).with_dockerfile(buildkit);
+    project.checkout.docker_hub = project.checkout.env.host();
+    project.release_on_github(&["--platform", "amd64"]);
 }
 
 /// The registry is not the registry of the forge, and does not know the user who pushed the git tag.
@@ -371,6 +372,7 @@ fn parse_generated_workflows(node: &Path, modules: &Path) {
         ("github.com", vec!["--build", "sh ./build 'a'", "--platform", "arm64"]),
         ("github.com", [&key[..], &["--package", "app-image", "--image", "acme.azurecr.io/app"]].concat()),
         ("github.com", vec!["--package", "amd64=./a?submodules=1#images.app,arm64=./a#images.app-aarch64"]),
+        ("github.com", vec!["--build", "make", "--variant", "cuda", "--branch", "main"]),
         ("codeberg.org", [&key[..], &["--package", "app-image"]].concat()),
         (
             "git.example",

@@ -21,16 +21,25 @@ use super::forge_project::{
     ForgeProject, ORGANISATION, REPOSITORY, RUNNER_LABELS, SECOND_ACCOUNT, SECOND_BUILDER, WORKFLOW,
     assert_contains,
 };
-use super::gitea::Gitea;
+use super::gitea::{Gitea, WorkflowRun};
 
 const DOCKERFILE: &str = "FROM scratch\nCOPY message model.bin theme/*.css /\n";
 /// A line of the build script with which each build gives another image.
 const ADD_TIME: &str = "date +%s%N >>message\n";
+/// The schedule of `init`, one that cannot start during a test, and one for which a test can wait.
+const SCHEDULE: &str = "cron: '17 */3 * * *'";
+const NO_SCHEDULE: &str = "cron: '0 0 29 2 *'";
+const EACH_MINUTE: &str = "cron: '* * * * *'";
+const BOT_WORKFLOW: &str = "on: workflow_dispatch\njobs:\n  tag:\n    runs-on: linux-amd64\n    steps:\n      - run: npx semantic-release\n";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     use Peer::{Buildkit, Bwrap, Cosign, ForgeModules, GitLfs, GiteaRunner, Node, Skopeo};
     let needs = [Peer::Gitea, ForgeModules, GiteaRunner, Node, Bwrap, Buildkit, Cosign, Skopeo, GitLfs];
-    vec![peers.trial("forge::each_release_of_a_project_stays_pullable", needs, release_on_gitea)]
+    vec![
+        peers.trial("forge::each_release_of_a_project_stays_pullable", needs, release_on_gitea),
+        peers.trial("forge::a_late_vote_still_releases", needs, release_after_late_votes),
+        peers.trial("forge::a_variant_is_released_next_to_its_image", needs, release_variant),
+    ]
 }
 
 fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skopeo, _]: [&Path; 9]) {
@@ -96,7 +105,173 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
     }
 }
 
-impl ForgeProject<'_> {
+/// The second builder only votes after each release job has ended.
+fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Path; 9]) {
+    let gitea = Gitea::start(gitea, modules);
+    let _runner = gitea.start_runner([runner, node, bwrap, buildkit], &RUNNER_LABELS);
+    let mut project = ForgeProject::create(&gitea, buildkit);
+    project.write("Dockerfile", "FROM scratch\nCOPY message /\n");
+    fs::create_dir_all(project.checkout().join(".gitea/workflows")).unwrap();
+    project.write(".gitea/workflows/bot.yml", BOT_WORKFLOW);
+    project.adopt_quorate(&["--platform=amd64"]);
+    project.edit(WORKFLOW, "--wait 2h", "--wait 1s");
+    project.edit(WORKFLOW, SCHEDULE, NO_SCHEDULE);
+
+    let first = project.release_as_bot("1.0.0");
+    project.finish_release(&first, "1.0.0", ProjectRepository);
+    project.add_second_builder();
+    project.let_second_builder_push();
+    project.run_second_builder("1.0.0", ProjectRepository);
+    project.edit("quorate.toml", "quorum = 1", "quorum = 2");
+
+    let candidate = project.push_pending_version("1.1.0");
+    project.start_late_job().wait_for_job("release", "success");
+    assert!(!project.list_tags().contains(&"1.1.0".to_owned()));
+    project.run_second_builder(&candidate, ProjectRepository);
+    let scheduled = project.wait_for_schedule();
+    project.finish_release(&scheduled, "1.1.0", ProjectRepository);
+    project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.1", "1.1.0")]);
+
+    // After a rollback, a fix for the older version gets its vote late, and the next version gets a dissent.
+    project
+        .run_with_login(&["promote", &project.image("1.0.0"), "--tag=latest,1", "--allow-rollback"])
+        .exits(0);
+    let fix = project.push_pending_version("1.0.1");
+    project.run_second_builder(&fix, ProjectRepository);
+    let disputed = project.push_pending_version("1.2.0");
+    project.record_dissent(&disputed, "1.2.0");
+
+    let log = project.start_late_job().wait_for_job("release", "failure");
+    assert_contains(&log, "a builder disagrees about 1.2.0");
+    assert!(!project.list_tags().contains(&"1.2.0".to_owned()));
+    project.releases.insert("1.0.1", project.resolve(&fix));
+    project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.0", "1.0.1")]);
+
+    project.withdraw(&disputed);
+    project.start_late_job().wait_for_job("release", "success");
+    project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.0.1", "1.0.1")]);
+}
+
+/// Both images of one git tag get the vote of a second builder that runs the printed commands.
+fn release_variant([gitea, modules, runner, node, bwrap, buildkit, _, skopeo, _]: [&Path; 9]) {
+    const VARIANT_WORKFLOW: &str = "release-images-app-cuda.yml";
+
+    let gitea = Gitea::start(gitea, modules);
+    let _runner = gitea.start_runner([runner, node, bwrap, buildkit], &RUNNER_LABELS);
+    let mut project = ForgeProject::create(&gitea, buildkit);
+    project.write(
+        "Dockerfile",
+        "FROM scratch\nLABEL org.opencontainers.image.description=\"A shop\"\nCOPY message /\n",
+    );
+    project.write("Dockerfile.cuda", "FROM scratch\nCOPY message /cuda\n");
+    project.adopt_quorate(&["--platform=amd64", "--build=Dockerfile"]);
+    project.add_second_builder();
+    project.let_second_builder_push();
+    let main_advice = project.advice.replace(" --every ", " --target app --every ");
+    project.adopt_quorate(&["--platform=amd64", "--build=Dockerfile.cuda", "--variant=cuda"]);
+    assert_contains(&project.advice, "add `--target app` to its command");
+
+    let main = project.push_version("1.0.0");
+    project.finish_release(&main, "1.0.0", ProjectRepository);
+    project.finish_release(
+        &gitea.find_run_of(REPOSITORY, VARIANT_WORKFLOW, "v1.0.0"),
+        "1.0.0-cuda",
+        ProjectRepository,
+    );
+    project.assert_tags([("latest", "1.0.0"), ("latest-cuda", "1.0.0-cuda"), ("1-cuda", "1.0.0-cuda")]);
+    assert_eq!(project.read_released_file(skopeo, "latest", "message"), "1.0.0");
+    assert_eq!(project.read_released_file(skopeo, "latest-cuda", "cuda"), "1.0.0");
+    let mut inspect = Command::new(skopeo);
+    inspect.args([
+        "inspect",
+        "--raw",
+        "--tls-verify=false",
+        "--no-creds",
+        &format!("docker://{}", project.image("latest")),
+    ]);
+    assert_contains(&String::from_utf8(run_successfully(&mut inspect)).unwrap(), "A shop");
+
+    project.run_second_builder("latest-cuda", ProjectRepository);
+    project.advice = main_advice;
+    project.run_second_builder("latest", ProjectRepository);
+}
+
+impl<'a> ForgeProject<'a> {
+    /// Pushes a git tag that starts no workflow, and runs the line that `init` printed for the bot.
+    fn release_as_bot(&self, version: &str) -> WorkflowRun<'a> {
+        let git_tag = format!("v{version}");
+        self.write("message", version);
+        self.push_changes("Release [skip ci]");
+        let identity = ["-c", "user.name=bot", "-c", "user.email=bot@r.example"];
+        run_successfully(self.command("git").args(identity).args(["tag", "--message", version, &git_tag]));
+        self.gitea.push(&self.checkout(), &git_tag);
+
+        let line = self.advice.lines().find(|line| line.contains("/dispatches")).expect(&self.advice);
+        let mut step = self.command("sh");
+        step.args(["-ec", line]).env("TOKEN", self.gitea.create_token(USER, "write:repository"));
+        step.env("GITHUB_SERVER_URL", format!("http://{}", self.gitea.host()))
+            .env("GITHUB_REPOSITORY", REPOSITORY);
+        self.gitea.find_new_run(REPOSITORY, "workflow_dispatch", || drop(run_successfully(&mut step)))
+    }
+
+    /// Pushes a version whose jobs succeed without releasing it. Returns the tag of its candidate.
+    fn push_pending_version(&self, version: &str) -> String {
+        assert_contains(
+            &self.push_version(version).wait_for_job("release", "success"),
+            "pending: votes are missing",
+        );
+        assert!(!self.list_tags().contains(&version.to_owned()));
+        format!("git-{}", self.git(&["rev-parse", "HEAD"]))
+    }
+
+    /// A start by hand, without an input, does the work of the schedule at once.
+    fn start_late_job(&self) -> WorkflowRun<'a> {
+        self.gitea.start_workflow(REPOSITORY, "release-images.yml", &json!({}))
+    }
+
+    /// Lets Gitea start the workflow at the next minute, and waits for the end of this run.
+    fn wait_for_schedule(&self) -> WorkflowRun<'a> {
+        let run = self.gitea.find_new_run(REPOSITORY, "schedule", || {
+            self.edit(WORKFLOW, NO_SCHEDULE, EACH_MINUTE);
+            self.push_changes("Look for late votes each minute");
+        });
+        run.wait_for_job("release", "success");
+        self.edit(WORKFLOW, EACH_MINUTE, NO_SCHEDULE);
+        self.push_changes("End the schedule");
+        run
+    }
+
+    /// The second builder signs that it got another image from the checked-out commit.
+    fn record_dissent(&self, candidate: &str, version: &str) {
+        let other = self.home.path().join("other.tar");
+        fs::write(&other, quorate_support::build_image("amd64", "other").docker_archive()).unwrap();
+        let key = self.home.path().join(SECOND_ACCOUNT).join("app/home.key");
+        let attest = [
+            "attest",
+            &self.image(candidate),
+            &format!("--result={}", other.display()),
+            &format!("--key={}", key.display()),
+            &format!("--ref=refs/tags/v{version}"),
+            "--target=app",
+            "--signing-config=signing_config.json",
+            "--record-dissent",
+        ];
+        let attested = self.run_with_login(&attest);
+        assert_eq!(
+            self.verify(candidate, ProjectRepository).json()["verdict"],
+            "dissent",
+            "{}",
+            attested.stderr
+        );
+    }
+
+    /// Runs a command in the maintainer's checkout, with a login that can push.
+    fn run_with_login(&self, arguments: &[&str]) -> ProgramOutput {
+        let mut command = self.quorate(arguments);
+        command.args(["--policy=quorate.toml", "--trusted-root=trusted_root.json"]);
+        ProgramOutput::from_command(command.env("HOME", self.home.path().join(SECOND_ACCOUNT)))
+    }
+
     /// `init` creates the key and the token, stores both, and protects the git tags.
     fn follow_steps_of_init(&mut self) {
         self.run_init(&format!("{USER}:wrong"), &[]).exits(2).fails_with("refused the login");
@@ -167,11 +342,7 @@ impl ForgeProject<'_> {
                 format!("packages/{ORGANISATION}/container/app/{}", platform["digest"].as_str().unwrap());
             self.gitea.call("DELETE", &copy, &Value::Null);
         }
-        let mut promote = self.quorate(&["promote", &self.image(version), "--output=json"]);
-        promote.args(["--policy=quorate.toml", "--trusted-root=trusted_root.json"]);
-        let report = ProgramOutput::from_command(promote.env("HOME", self.home.path().join(SECOND_ACCOUNT)))
-            .exits(0)
-            .json();
+        let report = self.run_with_login(&["promote", &self.image(version), "--output=json"]).exits(0).json();
         assert_eq!(report["outcome"], "unchanged");
     }
 

@@ -139,7 +139,7 @@ impl<'a> ForgeProject<'a> {
     }
 
     /// A program in the checkout, without the variables of the test.
-    fn command(&self, program: &str) -> Command {
+    pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         command.current_dir(self.checkout()).env_clear();
         command.env("PATH", &self.programs).env("HOME", self.home.path());

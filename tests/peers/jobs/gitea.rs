@@ -175,17 +175,53 @@ impl Gitea {
         inputs: &Value,
     ) -> WorkflowRun<'a> {
         let path = format!("repos/{repository}/actions/workflows/{file}/dispatches");
-        self.call("POST", &path, &json!({ "ref": "refs/heads/main", "inputs": inputs }));
-        self.find_run(repository, "main")
+        self.find_new_run(repository, "workflow_dispatch", || {
+            self.call("POST", &path, &json!({ "ref": "refs/heads/main", "inputs": inputs }));
+        })
     }
 
-    /// Waits until a workflow has started for a git tag or a branch.
-    pub(crate) fn find_run<'a>(&'a self, repository: &'a str, git_tag: &str) -> WorkflowRun<'a> {
+    fn list_runs(&self, repository: &str) -> Vec<Value> {
+        let runs = self.call("GET", &format!("repos/{repository}/actions/runs"), &Value::Null);
+        runs["workflow_runs"].as_array().cloned().unwrap_or_default()
+    }
+
+    /// Calls `start`, and waits for a run of this event that did not exist before.
+    pub(crate) fn find_new_run<'a>(
+        &'a self,
+        repository: &'a str,
+        event: &str,
+        start: impl FnOnce(),
+    ) -> WorkflowRun<'a> {
+        let last = self.list_runs(repository).iter().filter_map(|run| run["id"].as_u64()).max();
+        start();
+        // The API reports a scheduled run with the event that created its schedule.
+        let has_event = |run: &Value| run["event"] == event || event == "schedule";
+        self.wait_for_run(repository, |run| run["id"].as_u64() > last && has_event(run))
+    }
+
+    /// Waits until the release workflow has started for a git tag or a branch.
+    pub(crate) fn find_run<'a>(&'a self, repository: &'a str, git_ref: &str) -> WorkflowRun<'a> {
+        self.find_run_of(repository, "release-images.yml", git_ref)
+    }
+
+    pub(crate) fn find_run_of<'a>(
+        &'a self,
+        repository: &'a str,
+        file: &str,
+        git_ref: &str,
+    ) -> WorkflowRun<'a> {
+        let paths = ["tags", "heads"].map(|kind| format!("{file}@refs/{kind}/{git_ref}"));
+        self.wait_for_run(repository, |run| paths.iter().any(|path| run["path"] == *path))
+    }
+
+    fn wait_for_run<'a>(
+        &'a self,
+        repository: &'a str,
+        is_wanted: impl Fn(&Value) -> bool,
+    ) -> WorkflowRun<'a> {
         let mut found = None;
         poll_until("a run of the workflow", || {
-            let runs = self.call("GET", &format!("repos/{repository}/actions/runs"), &Value::Null);
-            let is_for_tag = |run: &&Value| run["path"].as_str().unwrap().ends_with(&format!("/{git_tag}"));
-            found = runs["workflow_runs"].as_array().into_iter().flatten().find(is_for_tag).cloned();
+            found = self.list_runs(repository).into_iter().find(&is_wanted);
             found.is_some()
         });
         let [id, number] = ["id", "run_number"].map(|field| found.as_ref().unwrap()[field].as_u64().unwrap());

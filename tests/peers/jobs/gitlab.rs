@@ -126,7 +126,7 @@ impl Pipeline<'_> {
         self.write_jobs(&file.to_string())
     }
 
-    fn write_jobs(&self, text: &str) -> &Self {
+    pub(crate) fn write_jobs(&self, text: &str) -> &Self {
         fs::write(self.path("app/.gitlab-ci.yml"), text).unwrap();
         self
     }
@@ -181,8 +181,8 @@ impl Pipeline<'_> {
 }
 
 pub(crate) struct PipelineResult {
-    has_passed: bool,
-    log: String,
+    pub(crate) has_passed: bool,
+    pub(crate) log: String,
 }
 
 impl PipelineResult {

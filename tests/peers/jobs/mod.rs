@@ -10,6 +10,7 @@ pub(crate) mod gitea;
 pub(crate) mod gitlab;
 mod gitlab_api;
 pub(crate) mod hosted_runner;
+pub(crate) mod late_votes;
 pub(crate) mod manual;
 pub(crate) mod page_upload;
 pub(crate) mod printed_jobs;

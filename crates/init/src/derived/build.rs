@@ -1,33 +1,79 @@
-//! Derives how the image is built.
+//! Derives how the image is built. If several builds are possible, the user chooses.
 
+use quorate_types::oci::Repository;
+
+use super::old_builds::PushedBuild;
 use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs, join_first_distinct};
 use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
-use crate::flake::select_main_image;
 use crate::flake_outputs::split_architecture;
 use crate::{
     DockerfileBuild, ExistingBuild, FileLine, FlakeImage, FlakeOutputError, FlakeOutputs, FlakePackage,
+    ImageVariant,
 };
+
+/// The Dockerfiles that tools build if no file is named.
+const DEFAULT_DOCKERFILES: [&str; 2] = ["Dockerfile", "Containerfile"];
+/// Further builds of the old jobs are ignored.
+const MAX_CHOICES: usize = 500;
+
+/// A build that the project may release.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BuildChoice {
+    pub build: DerivedSetting<BuildMethod>,
+    /// The repository to which the old jobs push it, unless that is the repository of the image.
+    pub repository: Option<Repository>,
+    /// The variant that its old tags name.
+    pub variant: Option<ImageVariant>,
+}
+
+/// The checkout has no build, or several.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UnclearBuild {
+    /// What `init` found, and cannot use.
+    pub finding: Option<String>,
+    pub choices: Vec<BuildChoice>,
+}
+
+impl UnclearBuild {
+    pub fn because(finding: impl Into<String>) -> Self {
+        Self { finding: Some(finding.into()), choices: Vec::new() }
+    }
+}
+
+impl BuildChoice {
+    fn new(build: DerivedSetting<BuildMethod>) -> Self {
+        Self { build, repository: None, variant: None }
+    }
+
+    fn has_same_option(&self, other: &Self) -> bool {
+        self.build.value.to_option() == other.build.value.to_option()
+    }
+
+    fn dockerfile(&self) -> Option<&str> {
+        if let BuildMethod::Dockerfile(build) = &self.build.value { Some(build.file()) } else { None }
+    }
+}
 
 impl ExistingReleaseJobs<'_> {
     /// The build of the image. `read_file` returns the text of a file in the checkout.
     ///
     /// # Errors
-    /// If the build is not clear. The value describes what was found, if anything.
+    /// If no build is possible, or more than one.
     pub fn derive_build(
         &self,
         flake_images: &[FlakeImage],
         dockerfiles: &[DockerfileBuild],
         read_file: impl Fn(&str) -> Option<String>,
-    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
+    ) -> Result<DerivedSetting<BuildMethod>, UnclearBuild> {
         if let Some(script) = find_own_script(&read_file) {
             return Ok(script);
         }
 
-        let build = self.derive_new_build(flake_images, dockerfiles, |path| read_file(path).is_some())?;
+        let build = self.select_only_build(flake_images, dockerfiles, |path| read_file(path).is_some())?;
         match (&build.value, read_file(BUILD_SCRIPT)) {
             (BuildMethod::Dockerfile(_), Some(text)) => {
                 let doubt = format!(
-                    "{BUILD_SCRIPT} must write the image to `$RESULT`. To get a new script, rename this file and run `init` again"
+                    "{BUILD_SCRIPT} must write the image to `$RESULT`. To get a new script, rename this file, remove the new files, and run `init` again"
                 );
                 Ok(run_own_script(BUILD_SCRIPT, &text).with_doubts([Some(doubt)]))
             }
@@ -35,124 +81,103 @@ impl ExistingReleaseJobs<'_> {
         }
     }
 
-    /// The build of a project that has no script for `quorate`. The error says why none was chosen, if that is known.
-    fn derive_new_build(
+    fn select_only_build(
         &self,
         flake_images: &[FlakeImage],
-        found_dockerfiles: &[DockerfileBuild],
+        dockerfiles: &[DockerfileBuild],
         has_file: impl Fn(&str) -> bool,
-    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-        let dockerfiles = self.builds().filter_map(|(line, build)| match build {
-            ExistingBuild::Dockerfile(build) if has_file(&build.file) => Some((line, build)),
-            _ => None,
+    ) -> Result<DerivedSetting<BuildMethod>, UnclearBuild> {
+        if let Some((line, _)) = self.builds().find(|(_, build)| *build == ExistingBuild::Jib) {
+            let example = "mvn package jib:buildTar && cp target/jib-image.tar \"$RESULT\"";
+            return Err(UnclearBuild::because(format!("{line} builds with jib; for Maven, use `{example}`")));
+        }
+
+        let unread = self.describing_jobs.iter().find_map(|job| job.find_unread_build(&has_file));
+        let finding =
+            unread.map(|(line, tool)| format!("{line} builds with {tool}, which `init` cannot repeat"));
+        let (mut choices, of_other_images): (Vec<_>, Vec<_>) = self
+            .list_old_builds(flake_images, &has_file)
+            .into_iter()
+            .partition(|choice| self.image.is_none() || choice.repository.is_none());
+
+        // The build of an old job can be that of a helper, while a step that `init` cannot read builds the main image.
+        let has_old_build = !choices.is_empty();
+        let is_unusual = |choice: &BuildChoice| {
+            choice.dockerfile().is_some_and(|file| !DEFAULT_DOCKERFILES.contains(&file))
+        };
+        let may_miss_build = !has_old_build || unread.is_some();
+        if may_miss_build || choices.iter().all(is_unusual) {
+            choices.extend(list_flake_builds(flake_images).into_iter().map(BuildChoice::new));
+        }
+        for found in dockerfiles {
+            let is_listed = choices
+                .iter()
+                .chain(&of_other_images)
+                .any(|choice| choice.dockerfile() == Some(found.file()));
+            if may_miss_build && !is_listed && (!has_old_build || DEFAULT_DOCKERFILES.contains(&found.file()))
+            {
+                choices.push(BuildChoice::new(use_new_dockerfile(found)));
+            }
+        }
+
+        // The main image comes first. Variants with its Dockerfile and stage only have other build arguments.
+        choices.sort_by_key(|choice| choice.variant.is_some());
+        let mut choices = keep_first_distinct(choices, |one, other| {
+            one.has_same_option(other) && (one.repository == other.repository || other.repository.is_none())
         });
-        let dockerfiles: Vec<(&FileLine, &DockerfileBuild)> = dockerfiles.collect();
-
-        let mut builds_of_image = dockerfiles.clone();
-        builds_of_image.retain(|(line, _)| self.is_build_of_image(line));
-        if !builds_of_image.is_empty() {
-            return select_dockerfile(&builds_of_image);
+        match &choices[..] {
+            [only] => Ok(only.build.clone().with_doubts([finding.filter(|_| !has_old_build)])),
+            [] => Err(UnclearBuild { finding, choices: of_other_images }),
+            _ => {
+                choices.extend(of_other_images);
+                Err(UnclearBuild { finding, choices })
+            }
         }
+    }
 
-        if !dockerfiles.is_empty() {
-            let mut pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
-            let other = pushes.find(|push| !self.is_same_image(push.repository.as_ref()));
-            let doubt =
-                other.map(|push| format!("it may be the build of the other image that {} pushes", push.line));
-            return Ok(select_dockerfile(&dockerfiles)?.with_doubts([doubt]));
-        }
-
-        if let Some(build) = self.select_other_flake(flake_images)? {
-            return Ok(build);
-        }
-
+    /// The builds of the old release that the new jobs can repeat.
+    pub fn list_old_builds(
+        &self,
+        flake_images: &[FlakeImage],
+        has_file: impl Fn(&str) -> bool,
+    ) -> Vec<BuildChoice> {
         let built_images = self.find_built_flake_images(flake_images);
-        if !built_images.is_empty() {
-            return select_flake_image(&built_images);
+        let mut choices = Vec::new();
+        for old in self.describing_jobs.iter().flat_map(|job| job.list_pushed_builds()) {
+            if let Some(build) = repeat_old_build(&old, flake_images, &built_images, &has_file) {
+                let repository = old.find_other_repository(self);
+                choices.push(BuildChoice { build, repository, variant: old.find_variant() });
+            }
         }
 
-        let mut unrepeatable = self
-            .describing_jobs
-            .iter()
-            .find_map(|job| job.probable_push.as_ref())
-            .map(|line| (line, "a script"));
-        for (line, build) in self.builds() {
-            match build {
-                ExistingBuild::Ko(package) => {
-                    return Ok(DerivedSetting::new(ko_build_command(package), format!("from {line}")));
-                }
-                ExistingBuild::Jib => {
-                    let example = "mvn package jib:buildTar && cp target/jib-image.tar \"$RESULT\"";
-                    return Err(Some(format!("{line} builds with jib; for Maven, use `{example}`")));
-                }
-                ExistingBuild::Other(tool) => unrepeatable = Some((line, tool)),
-                ExistingBuild::Dockerfile(_) => {
-                    unrepeatable = Some((line, "a Dockerfile that the checkout does not have"));
-                }
-                ExistingBuild::Flake(_) | ExistingBuild::OtherFlake(_) => {}
+        let mut choices = keep_first_distinct(choices, |one, other| {
+            one.has_same_option(other)
+                && (&one.repository, &one.variant) == (&other.repository, &other.variant)
+        });
+        // A tag such as `edge` only names a variant if its image has a build of its own.
+        let builds: Vec<BuildMethod> = choices.iter().map(|choice| choice.build.value.clone()).collect();
+        for choice in &mut choices {
+            if builds.iter().all(|build| *build == choice.build.value) {
+                choice.variant = None;
             }
         }
-        let unrepeatable =
-            unrepeatable.map(|(line, tool)| format!("{line} builds with {tool}, which `init` cannot repeat"));
-
-        let dockerfile = ["Dockerfile", "Containerfile"].into_iter().find(|file| has_file(file));
-        match dockerfile {
-            _ if !flake_images.is_empty() => {
-                let unused = dockerfile.map(|file| format!("the project also has a {file}"));
-                Ok(select_flake_image(flake_images)?.with_doubts([unrepeatable, unused]))
-            }
-            Some(file) => {
-                let build = DockerfileBuild {
-                    context: ".".to_owned(),
-                    file: file.to_owned(),
-                    ..DockerfileBuild::default()
-                };
-                Ok(DerivedSetting::new(BuildMethod::Dockerfile(build), format!("from {file}"))
-                    .with_doubts([unrepeatable]))
-            }
-            None => match found_dockerfiles {
-                [] => Err(unrepeatable),
-                [only] => Ok(self.use_dockerfile(only).with_doubts([unrepeatable])),
-                several => Err(join_first_distinct(several.iter().map(DockerfileBuild::file))
-                    .map(|files| format!("the project has {files}"))),
-            },
-        }
+        choices
     }
 
-    /// Whether the pushes between this build and the next one name only the image.
-    fn is_build_of_image(&self, build: &FileLine) -> bool {
-        let next_build = self.builds().map(|(line, _)| line).filter(|line| *line > build).min();
-        let mut pushes = self
-            .describing_jobs
-            .iter()
-            .flat_map(|job| &job.pushes)
-            .filter(|push| {
-                push.line.path == build.path
-                    && push.line >= *build
-                    && next_build.is_none_or(|next| push.line < *next)
-            })
-            .peekable();
-
-        self.image.is_some()
-            && pushes.peek().is_some()
-            && pushes.all(|push| push.repository.is_some() && self.is_same_image(push.repository.as_ref()))
-    }
-
-    /// The build of this Dockerfile, with the options of the old job that builds it.
-    pub fn use_dockerfile(&self, found: &DockerfileBuild) -> DerivedSetting<BuildMethod> {
-        let old = self.builds().find_map(|(line, build)| match build {
-            ExistingBuild::Dockerfile(build) if build.file == found.file => {
-                select_dockerfile(&[(line, build)]).ok()
-            }
-            _ => None,
+    /// The build of the Dockerfile that the user named, with the options of the old job that builds it.
+    pub fn use_dockerfile(&self, given: &DockerfileBuild) -> DerivedSetting<BuildMethod> {
+        let mut old_builds = self.list_old_builds(&[], |file| file == given.file());
+        old_builds.retain(|choice| match &choice.build.value {
+            BuildMethod::Dockerfile(old) => given.target.is_none() || old.target == given.target,
+            _ => false,
         });
 
-        let doubt =
-            found.file.contains('/').then(|| format!("the script assumes `context={}`", found.context));
-        old.unwrap_or_else(|| {
-            DerivedSetting::new(BuildMethod::Dockerfile(found.clone()), format!("from {}", found.file))
-                .with_doubts([doubt])
-        })
+        let given_option = BuildMethod::Dockerfile(given.clone()).to_option();
+        let best = old_builds.into_iter().min_by_key(|choice| {
+            let is_other_variant = choice.variant.as_ref() != self.variant;
+            (choice.repository.is_some(), is_other_variant, choice.build.value.to_option() != given_option)
+        });
+        best.map_or_else(|| use_new_dockerfile(given), |choice| choice.build)
     }
 
     /// The outputs that the user named, with the packages of other platforms that belong to them.
@@ -174,34 +199,6 @@ impl ExistingReleaseJobs<'_> {
         )
     }
 
-    /// The image that the jobs build from a flake in a subfolder, or with submodules.
-    fn select_other_flake(
-        &self,
-        flake_images: &[FlakeImage],
-    ) -> Result<Option<DerivedSetting<BuildMethod>>, Option<String>> {
-        let is_known = |package: &FlakePackage| flake_images.iter().any(|image| image.package == *package);
-        let mut built: Vec<(&FileLine, &FlakeOutputs)> = Vec::new();
-        for (line, build) in self.builds() {
-            if let ExistingBuild::OtherFlake(outputs) = build
-                && built.iter().all(|(_, known)| *known != outputs)
-                && (is_known(outputs.target()) || is_named_like_image(outputs.target()))
-            {
-                built.push((line, outputs));
-            }
-        }
-
-        match built[..] {
-            [] => Ok(None),
-            [(line, only)] => {
-                Ok(Some(DerivedSetting::new(BuildMethod::Flake(only.clone()), format!("from {line}"))))
-            }
-            _ => Err(join_first_distinct(
-                built.iter().map(|(_, outputs)| format!("`{}`", outputs.to_option_value())),
-            )
-            .map(|names| format!("the old jobs build several images: {names}"))),
-        }
-    }
-
     /// The builds of the old release.
     pub fn builds(&self) -> impl Iterator<Item = &(FileLine, ExistingBuild)> {
         self.describing_jobs.iter().flat_map(|job| &job.builds)
@@ -219,7 +216,7 @@ impl ExistingReleaseJobs<'_> {
 
             let host =
                 flake_images.iter().find(|image| image.package == package).and_then(|image| image.host);
-            built.push(FlakeImage { package, line: line.clone(), host });
+            built.push(FlakeImage { package, line: line.clone(), host, repository: None });
         }
 
         let is_known = |built: &FlakeImage| flake_images.iter().any(|image| image.package == built.package);
@@ -239,51 +236,90 @@ fn is_named_like_image(package: &FlakePackage) -> bool {
     has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
 }
 
-fn select_flake_image(images: &[FlakeImage]) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-    let name_of = |image: &FlakeImage| split_architecture(&image.package).map(|(name, _)| name);
-    let of_one_image = images.first().filter(|first| {
-        name_of(first).is_some() && images.iter().all(|other| name_of(other) == name_of(first))
-    });
-    let Some(main) = of_one_image.or_else(|| select_main_image(images)) else {
-        let names = join_first_distinct(images.iter().map(|image| format!("`{}`", image.package.as_str())));
-        return Err(names.map(|names| format!("the flake has several images: {names}")));
+/// The build with which the new jobs repeat an old one. `built_images` are the images among the outputs that old jobs build.
+fn repeat_old_build(
+    old: &PushedBuild<'_>,
+    flake_images: &[FlakeImage],
+    built_images: &[FlakeImage],
+    has_file: impl Fn(&str) -> bool,
+) -> Option<DerivedSetting<BuildMethod>> {
+    let is_known = |package: &FlakePackage| flake_images.iter().any(|image| image.package == *package);
+    let (method, doubt) = match old.build {
+        ExistingBuild::Dockerfile(build) if has_file(&build.file) => {
+            let doubt = join_first_distinct(build.unread_names.iter())
+                .map(|names| format!("the script lacks or guesses these arguments and labels: {names}"));
+            (BuildMethod::Dockerfile(build.clone()), doubt)
+        }
+        ExistingBuild::Flake(name) => {
+            let package = &built_images.iter().find(|image| image.package.as_str() == name)?.package;
+            let doubt = (!is_known(package)).then(|| {
+                format!("`init` finds no package `{name}` in the flake; `rebuild --check` asks Nix")
+            });
+            (BuildMethod::Flake(FlakeOutputs::of_package(package, built_images).ok()?), doubt)
+        }
+        ExistingBuild::OtherFlake(outputs)
+            if is_known(outputs.target()) || is_named_like_image(outputs.target()) =>
+        {
+            (BuildMethod::Flake(outputs.clone()), None)
+        }
+        ExistingBuild::Ko(package) => (ko_build_command(package), Some(UNPINNED_KO_INPUTS.to_owned())),
+        _ => return None,
     };
-
-    let outputs = FlakeOutputs::of_package(&main.package, images).map_err(|why| Some(why.to_string()))?;
-    Ok(DerivedSetting::new(BuildMethod::Flake(outputs), format!("from {}", main.line)))
+    Some(DerivedSetting::new(method, format!("from {}", old.line)).with_doubts([doubt]))
 }
 
-/// The only Dockerfile of the old jobs, or else the one at the top of the checkout.
-fn select_dockerfile(
-    builds: &[(&FileLine, &DockerfileBuild)],
-) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-    let describe = |build: &DockerfileBuild| match &build.target {
-        Some(target) => format!("{} (target {target})", build.file),
-        None => build.file.clone(),
-    };
-    let list_others = |main: Option<&DockerfileBuild>| {
-        let names = builds.iter().map(|(_, build)| describe(build));
-        join_first_distinct(names.filter(|name| Some(name) != main.map(describe).as_ref()))
-    };
+/// One build for each image of a flake. The packages of one image for several architectures are one build, and `default`
+/// is another name for one of the images.
+pub fn list_flake_builds(images: &[FlakeImage]) -> Vec<DerivedSetting<BuildMethod>> {
+    let mut targets = Vec::new();
+    let mut builds = Vec::new();
+    for image in images.iter().filter(|image| images.len() == 1 || image.package.as_str() != "default") {
+        let target = split_architecture(&image.package).map(|(name, _)| name);
+        if target.is_some() && targets.contains(&target) {
+            continue;
+        }
 
-    let only = builds.first().filter(|(_, first)| list_others(Some(first)).is_none());
-    let Some((line, build)) = only.or_else(|| builds.iter().find(|(_, build)| build.file == "Dockerfile"))
-    else {
-        return Err(list_others(None).map(|files| format!("the old jobs build several images: {files}")));
-    };
-
-    let arguments = join_first_distinct(build.unread_names.iter());
-    Ok(DerivedSetting::new(BuildMethod::Dockerfile((*build).clone()), format!("from {line}")).with_doubts([
-        list_others(Some(build)).map(|files| format!("the old jobs also build {files}")),
-        arguments.map(|names| format!("the script lacks or guesses these arguments and labels: {names}")),
-    ]))
+        targets.push(target);
+        if let Ok(outputs) = FlakeOutputs::of_package(&image.package, images) {
+            builds.push(DerivedSetting::new(BuildMethod::Flake(outputs), format!("from {}", image.line)));
+        }
+    }
+    builds
 }
+
+/// The build of a Dockerfile that no old job builds.
+fn use_new_dockerfile(found: &DockerfileBuild) -> DerivedSetting<BuildMethod> {
+    let doubt = found.file.contains('/').then(|| format!("the script assumes `context={}`", found.context));
+    DerivedSetting::new(BuildMethod::Dockerfile(found.clone()), "from the checkout").with_doubts([doubt])
+}
+
+/// `is_same` gets a kept choice and a later one.
+fn keep_first_distinct(
+    choices: Vec<BuildChoice>,
+    is_same: impl Fn(&BuildChoice, &BuildChoice) -> bool,
+) -> Vec<BuildChoice> {
+    let mut kept: Vec<BuildChoice> = Vec::new();
+    for choice in choices.into_iter().take(MAX_CHOICES) {
+        if !kept.iter().any(|earlier| is_same(earlier, &choice)) {
+            kept.push(choice);
+        }
+    }
+    kept
+}
+
+/// By default, ko uses the Go of the machine and the newest base image.
+const UNPINNED_KO_INPUTS: &str = "a later builder gets another image, unless you put `GOTOOLCHAIN=goVERSION` before `go run`, \
+     and `defaultBaseImage: IMAGE@sha256:DIGEST` into .ko.yaml";
 
 /// The command that builds a Go package with ko. It needs only Go.
+///
+/// ko parses the path of its layout as the name of a repository, and fails if `$RESULT` has a capital letter. It also adds
+/// to an existing layout.
 fn ko_build_command(package: &str) -> BuildMethod {
     BuildMethod::Command(format!(
-        "go run github.com/google/ko@v0.18.0 build --push=false --sbom=none \
-         --platform \"linux/$(echo \"$SYSTEM\" | sed \"s/-linux//; s/x86_64/amd64/; s/aarch64/arm64/; s/i686/386/; s,armv6l,arm/v6,; s,armv7l,arm/v7,\")\" \
-         --oci-layout-path \"$RESULT\" {package}"
+        "rm -rf ko-layout && go run github.com/google/ko@v0.18.1 build --push=false --sbom=none \
+         --platform \"linux/$(echo \"$SYSTEM\" | sed \"s/-linux//; s/x86_64/amd64/; s/aarch64/arm64/; s/i686/386/; \
+         s,armv6l,arm/v6,; s,armv7l,arm/v7,; s/powerpc/ppc/; s/loongarch/loong/\")\" \
+         --oci-layout-path ko-layout {package} && mv ko-layout \"$RESULT\""
     ))
 }

@@ -4,17 +4,19 @@
 //! has a doubt if the evidence is incomplete.
 
 mod build;
+mod old_builds;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use quorate_types::oci::{NixSystem, Platform, Repository};
 
+pub use self::build::{BuildChoice, UnclearBuild, list_flake_builds};
 use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
 use crate::workflow::DEFAULT_SYSTEMS;
 use crate::{
-    ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, GitTagFormat, PushingLineKind,
-    ReleaseBranch,
+    ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, GitTagFormat, ImageVariant, JobExtra,
+    PushingLineKind, ReleaseBranch,
 };
 
 /// The most sources or alternatives that a sentence names.
@@ -63,6 +65,15 @@ impl BuildMethod {
         if let Self::Flake(outputs) = self { Some(outputs) } else { None }
     }
 
+    /// The option of `init` that selects this build, and its value.
+    pub fn to_option(&self) -> (&'static str, String) {
+        match self {
+            Self::Flake(outputs) => ("--package", outputs.to_option_value()),
+            Self::Command(command) => ("--build", command.clone()),
+            Self::Dockerfile(build) => ("--build", build.to_option_value()),
+        }
+    }
+
     /// The command of the build, or `None` for a flake. `script` is the path of a new build script.
     pub fn command(&self, script: &str) -> Option<String> {
         match self {
@@ -77,6 +88,8 @@ impl BuildMethod {
 pub struct ExistingReleaseJobs<'a> {
     /// The image, if the old jobs name it.
     image: Option<&'a Repository>,
+    /// The variant of the image, if it is not the main one.
+    variant: Option<&'a ImageVariant>,
     /// All jobs that can push the image.
     pushing_jobs: Vec<&'a CiImageJob>,
     /// The jobs among them that describe a release. A job for nightly images can have other platforms.
@@ -114,12 +127,9 @@ impl ExistingCiJobs {
         let pushes = || jobs.iter().flat_map(|job| &job.pushes);
         let named_pushes = || pushes().filter_map(|push| Some((push.repository.as_ref()?, &push.line)));
 
-        let project_name = home.path().rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
         let found = named_pushes()
             .find(|(repository, _)| Some(*repository) == default.as_ref())
-            .or_else(|| {
-                named_pushes().find(|(repository, _)| last_path_component(repository) == project_name)
-            })
+            .or_else(|| named_pushes().find(|(repository, _)| is_named_like_project(repository, home)))
             .or_else(|| named_pushes().next());
         let Some((repository, line)) = found else {
             let unread = pushes()
@@ -133,13 +143,21 @@ impl ExistingCiJobs {
         };
 
         let others =
-            join_first_distinct(named_pushes().map(|(other, _)| other).filter(|other| *other != repository));
+            named_pushes().map(|(other, _)| other).filter(|other| !have_same_name(other, repository));
+        let others = join_first_distinct(others);
         let doubt = others.map(|others| format!("the old jobs also push {others}, and the new jobs do not"));
-        let has_other_name =
-            Some(repository) != default.as_ref() && last_path_component(repository) != project_name;
+        let has_other_name = Some(repository) != default.as_ref() && !is_named_like_project(repository, home);
         let name_doubt = has_other_name.then(|| "its name is not the name of the project".to_owned());
 
         Some(DerivedSetting::new(repository.clone(), format!("from {line}")).with_doubts([name_doubt, doubt]))
+    }
+
+    /// Whether the old release pushes an image with another name than this one.
+    pub fn pushes_other_image(&self, image: &Repository) -> bool {
+        let jobs = self.select_release_jobs(None).describing_jobs;
+        let mut repositories =
+            jobs.iter().flat_map(|job| &job.pushes).filter_map(|push| push.repository.as_ref());
+        repositories.any(|other| !have_same_name(image, other))
     }
 
     /// The jobs that release an image. If no job names this image, each job may be its job.
@@ -169,11 +187,42 @@ impl ExistingCiJobs {
             .or_else(|| select(&|job| job.pushes.iter().any(|push| is_release_tag(&push.tag))))
             .unwrap_or_else(|| pushing_jobs.clone());
 
-        ExistingReleaseJobs { image, pushing_jobs, describing_jobs }
+        ExistingReleaseJobs { image, variant: None, pushing_jobs, describing_jobs }
     }
 }
 
-impl ExistingReleaseJobs<'_> {
+impl<'a> ExistingReleaseJobs<'a> {
+    pub fn with_variant(self, variant: Option<&'a ImageVariant>) -> Self {
+        Self { variant, ..self }
+    }
+
+    /// The tag that follows the newest release. A variant keeps the name that the old jobs push.
+    pub fn derive_latest_tag(&self) -> String {
+        let Some(variant) = self.variant else { return "latest".to_owned() };
+        let old_tags = self.list_other_tags();
+        let [usual, ..] = variant.list_latest_tags();
+        variant.list_latest_tags().into_iter().find(|tag| old_tags.contains(tag.as_str())).unwrap_or(usual)
+    }
+
+    pub fn find_description(&self) -> Option<&'a str> {
+        self.describing_jobs.iter().copied().find_map(|job| job.description.as_deref())
+    }
+
+    /// The parts of the old release that the new jobs do not have, each with its first line.
+    pub fn list_extras(&self) -> BTreeMap<JobExtra, &FileLine> {
+        let extras = self.describing_jobs.iter().rev().flat_map(|job| &job.extras);
+        extras.map(|(extra, line)| (*extra, line)).collect()
+    }
+
+    /// The first other repository to which the old jobs push this image.
+    pub fn find_copy(&self) -> Option<&Repository> {
+        let image = self.image?;
+        let pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
+        pushes
+            .filter_map(|push| push.repository.as_ref())
+            .find(|other| *other != image && have_same_name(other, image))
+    }
+
     /// The platforms of a release. `published` has the platforms of the current `latest`, if they are known.
     pub fn derive_systems(&self, published: &[Platform]) -> DerivedSetting<Vec<NixSystem>> {
         let mentions = || self.describing_jobs.iter().flat_map(|job| &job.platforms);
@@ -261,9 +310,7 @@ impl ExistingReleaseJobs<'_> {
 
     /// Whether a push can be for the image, also in another registry.
     fn is_same_image(&self, repository: Option<&Repository>) -> bool {
-        self.image
-            .zip(repository)
-            .is_none_or(|(image, other)| last_path_component(image) == last_path_component(other))
+        self.image.zip(repository).is_none_or(|(image, other)| have_same_name(image, other))
     }
 
     /// The branch from which the old jobs move `latest`. It is only taken over if no git tag has a version.
@@ -295,11 +342,7 @@ impl ExistingReleaseJobs<'_> {
             .iter()
             .flat_map(|job| &job.pushes)
             .filter(|push| self.is_same_image(push.repository.as_ref()));
-        pushes
-            .filter_map(
-                |push| if let PushedTagKind::Named(tag) = &push.tag { Some(tag.as_str()) } else { None },
-            )
-            .collect()
+        pushes.filter_map(|push| push.tag.as_named()).collect()
     }
 
     /// The lines that push tags of releases, or that may do so.
@@ -307,10 +350,14 @@ impl ExistingReleaseJobs<'_> {
         let mut lines = BTreeMap::new();
         for job in &self.pushing_jobs {
             for push in job.pushes.iter().filter(|push| self.is_same_image(push.repository.as_ref())) {
-                let kind = match push.tag {
+                let kind = match &push.tag {
+                    PushedTagKind::Named(tag) if self.variant.is_some_and(|variant| variant.has_tag(tag)) => {
+                        PushingLineKind::ReleaseTag
+                    }
+                    PushedTagKind::Unknown => PushingLineKind::UnknownTag,
+                    _ if self.variant.is_some() => continue,
                     PushedTagKind::Latest | PushedTagKind::Version(_) => PushingLineKind::ReleaseTag,
                     PushedTagKind::ImplicitLatest => PushingLineKind::ImplicitLatest,
-                    PushedTagKind::Unknown => PushingLineKind::UnknownTag,
                     PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent => continue,
                 };
                 let listed = lines.entry(push.line.clone()).or_insert(kind);
@@ -326,6 +373,15 @@ impl ExistingReleaseJobs<'_> {
 
         lines
     }
+}
+
+/// Whether two repositories, which may be in different registries, are for one image.
+pub fn have_same_name(one: &Repository, other: &Repository) -> bool {
+    last_path_component(one) == last_path_component(other)
+}
+
+pub fn is_named_like_project(image: &Repository, home: &ForgeRepository) -> bool {
+    home.path().rsplit('/').next().is_some_and(|name| name.eq_ignore_ascii_case(last_path_component(image)))
 }
 
 /// The last part of a repository.

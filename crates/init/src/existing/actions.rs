@@ -31,7 +31,7 @@ impl CiJobReader<'_> {
                 let platforms = collect_input_lines(&inputs, &["platforms"]);
                 let tags = collect_input_lines(&inputs, &["tags"]);
                 let outputs = collect_input_lines(&inputs, &["outputs"]);
-                self.add_build(line, self.parse_action_build(&inputs, "file"), &platforms);
+                self.add_dockerfile_builds(line, &read_build_inputs(&inputs, "file"), &platforms);
                 self.add_buildkit_pushes(line, has_push, &tags, &outputs);
             }
             "bake-action" => {
@@ -45,7 +45,7 @@ impl CiJobReader<'_> {
             }
             "buildah-build" => {
                 let platforms = collect_input_lines(&inputs, &["platforms", "platform", "archs", "arch"]);
-                self.add_build(line, self.parse_action_build(&inputs, "containerfiles"), &platforms);
+                self.add_dockerfile_builds(line, &read_build_inputs(&inputs, "containerfiles"), &platforms);
                 for name in ["image", "tags"] {
                     let output = format!("steps.{}.outputs.{name}", step.get("id").text());
                     self.variables.set(&output, self.variables.expand(inputs.get(name).text()));
@@ -68,24 +68,6 @@ impl CiJobReader<'_> {
                 self.add_opaque_step(line, &format!("{action} {}", if has_push { "push" } else { "" }));
             }
         }
-    }
-
-    fn parse_action_build(&self, inputs: &YamlNode, file_input: &str) -> ExistingBuild {
-        let first_line = |name: &str| inputs.get(name).lines().next().map(|(_, text)| text.to_owned());
-        let assignments = |name: &str| {
-            collect_input_lines(inputs, &[name])
-                .iter()
-                .map(|word| word.text.trim_matches('"').to_owned())
-                .collect()
-        };
-
-        self.resolve_dockerfile_build(&DockerfileOptions {
-            context: first_line("context").map(|context| context.replace("{{defaultContext}}:", "")),
-            file: first_line(file_input),
-            target: first_line("target"),
-            build_arguments: assignments("build-args"),
-            labels: assignments("labels"),
-        })
     }
 
     /// Reads redhat-actions/push-to-registry. Its `tags` are tags or whole names.
@@ -148,6 +130,7 @@ impl CiJobReader<'_> {
                     line: self.file_line(line),
                     repository: parse_docker_repository(image),
                     tag: tag.clone(),
+                    precedes_build: true,
                 };
                 self.planned_pushes.push(push);
             }
@@ -210,6 +193,24 @@ impl CiJobReader<'_> {
         let [prefix, suffix] =
             ["prefix", "suffix"].map(|name| field(name).or(find_csv_field(flavor, name)).unwrap_or_default());
         self.variables.expand(&format!("{prefix}{tag}{suffix}"))
+    }
+}
+
+fn read_build_inputs(inputs: &YamlNode, file_input: &str) -> DockerfileOptions {
+    let first_line = |name: &str| inputs.get(name).lines().next().map(|(_, text)| text.to_owned());
+    let assignments = |name: &str| {
+        collect_input_lines(inputs, &[name])
+            .iter()
+            .map(|word| word.text.trim_matches('"').to_owned())
+            .collect()
+    };
+
+    DockerfileOptions {
+        context: first_line("context").map(|context| context.replace("{{defaultContext}}:", "")),
+        file: first_line(file_input),
+        target: first_line("target"),
+        build_arguments: assignments("build-args"),
+        labels: assignments("labels"),
     }
 }
 

@@ -142,20 +142,19 @@ impl<'a> CiJobReader<'a> {
 
     fn read_docker_build(&mut self, line: usize, arguments: &ToolArguments) {
         let last_value = |names: &[&str]| arguments.option_values(names).pop().map(|word| word.text);
+        // A variable among the operands usually has more options. It is only the context if no other operand is.
+        let operands = || arguments.operands.iter().map(|word| word.text.clone());
+        let has_paths =
+            |text: &String| self.variables.expand(text).iter().all(|value| is_plain_constant(value));
         let options = DockerfileOptions {
-            // Other operands are variables with more options.
-            context: arguments
-                .operands
-                .iter()
-                .map(|word| word.text.clone())
-                .rfind(|text| !text.starts_with('$')),
+            context: operands().rfind(|text| !text.starts_with('$')).or_else(|| operands().rfind(has_paths)),
             file: last_value(&["-f", "--file"]),
             target: last_value(&["--target"]),
             build_arguments: arguments.option_texts("--build-arg"),
             labels: arguments.option_texts("--label"),
         };
         let platforms = arguments.option_values(&["--platform", "--arch"]);
-        self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
+        self.add_dockerfile_builds(line, &options, &platforms);
 
         let tags = arguments.option_values(&["-t", "--tag"]);
         let outputs = arguments.option_values(&["-o", "--output"]);
@@ -243,7 +242,7 @@ impl<'a> CiJobReader<'a> {
             labels: arguments.option_texts("--label"),
         };
         let platforms = arguments.option_values(&["--custom-platform", "--customPlatform"]);
-        self.add_build(line, self.resolve_dockerfile_build(&options), &platforms);
+        self.add_dockerfile_builds(line, &options, &platforms);
 
         if !arguments.has_switch(&["--no-push"]) {
             self.add_named_pushes(line, &arguments.option_values(&["--destination", "-d"]));

@@ -1,13 +1,16 @@
 //! What one CI job builds and pushes.
 
+use std::collections::BTreeMap;
+
 use quorate_diagnosis::shell::ShellWord;
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
 use super::actions::METADATA_ACTION_TAG;
+use super::extras::{JobExtra, find_description};
 use super::file_line::FileLine;
 use super::old_build::{DockerfileBuild, ExistingBuild};
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
-use super::yaml::contains_any_ignoring_case;
+use super::yaml::{YamlNode, contains_any_ignoring_case};
 use crate::ReleaseBranch;
 
 /// Further pushes, builds and platforms of a job are ignored.
@@ -30,6 +33,10 @@ pub(crate) struct CiImageJob {
     pub(crate) probable_push: Option<FileLine>,
     /// A line that suggests several platforms, such as a command that creates an index.
     pub(crate) multi_platform_hint: Option<FileLine>,
+    /// The first line of each extra.
+    pub(crate) extras: BTreeMap<JobExtra, FileLine>,
+    /// The description in a label or an annotation.
+    pub(crate) description: Option<String>,
 }
 
 /// A line that names an image to push.
@@ -38,6 +45,8 @@ pub(crate) struct ImagePush {
     pub(crate) line: FileLine,
     pub(crate) repository: Option<Repository>,
     pub(crate) tag: PushedTagKind,
+    /// Whether the line names the tags of a later build, as docker/metadata-action does.
+    pub(crate) precedes_build: bool,
 }
 
 /// The kind of a tag that a job pushes.
@@ -70,10 +79,20 @@ impl PushedTagKind {
             {
                 Self::Unknown
             }
-            _ if is_followed_tag(tag) => Self::Named(tag.replace(SAMPLE_VERSION, "{version}")),
+            _ if is_followed_tag(tag) => Self::Named(to_tag_pattern(tag)),
             _ => Self::Other,
         }
     }
+
+    pub(crate) fn as_named(&self) -> Option<&str> {
+        if let Self::Named(tag) = self { Some(tag) } else { None }
+    }
+}
+
+/// A tag with the placeholders of a policy instead of [`SAMPLE_VERSION`] and its numbers.
+fn to_tag_pattern(tag: &str) -> String {
+    let numbers = SAMPLE_VERSION.split('.').zip(["{major}", "{minor}"]);
+    numbers.fold(tag.replace(SAMPLE_VERSION, "{version}"), |tag, (number, name)| tag.replace(number, name))
 }
 
 fn is_followed_tag(tag: &str) -> bool {
@@ -133,6 +152,23 @@ impl<'a> CiJobReader<'a> {
         self.job
     }
 
+    /// Records the extras of a step or a script, and the description that it gives the image.
+    pub(super) fn add_extras(
+        &mut self,
+        node: &YamlNode,
+        extras: impl IntoIterator<Item = (usize, JobExtra)>,
+    ) {
+        for (line, extra) in extras {
+            let line = self.file_line(line);
+            self.job.extras.entry(extra).or_insert(line);
+        }
+
+        if self.job.description.is_none() {
+            let mut lines = node.scalars().into_iter().flat_map(YamlNode::lines);
+            self.job.description = lines.find_map(|(_, text)| find_description(text));
+        }
+    }
+
     /// Records a list of images that the job pushes, such as `$IMAGE:latest`. A registry on the runner is for tests.
     pub(super) fn add_pushes(&mut self, line: usize, images: &str) {
         for image in self.variables.expand_list(images) {
@@ -147,7 +183,12 @@ impl<'a> CiJobReader<'a> {
 
             if !repository.starts_with("localhost") && self.job.pushes.len() < MAX_FINDINGS {
                 let repository = parse_docker_repository(repository);
-                self.job.pushes.push(ImagePush { line: self.file_line(line), repository, tag });
+                self.job.pushes.push(ImagePush {
+                    line: self.file_line(line),
+                    repository,
+                    tag,
+                    precedes_build: false,
+                });
             }
         }
     }
@@ -199,29 +240,46 @@ impl<'a> CiJobReader<'a> {
         }
     }
 
-    /// The build of a Dockerfile. If its paths differ between runs of the job, the build cannot be repeated.
-    pub(super) fn resolve_dockerfile_build(&self, options: &DockerfileOptions) -> ExistingBuild {
-        let read_constant = |text: &str| match &self.variables.expand(text)[..] {
-            [value] if is_plain_constant(value) => Some(value.clone()),
-            _ => None,
+    /// Records the builds of a step with a Dockerfile. A matrix can give it several files, contexts or stages.
+    pub(super) fn add_dockerfile_builds(
+        &mut self,
+        line: usize,
+        options: &DockerfileOptions,
+        platforms: &[ShellWord],
+    ) {
+        // `None` if a value cannot be read. An option that is not given has one empty value.
+        let read_values = |text: &Option<String>| {
+            let values = self.variables.expand(text.as_deref().unwrap_or_default());
+            values.iter().all(|value| value.is_empty() || is_plain_constant(value)).then_some(values)
         };
-        // `None` if the option is not constant, and `Some(None)` if it is not given.
-        let read_path = |text: &Option<String>| match text {
-            Some(text) => read_constant(text).map(|path| Some(normalize_relative_path(&path))),
-            None => Some(None),
-        };
-        let paths = [&options.context, &options.file, &options.target].map(read_path);
-        let [Some(context), Some(file), Some(target)] = paths else {
-            return ExistingBuild::Other("a Dockerfile that depends on variables");
+        let values = [&options.context, &options.file, &options.target].map(read_values);
+
+        // If two options vary, it is not known which of their values belong together.
+        let varying = values.iter().flatten().filter(|values| values.len() > 1).count();
+        let ([Some(contexts), Some(files), Some(targets)], 0 | 1) = (values, varying) else {
+            return self.add_build(
+                line,
+                ExistingBuild::Other("a Dockerfile that depends on variables"),
+                platforms,
+            );
         };
 
-        let context = context.unwrap_or_else(|| ".".to_owned());
-        let file = file.unwrap_or_else(|| normalize_relative_path(&format!("{context}/Dockerfile")));
-        let mut build = DockerfileBuild { context, file, target, ..DockerfileBuild::default() };
+        let mut arguments = DockerfileBuild::default();
+        arguments.add_old_options("build-arg", &options.build_arguments, &self.variables);
+        arguments.add_old_options("label", &options.labels, &self.variables);
 
-        build.add_old_options("build-arg", &options.build_arguments, &self.variables);
-        build.add_old_options("label", &options.labels, &self.variables);
-        ExistingBuild::Dockerfile(build)
+        for context in &contexts {
+            for file in &files {
+                for target in &targets {
+                    let context = normalize_relative_path(context);
+                    let file = if file.is_empty() { format!("{context}/Dockerfile") } else { file.clone() };
+                    let file = normalize_relative_path(&file);
+                    let target = Some(target.clone()).filter(|target| !target.is_empty());
+                    let build = DockerfileBuild { context, file, target, ..arguments.clone() };
+                    self.add_build(line, ExistingBuild::Dockerfile(build), platforms);
+                }
+            }
+        }
     }
 }
 

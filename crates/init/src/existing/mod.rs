@@ -6,6 +6,7 @@
 mod actions;
 mod build_values;
 mod commands;
+mod extras;
 mod file_line;
 mod job;
 mod old_build;
@@ -17,6 +18,8 @@ mod yaml;
 use std::collections::BTreeMap;
 
 pub(super) use build_values::guess_value;
+pub use extras::JobExtra;
+pub(super) use extras::{DESCRIPTION_KEY, find_description};
 pub use file_line::FileLine;
 pub(super) use job::{CiImageJob, ImagePush, PushedTagKind};
 pub use old_build::{DockerfileBuild, ExistingBuild};
@@ -119,8 +122,15 @@ impl ExistingCiJobs {
             "delete-untagged",
             "ghcr-delete",
         ];
+        self.find_line(&ACTIONS)
+    }
+
+    /// The first line that contains one of these texts, except for comments.
+    pub fn find_line(&self, parts: &[&str]) -> Option<FileLine> {
+        let has_part =
+            |line: &str| !line.trim_start().starts_with('#') && parts.iter().any(|part| line.contains(part));
         self.texts.iter().find_map(|(path, text)| {
-            let index = text.lines().position(|line| ACTIONS.iter().any(|action| line.contains(action)))?;
+            let index = text.lines().position(has_part)?;
             Some(FileLine { path: path.clone(), number: index + 1 })
         })
     }

@@ -41,6 +41,16 @@ impl DockerfileBuild {
         is_safe.then(|| Self { file: file.to_owned(), context: context.to_owned(), ..Self::default() })
     }
 
+    /// The build of one stage. `None` if its name is not safe in a script.
+    pub fn with_target(self, target: &str) -> Option<Self> {
+        is_plain_constant(target).then(|| Self { target: Some(target.to_owned()), ..self })
+    }
+
+    /// The file, or `FILE#STAGE`.
+    pub fn to_option_value(&self) -> String {
+        self.target.as_ref().map_or_else(|| self.file.clone(), |target| format!("{}#{target}", self.file))
+    }
+
     pub fn file(&self) -> &str {
         &self.file
     }

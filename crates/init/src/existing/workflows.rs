@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_diagnosis::shell::ShellWord;
 
+use super::extras::JobExtra;
 use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, UNKNOWN_TEXT};
 use super::yaml::YamlNode;
@@ -223,6 +224,9 @@ impl WorkflowReader<'_> {
             for scripts in ["before_script", "script", "after_script"].map(get) {
                 for script in scripts.scalars() {
                     reader.read_script(script.text(), script.line, NO_STEP_ID, name.text());
+                    let find_extras =
+                        |(line, text)| JobExtra::find_in_line(text).map(move |extra| (line, extra));
+                    reader.add_extras(script, script.lines().flat_map(find_extras));
                 }
             }
             found.push(finish_job(reader, name, job));
@@ -241,6 +245,7 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
 
     for step in job.get("steps").items().iter().filter(|step| !is_only_for_pull_requests(step)) {
         set_variables(&mut reader.variables, NO_PREFIX, &step.get("env"));
+        reader.add_extras(step, JobExtra::find_in_step(step));
         let script = step.get("run");
         let title = step.get("name");
         if script.exists() {
@@ -282,6 +287,7 @@ fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
             if !has_builds {
                 job.builds.extend(needed.job.builds.iter().cloned());
                 job.platforms.extend(needed.job.platforms.iter().cloned());
+                job.extras.extend(needed.job.extras.clone());
             }
         }
 

@@ -1,19 +1,23 @@
 # A push to __release_refs__ is built, signed, and released if quorate.toml of the default branch approves it.
 #
 # The runners of the jobs `build` need git, node and __build_programs__.
-# The runner `quorate` needs git, node and quorate. It should be another machine: a build can leave a program that reads
-# the key. Give it `capacity: 4`, so that a release that waits for votes holds up no hotfix and no withdrawal.
+# The runner `quorate` needs git, jq, node and quorate. It should be another machine: a build can leave a program that
+# reads the key. Give it `capacity: 4`, so that a release that waits for votes holds up no hotfix and no withdrawal.
 name: release images
 on:
   push:
     branches: [__branch__]
     tags: #if has_git_tags
       - __trigger__ #if has_git_tags
+  # Promotes each version whose last vote came after its own run. #if has_schedule
+  schedule: #if has_schedule
+    - cron: '17 */3 * * *' #if has_schedule
+  # On a git tag, this builds and releases it. Release bots need that, because their git tags start no workflow.
   workflow_dispatch:
     inputs:
       release:
-        description: After a withdrawal, the image tag of a valid release, such as __example_tag__. `latest` moves at once
-        required: true
+        description: Only after a withdrawal, the image tag of a valid release, such as __example_tag__. `__latest_tag__` moves at once
+        required: false
 env: #if has_variables
   QUORATE_TRANSPARENCY: __transparency__
   QUORATE_TRUSTED_ROOT: 'trusted_root.json' #if has_trusted_root
@@ -21,7 +25,7 @@ env: #if has_variables
 jobs:
   #each system
   build-__suffix__:
-    if: github.event_name == 'push'
+    if: __is_build__
     runs-on: __runner__
     outputs:
       built: ${{ steps.build.outputs.built }}
@@ -59,7 +63,7 @@ jobs:
           system: __system__
           keep: build-__suffix__
           built: ${{ needs.build-__suffix__.outputs.built }}
-          image-tag: git-${{ github.sha }}${{ env.REF_SUFFIX }}
+          image-tag: __commit_prefix__${{ github.sha }}${{ env.REF_SUFFIX }}
           suffix: arch
           registry-username: ${{ __registry_user__ }}
           registry-password: ${{ secrets.REGISTRY_TOKEN }}
@@ -69,15 +73,17 @@ jobs:
   #end
   release:
     needs: [__image_jobs__]
-    if: success() || github.event_name == 'workflow_dispatch'
+    if: success() || !(__is_build__)
     runs-on: quorate
     env:
-      CANDIDATE: __repository__:${{ github.event.inputs.release || format('git-{0}', github.sha) }}
-      COMMIT: ${{ github.event_name == 'push' && github.sha || 'any' }}
+      TASK: ${{ github.event.inputs.release && 'withdrawal' || (__is_build__) && 'build' || 'late-votes' }}
+      CANDIDATE: __repository__:${{ github.event.inputs.release || format('__commit_prefix__{0}', github.sha) }}
+      COMMIT: ${{ github.event.inputs.release && 'any' || github.sha }}
       QUORATE_POLICY: quorate.toml
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ __registry_user__ }}:${{ secrets.REGISTRY_TOKEN }}
       QUORATE_ADOPT: __adopt__
+      QUORATE_ANNOTATION: __annotation__
     steps:
       # Only the time is read from this commit, as the creation time of the index.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
@@ -89,17 +95,28 @@ jobs:
         with:
           ref: ${{ github.event.repository.default_branch }}
           persist-credentials: false
-      - if: github.event_name == 'push'
+      - if: env.TASK == 'build'
         run: echo "REF_SUFFIX=-$(printf %.50s "${GITHUB_REF#refs/*/}" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_ENV"
-      - if: github.event_name == 'push'
-        run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "git-$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --arch __suffixes__
-      - if: github.event_name == 'workflow_dispatch'
+      - if: env.TASK == 'build'
+        run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "__commit_prefix__$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --arch __suffixes__
+      - if: env.TASK == 'withdrawal'
         run: quorate verify "$CANDIDATE"
-      - run: quorate promote "$CANDIDATE${REF_SUFFIX-}" --expect-commit "$COMMIT" --wait 2h --dry-run || true
+      - if: env.TASK == 'build'
+        run: quorate promote "$CANDIDATE$REF_SUFFIX" --expect-commit "$COMMIT" --wait 2h --dry-run || true
       # The release may have been withdrawn while it waited for votes.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
           persist-credentials: false
-      - run: quorate promote "$CANDIDATE${REF_SUFFIX-}" --expect-commit "$COMMIT" --wait 5m
-
+      - uses: __late_votes_action__ #if has_schedule
+      # All tasks share this `quorate promote`, so an option that you add applies to late versions too.
+      - shell: bash
+        run: |
+          candidate="$CANDIDATE${REF_SUFFIX-}" failed=0
+          releases="$candidate $COMMIT"
+          if [ "$TASK" = build ] && late-votes is-pending "$candidate" "$COMMIT"; then exit 0; fi #if has_schedule
+          if [ "$TASK" = late-votes ]; then releases="$(late-votes list __repository__ __commit_prefix__)" || failed=$?; fi #if has_schedule
+          while read -r image commit tags _ && [ -n "$image" ]; do
+            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} --wait 5m || failed=$?
+          done <<<"$releases"
+          exit "$failed"

@@ -5,15 +5,21 @@ on:
     branches: [__branch__]
     tags: #if has_git_tags
       - __trigger__ #if has_git_tags
+  # Promotes each version whose last vote came after its own run. #if has_schedule
+  schedule: #if has_schedule
+    - cron: '17 */3 * * *' #if has_schedule
+  # On a git tag, this builds and releases it. Release bots need that, because their git tags start no workflow.
   workflow_dispatch:
     inputs:
       release:
-        description: After a withdrawal, the image tag of a valid release, such as __example_tag__. `latest` moves at once
-        required: true
+        description: Only after a withdrawal, the image tag of a valid release, such as __example_tag__. `__latest_tag__` moves at once
+        required: false
 permissions: {}
+# While a scheduled run waits for a reviewer, no further runs pile up. #if has_schedule
+concurrency: ${{ github.event_name == 'schedule' && github.workflow_ref || format('{0} {1}', github.workflow_ref, github.run_id) }} #if has_schedule
 jobs:
   images:
-    if: github.event_name == 'push'
+    if: __is_build__
     # quorate.toml names this commit. Before you update it, add the new one to the builder's `identities`. #if has_pinned_signer
     uses: __images_workflow__
     permissions: { contents: read, packages: write, id-token: write }
@@ -23,6 +29,7 @@ jobs:
       image-name: __name__
       namespace: __namespace__
       registry: __registry__
+      commit-prefix: __variant_prefix__
       systems: __runners__
       builder: __builder__
       key: 'env:BUILDER_KEY' #if has_key
@@ -41,19 +48,23 @@ jobs:
       REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }} #if registry
   release:
     needs: images
-    if: success() || github.event_name == 'workflow_dispatch'
+    if: success() || needs.images.result == 'skipped'
     uses: __release_workflow__
     permissions: { contents: read, packages: write }
     with:
       image-name: __name__
       namespace: __namespace__
       registry: __registry__
+      commit-prefix: __variant_prefix__
+      description: __description__
       policy: 'quorate.toml'
       trusted-root: 'trusted_root.json' #if has_trusted_root
       signing-config: 'signing_config.json' #if has_signing_config
       tag-with-ref: true #if build
       adopt: __adopt__
       wait: 2h # for the votes of other builders
+      allow-pending: __allows_pending__
+      late-votes: ${{ needs.images.result == 'skipped' && !inputs.release }} #if has_schedule
       release: ${{ inputs.release }}
       quorate: '${{ needs.images.outputs.quorate }}'
     secrets: #if registry

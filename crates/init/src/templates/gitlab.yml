@@ -10,19 +10,32 @@ include:
       builder: __builder__
       key: 'env:BUILDER_KEY' #if has_key
       repository: __repository__
+      commit-prefix: __variant_prefix__
+      description: __description__
       policy: 'quorate.toml'
       tag-with-ref: true #if build
       adopt: __adopt__
-      promote-if: __is_release__
+      allow-pending: __allows_pending__
+      promote-if: __promote_if__
 # An image has room for a limited number of votes, so only the refs of the policy get one.
 quorate:image:
   rules:
+    - { if: __is_schedule__, when: never } #if has_schedule
     - if: __is_release__
 quorate:assemble:
   rules:
+    - { if: __is_schedule__, when: never } #if has_schedule
     - if: __is_release__
+# A scheduled pipeline only runs `quorate:promote`, for each version whose last vote came after its own pipeline. #if has_schedule
+quorate:wait: #if has_schedule
+  rules: #if has_schedule
+    - { if: __is_schedule__, when: never } #if has_schedule
+    - { if: __is_release__, when: on_success } #if has_schedule
 # The build gets the same history as in `quorate rebuild`: one commit, and no other git tags. #if build
 quorate:build: #if own_build_job
+  rules: #if has_schedule
+    - { if: __is_schedule__, when: never } #if has_schedule
+    - if: $CI_COMMIT_BRANCH || $CI_COMMIT_TAG #if has_schedule
   tags: [nix-$QUORATE_JOB_HOST] #if has_packages
   parallel: #if has_packages
     matrix: #if has_packages

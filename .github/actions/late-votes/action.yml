@@ -1,0 +1,13 @@
+name: Set up late-votes
+description: >-
+  Puts the script `late-votes` on PATH. It finds the versions whose last vote came after their release job. The script needs
+  `quorate` and jq.
+
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: | # zizmor: ignore[github-env] the folder has only this script
+        folder="$(mktemp -d "$RUNNER_TEMP/late-votes.XXXXXX")"
+        install -m 755 "$GITHUB_ACTION_PATH/late-votes.sh" "$folder/late-votes"
+        echo "$folder" >>"$GITHUB_PATH"

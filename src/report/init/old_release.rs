@@ -1,0 +1,193 @@
+//! The steps of `init` about the old jobs: the lines to remove, and the parts that the new jobs do not have.
+
+use quorate_init::{
+    BuildChoice, ExistingReleaseJobs, Forge, ImageVariant, JobExtra, LatestTagState, POLICY_PATH,
+    PushingLineKind,
+};
+
+use super::advice::{AdviceParagraph, InitAdvice};
+
+/// More lines of old jobs are only listed by their numbers.
+const MAX_OLD_JOB_LINES: usize = 3;
+/// Further images are only counted.
+const MAX_OTHER_BUILDS: usize = 5;
+
+impl InitAdvice<'_> {
+    pub(super) fn list_old_release_steps(&self) -> Vec<AdviceParagraph> {
+        let steps = [
+            self.describe_old_push_lines(),
+            self.describe_other_builds(),
+            self.describe_other_tags(),
+            self.describe_copy(),
+            self.describe_dropped_extras(),
+            self.describe_clean_up(),
+        ];
+        steps.into_iter().flatten().collect()
+    }
+
+    fn select_old_jobs(&self) -> ExistingReleaseJobs<'_> {
+        self.old_jobs.select_release_jobs(Some(self.project.image())).with_variant(self.project.variant())
+    }
+
+    /// The step that stops the old jobs from moving the tags of releases.
+    fn describe_old_push_lines(&self) -> Option<AdviceParagraph> {
+        const CAN_MISS: &str = "`init` can miss such lines";
+        let latest = self.project.latest_tag();
+        let found = self.select_old_jobs().list_pushing_lines();
+        if found.is_empty() {
+            let may_have_pushed = !self.old_jobs.is_empty()
+                || matches!(self.latest, LatestTagState::PointsTo(_))
+                || (self.latest == LatestTagState::Unknown && self.old_jobs.has_files());
+            if !may_have_pushed {
+                return None;
+            }
+
+            let text = format!(
+                "check that no old job pushes `{latest}` or a version: none was found, but {CAN_MISS}"
+            );
+            return Some(AdviceParagraph::new(text));
+        }
+
+        let text = format!("remove what pushes `{latest}` or a version ({CAN_MISS})");
+        if found.len() > MAX_OLD_JOB_LINES {
+            let mut last_path = "";
+            let places = found.keys().map(|line| {
+                let is_same_file = last_path == line.path;
+                last_path = &line.path;
+                if is_same_file { line.number.to_string() } else { line.to_string() }
+            });
+            let mut text = format!("{text}: {}", places.collect::<Vec<_>>().join(", "));
+            if found.values().any(|kind| *kind == PushingLineKind::ImplicitLatest) {
+                text.push_str(". docker/metadata-action needs `flavor: latest=false`");
+            }
+            return Some(AdviceParagraph::new(text));
+        }
+
+        let lines = found.iter().map(|(line, kind)| match kind {
+            PushingLineKind::ReleaseTag => format!("{line}: {}", self.old_jobs.line_text(line)),
+            PushingLineKind::ImplicitLatest => format!("{line}: adds `latest`; set `flavor: latest=false`"),
+            PushingLineKind::UnknownTag => {
+                format!("{line} (if it is such a tag): {}", self.old_jobs.line_text(line))
+            }
+            PushingLineKind::Script => {
+                format!("{line} (if it pushes images): {}", self.old_jobs.line_text(line))
+            }
+        });
+        Some(AdviceParagraph::new(text).with_lines(lines))
+    }
+
+    /// The commands that add the other images of the checkout.
+    fn describe_other_builds(&self) -> Option<AdviceParagraph> {
+        let run = self.run.filter(|_| !self.other_builds.is_empty())?;
+        let format_command = |BuildChoice { build, repository, variant }: &BuildChoice| {
+            let (option, value) = build.value.to_option();
+            let command = run.command.to_further_image().with_values(option, [value]);
+            match (repository, variant) {
+                (Some(repository), _) => command.with_values("--image", [repository]),
+                (None, Some(variant)) => command.with_values("--variant", [variant.as_str()]),
+                (None, None) => command.with_values("--image", ["REPOSITORY"]),
+            }
+            .to_string()
+        };
+
+        let text = match self.other_builds.len() {
+            1 => "the new jobs do not build one further image. To add it".to_owned(),
+            count => {
+                format!("the new jobs do not build {count} further images. To add one, run a line such as")
+            }
+        };
+        let has_unknown_place =
+            self.other_builds.iter().any(|choice| choice.repository.is_none() && choice.variant.is_none());
+        let alternative = if has_unknown_place {
+            " (for the same repository, with `--variant NAME` instead of `--image`)"
+        } else {
+            ""
+        };
+        Some(
+            AdviceParagraph::new(format!("{text}{alternative}:"))
+                .with_lines(self.other_builds.iter().take(MAX_OTHER_BUILDS).map(format_command)),
+        )
+    }
+
+    /// The tags that belong to no release tag and to no known variant. The first run of `init` has named them already.
+    fn describe_other_tags(&self) -> Option<AdviceParagraph> {
+        let jobs = self.select_old_jobs();
+        let variants = || {
+            self.other_builds
+                .iter()
+                .filter_map(|choice| choice.variant.as_ref())
+                .chain(self.project.variant())
+        };
+        let mut tags = Vec::from_iter(jobs.list_other_tags());
+        tags.retain(|tag| !variants().any(|variant| variant.has_tag(tag)));
+        if tags.is_empty() || self.project.is_further_image() {
+            return None;
+        }
+
+        let variant = tags.iter().find_map(|tag| ImageVariant::in_suffixed_tag(tag));
+        let variant = variant.as_ref().map_or("NAME", ImageVariant::as_str);
+        Some(AdviceParagraph::new(format!(
+            "old jobs still move `{}` without votes. A tag of this image needs an `[[image.tag]]`, and another image \
+             `init --variant {variant}` with its `--build` or `--package`",
+            tags.join("`, `")
+        )))
+    }
+
+    /// How to keep pushing to a second registry.
+    fn describe_copy(&self) -> Option<AdviceParagraph> {
+        let jobs = self.select_old_jobs();
+        let copy = jobs.find_copy()?;
+        let setting = match self.project.forge() {
+            Forge::GitHub => format!(
+                "`copy-to: {copy}` and the secrets COPY_USERNAME and COPY_PASSWORD to the job `release`"
+            ),
+            Forge::GitLab => {
+                format!("`copy-to: {copy}` below `inputs:`, and its login to DOCKER_AUTH_CONFIG")
+            }
+            Forge::Forgejo | Forge::Gitea => {
+                format!("a second `quorate promote` with `--to {copy}` and its login")
+            }
+        };
+
+        Some(AdviceParagraph::new(format!(
+            "the old jobs also push {copy}. To copy each release there, add {setting}. In {POLICY_PATH}, repeat the \
+             `[[image]]` for that repository, with `names = [\"{}\"]`",
+            self.project.image()
+        )))
+    }
+
+    fn describe_dropped_extras(&self) -> Option<AdviceParagraph> {
+        let jobs = self.select_old_jobs();
+        let extras = jobs.list_extras();
+        if extras.is_empty() {
+            return None;
+        }
+
+        let mut last_path = "";
+        let places = extras.iter().map(|(extra, line)| {
+            let is_same_file = last_path == line.path;
+            last_path = &line.path;
+            let place = if is_same_file { format!("line {}", line.number) } else { line.to_string() };
+            format!("{} ({place})", extra.describe())
+        });
+        let mut text = format!(
+            "the new jobs drop these parts of the old ones: {}",
+            places.collect::<Vec<_>>().join(", ")
+        );
+
+        if extras.contains_key(&JobExtra::Cache) && self.project.build_command().is_none() {
+            text.push_str(". For a Nix cache that no other builder uses, set the input `cachix-name` or `attic-endpoint`");
+        }
+        if extras.contains_key(&JobExtra::BuildSecrets) && self.has_new_script {
+            text.push_str(". The secret PULL_SECRET becomes the build secret `pull`");
+        }
+        Some(AdviceParagraph::new(text))
+    }
+
+    fn describe_clean_up(&self) -> Option<AdviceParagraph> {
+        let line = self.old_jobs.find_clean_up()?;
+        Some(AdviceParagraph::new(format!(
+            "check the clean-up in {line}: releases need their untagged images, and the tags `git-*` and `sha256-*`"
+        )))
+    }
+}

@@ -1,0 +1,287 @@
+//! `quorate init` asks if several builds are possible, names what it leaves out, and prints commands that work.
+
+use std::process::Command;
+
+use quorate_support::ProgramOutput;
+
+use super::init::{Checkout, GITHUB_WORKFLOW, PIECES};
+use super::init_existing::project_with;
+
+const OLD_WORKFLOW: &str = ".github/workflows/old.yml";
+const EMPTY: &str = "FROM scratch\n";
+const FLAKE: &str = "{ packages.x86_64-linux = { app = mkDerivation { }; oci = buildImage { }; }; }";
+
+/// A workflow for git tags with one job. Its steps begin on line 6.
+fn workflow_with(steps: &str) -> String {
+    let steps: String = steps.lines().flat_map(|line| ["      ", line, "\n"]).collect();
+    format!(
+        "on: {{ push: {{ tags: ['v*'] }} }}\njobs:\n  image:\n    runs-on: ubuntu-24.04\n    steps:\n{steps}"
+    )
+}
+
+/// Runs the printed line that contains a text, with the placeholder of `--pieces` filled in.
+fn run_printed_line(checkout: &Checkout, run: &ProgramOutput, text: &str) -> ProgramOutput {
+    let line = run.stderr.lines().find(|line| line.contains("quorate init") && line.contains(text));
+    let line = line.expect(&run.stderr).replace("github.com/OWNER/quorate@COMMIT", PIECES);
+
+    let mut shell = Command::new("sh");
+    shell.arg("-c").arg(format!("quorate() {{ \"$0\" \"$@\"; }}; {line}")).arg(env!("CARGO_BIN_EXE_quorate"));
+    shell.current_dir(checkout.root()).env_clear().env("QUORATE_INIT_OFFLINE", "true");
+    shell.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", checkout.root().join(".."));
+    ProgramOutput::from_command(&mut shell)
+}
+
+#[test]
+fn several_possible_builds_are_a_question() {
+    let helper = workflow_with(
+        "- run: nix run .#publish-image\n- run: docker build --push -f Dockerfile.loader -t ghcr.io/acme/app:loader .",
+    );
+    let stages = workflow_with(
+        "- run: docker build --push --target web -t ghcr.io/acme/app .\n- run: docker build --push --target job -t ghcr.io/acme/app:job .",
+    );
+    let services = workflow_with(
+        "- run: docker build --push -t ghcr.io/acme/web web\n- run: docker build --push -t ghcr.io/acme/api api",
+    );
+    for (files, choices) in [
+        (
+            &[("Dockerfile", EMPTY), ("Dockerfile.dev", EMPTY)][..],
+            ["--build Dockerfile", "--build Dockerfile.dev"],
+        ),
+        (&[("Dockerfile", EMPTY), ("flake.nix", FLAKE)], ["--package oci", "--build Dockerfile"]),
+        (
+            &[("flake.nix", "packages = { app-image = 1; app-image-debug = buildImage { }; };")],
+            ["--package app-image", "--package app-image-debug"],
+        ),
+        (
+            &[("Dockerfile.loader", EMPTY), ("flake.nix", FLAKE), (OLD_WORKFLOW, &helper)],
+            ["--package oci", "--build Dockerfile.loader"],
+        ),
+        (
+            &[("Dockerfile", EMPTY), (OLD_WORKFLOW, &stages)],
+            ["--build Dockerfile#web", "--build Dockerfile#job"],
+        ),
+        (
+            &[("web/Dockerfile", EMPTY), ("api/Dockerfile", EMPTY), (OLD_WORKFLOW, &services)],
+            ["--build web/Dockerfile", "--build api/Dockerfile"],
+        ),
+    ] {
+        let checkout = project_with(files);
+        let question =
+            checkout.run(&["init"]).exits(2).fails_with("several are possible").stderr.replace('\'', "");
+        assert!(!checkout.root().join("quorate.toml").exists());
+
+        for choice in choices {
+            assert!(question.contains(&format!(" {choice} ")), "{choice}: {question}");
+            let (option, value) = choice.split_once(' ').unwrap();
+            let shown = if option == "--build" {
+                format!("{value}, with sh")
+            } else {
+                format!("nix build .#{value} (")
+            };
+            checkout.run(&["init", "--dry-run", option, value]).exits(0).notes(&shown);
+        }
+    }
+}
+
+#[test]
+fn a_matrix_has_several_builds() {
+    let project = |values: &str, options: &str| {
+        let old = workflow_with(&format!("- run: docker build --push --build-arg A=1 {options}"))
+            .replace("    steps:", &format!("    strategy: {{ matrix: {{ it: [{values}] }} }}\n    steps:"));
+        project_with(&[
+            ("Dockerfile", EMPTY),
+            ("web/Dockerfile", EMPTY),
+            ("api/Dockerfile", EMPTY),
+            (OLD_WORKFLOW, &old),
+        ])
+    };
+
+    let stages = project("slim, full", "--target ${{ matrix.it }} -t ghcr.io/acme/app:latest .");
+    stages.run(&["init"]).exits(2).fails_with("Dockerfile#slim").fails_with("Dockerfile#full");
+    stages.run(&["init", "--build", "Dockerfile#full"]).exits(0).notes("--build 'Dockerfile#slim'");
+    assert!(stages.read("build-image").contains("target=full \\\n    --opt \"build-arg:A=1\""));
+
+    let services = project("web, api", "-t ghcr.io/acme/${{ matrix.it }} ${{ matrix.it }}");
+    services
+        .run(&["init"])
+        .exits(2)
+        .fails_with("--build web/Dockerfile")
+        .fails_with("--build api/Dockerfile");
+    services.run(&["init", "--build", "api/Dockerfile"]).exits(2).fails_with("`--image` is missing");
+    services.run(&["init", "--build", "api/Dockerfile", "--image", "ghcr.io/acme/api"]).exits(0);
+}
+
+#[test]
+fn the_only_build_of_the_old_release_is_no_question() {
+    let old = workflow_with(
+        "- run: docker build --push -t ghcr.io/acme/app .\n- run: docker build --push -t ghcr.io/acme/docs docs",
+    );
+    let files =
+        [("Dockerfile", EMPTY), ("Dockerfile.dev", EMPTY), ("docs/Dockerfile", EMPTY), (OLD_WORKFLOW, &old)];
+    let checkout = project_with(&files);
+    checkout
+        .run(&["init", "--dry-run", "--build", "docs/Dockerfile"])
+        .exits(0)
+        .notes("image       ghcr.io/acme/docs");
+
+    let run = checkout
+        .run(&["init"])
+        .exits(0)
+        .notes("Dockerfile, with sh ./build-image (from .github/workflows/old.yml:6)");
+    run_printed_line(&checkout, &run, "--image ghcr.io/acme/docs").exits(0);
+    assert!(checkout.read("build-image-of-docs").contains("\ndockerfile=docs/Dockerfile\n"));
+}
+
+#[test]
+fn each_variant_keeps_its_build_and_its_tags() {
+    let old = workflow_with(
+        "\
+- run: docker build --push -t ghcr.io/acme/app:latest .
+- id: meta
+  uses: docker/metadata-action@v5
+  with: { images: ghcr.io/acme/app, flavor: suffix=-cuda, tags: 'type=semver,pattern={{major}}.{{minor}}' }
+- uses: docker/build-push-action@v6
+  with: { push: true, build-args: BASE=cuda, tags: '${{ steps.meta.outputs.tags }}' }
+- run: docker build --push -f Dockerfile.minimal -t ghcr.io/acme/app:minimal .",
+    );
+    let checkout =
+        project_with(&[("Dockerfile", EMPTY), ("Dockerfile.minimal", EMPTY), (OLD_WORKFLOW, &old)]);
+    let first = checkout.run(&["init", "--build", "Dockerfile"]).exits(0);
+    assert!(
+        !first.stderr.contains("still move") && !checkout.read("build-image").contains("BASE"),
+        "{}",
+        first.stderr
+    );
+
+    checkout.run(&["init", "--build", "Dockerfile"]).exits(2).fails_with("exists already");
+    checkout.run(&["init", "--build", "Dockerfile.minimal"]).exits(2).fails_with("`--variant` is missing");
+    run_printed_line(&checkout, &first, "--variant minimal")
+        .exits(0)
+        .notes("old.yml:12")
+        .notes("add `--target app`");
+    checkout
+        .run(&["init", "--variant", "-cuda"])
+        .exits(0)
+        .notes("--target app-cuda --commit-prefix git-cuda-");
+    run_printed_line(&checkout, &first, "--variant cuda").exits(2).fails_with("exists already");
+
+    assert!(checkout.read("build-image-of-app-cuda").contains("build-arg:BASE=cuda"));
+    assert!(checkout.read("build-image-of-app-minimal").contains("\ndockerfile=Dockerfile.minimal\n"));
+    let workflow = checkout.read(".github/workflows/release-images-app-cuda.yml");
+    assert_eq!(workflow.matches("commit-prefix: 'git-cuda-'").count(), 2, "{workflow}");
+
+    checkout.run(&["policy", "check", "quorate.toml"]).exits(0);
+    let policy = checkout.read("quorate.toml");
+    for tag in ["latest", "latest-cuda", "{version}-cuda", "minimal", "{major}-minimal"] {
+        assert_eq!(policy.matches(&format!("name = \"{tag}\"\n")).count(), 1, "{tag}: {policy}");
+    }
+}
+
+#[test]
+fn a_variant_has_a_plain_name() {
+    let checkout = project_with(&[("Dockerfile", EMPTY)]);
+    for name in ["", "12", "a'b", "a b", "${{a}}", "a/b", &"a".repeat(21)] {
+        checkout.run(&["init", "--dry-run", "--build", "Dockerfile", "--variant", name]).exits(2);
+    }
+    let run = checkout.run(&["init", "--dry-run", "--build", "Dockerfile", "--variant", "alpine3.20"]);
+    run.exits(0).notes("1.4.2-alpine3.20, ");
+}
+
+#[test]
+fn a_further_image_uses_no_input_that_older_workflows_lack() {
+    let checkout = project_with(&[("Dockerfile", EMPTY)]);
+    checkout.run(&["init", "--pieces", PIECES]).exits(0);
+    let older = checkout.read(GITHUB_WORKFLOW).replace("allow-pending", "# a").replace("late-votes", "# b");
+    checkout.write(GITHUB_WORKFLOW, &older);
+
+    checkout
+        .run(&["init", "--build", "make", "--variant", "cuda"])
+        .exits(2)
+        .fails_with("needs the jobs of quorate 0.4.0");
+    checkout.run(&["init", "--build", "make", "--image", "ghcr.io/acme/api"]).exits(0);
+    let workflow = checkout.read(".github/workflows/release-images-api.yml");
+    for later in ["allow-pending", "late-votes", "schedule", "      description: '"] {
+        assert!(!workflow.contains(later), "{later}: {workflow}");
+    }
+}
+
+#[test]
+fn the_step_that_starts_again_works() {
+    let checkout = project_with(&[("web/Dockerfile", EMPTY), ("Dockerfile", EMPTY)]);
+    let run = checkout.run(&[
+        "init",
+        "--build",
+        "web/Dockerfile",
+        "--platform",
+        "arm64",
+        "--image",
+        "quay.io/acme/web",
+    ]);
+    let script = checkout.read("build-image");
+
+    run_printed_line(&checkout, &run.exits(0), "--pieces").exits(0);
+    assert!(!checkout.root().join(".github/quorate").exists());
+    assert_eq!(checkout.read("build-image"), script);
+    let workflow = checkout.read(GITHUB_WORKFLOW);
+    for text in ["uses: OWNER/quorate/", "registry: 'quay.io'", r#"'[{"system": "aarch64-linux""#] {
+        assert!(workflow.contains(text), "{text}: {workflow}");
+    }
+}
+
+#[test]
+fn the_parts_that_the_new_jobs_drop_are_named() {
+    let init = |steps: &str| {
+        let checkout = project_with(&[("Dockerfile", EMPTY), (OLD_WORKFLOW, &workflow_with(steps))]);
+        (checkout.run(&["init"]).exits(0).stderr, checkout.read(GITHUB_WORKFLOW))
+    };
+
+    let (advice, workflow) = init(
+        "\
+- uses: cachix/cachix-action@v16
+- uses: docker/build-push-action@v6
+  with:
+    push: true
+    tags: ghcr.io/acme/app:latest,acme/app:latest
+    sbom: true
+    provenance: false
+    annotations: index:org.opencontainers.image.description=A shop's server
+- run: cosign sign --yes ghcr.io/acme/app",
+    );
+    for text in [
+        "cache (.github/workflows/old.yml:6), SBOM (line 11), signature (line 14), annotations (line 13)\n",
+        "`copy-to: docker.io/acme/app`",
+    ] {
+        assert!(advice.contains(text), "{text}: {advice}");
+    }
+    assert!(workflow.contains("description: 'A shop''s server'\n"), "{workflow}");
+
+    let (advice, workflow) = init(
+        "- uses: cachix/install-nix-action@v31\n- run: docker build --push --sbom=false --no-cache -t ghcr.io/acme/app .",
+    );
+    assert!(!advice.contains("drop") && !advice.contains("copy-to"), "{advice}");
+    assert!(workflow.contains("description: '${{ github.event.repository.description }}'\n"), "{workflow}");
+}
+
+#[test]
+fn a_release_bot_gets_its_line() {
+    let init = |host: &str, step: &str| {
+        let checkout = project_with(&[("Dockerfile", EMPTY), (OLD_WORKFLOW, &workflow_with(step))]);
+        let source = format!("https://{host}/acme/app");
+        checkout.run(&["init", "--source-uri", &source, "--job-image", "a.example/b:1"]).exits(0)
+    };
+
+    let start = "gh workflow run release-images.yml";
+    init("github.com", "- uses: googleapis/release-please-action@v4").notes("`tag_name` as TAG").notes(start);
+    init("github.com", "- run: npx semantic-release").notes("git tag --points-at HEAD").notes(start);
+    init("github.com", "- run: make")
+        .notes("if release-please, semantic-release or another job")
+        .notes(start);
+    init("gitlab.com", "- run: npx semantic-release").notes("/trigger/pipeline");
+    assert!(!init("gitlab.com", "- run: make").stderr.contains("semantic-release"));
+}
+
+#[test]
+fn the_registry_of_the_nix_module_is_the_default() {
+    let flake = "{ quorate.images.registry = \"quay.io/acme\";\nperSystem = _: { quorate.images.images.shop.packages = [ a ]; }; }";
+    project_with(&[("flake.nix", flake)]).run(&["init"]).exits(0).notes("image       quay.io/acme/shop (");
+}

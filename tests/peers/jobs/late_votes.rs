@@ -1,0 +1,317 @@
+//! The jobs of `init` for GitHub and GitLab, with a second builder that votes after they have ended. The project also has a
+//! variant, a description and a second registry. [`super::forge`] has late votes on a real Gitea.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_bed::{Auth, RegistryOptions};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{AMD64, ProgramOutput, TestEnv, build_image, run_git};
+use serde_json::Value;
+
+use super::actions::{Checkout, GITLAB_TEMPLATE};
+use super::forge_project::assert_contains;
+use super::gitlab::GitLab;
+use super::manual::read_printed_block;
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const SCRIPT: &str = ".github/actions/late-votes/late-votes.sh";
+/// The builds of the image and of its variant.
+const BUILDS: [&str; 2] = ["cp builds/app \"$RESULT\"", "cp builds/app-cuda \"$RESULT\""];
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    vec![
+        peers.trial("late_votes::on_github", [Peer::Act], |[act]| release_on_github(act)),
+        peers.trial("late_votes::on_gitlab", [Peer::Node, Peer::ForgeModules], release_on_gitlab),
+        peers
+            .trial("late_votes::the_steps_for_release_bots_start_the_workflow", [], |[]| run_steps_of_bots()),
+        peers.trial("late_votes::gitlab_has_the_same_script", [], |[]| compare_scripts()),
+    ]
+}
+
+/// What starts the jobs.
+#[derive(Clone, Copy)]
+enum Trigger<'a> {
+    /// A release bot starts them for this git tag.
+    Bot(&'a str),
+    Schedule,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Image {
+    Main,
+    Cuda,
+}
+
+/// The result of the jobs of one image.
+struct JobRun {
+    has_passed: bool,
+    log: String,
+}
+
+impl JobRun {
+    #[track_caller]
+    fn assert_passed(self) -> String {
+        assert!(self.has_passed, "{}", self.log);
+        self.log
+    }
+}
+
+struct Project<'a> {
+    checkout: Checkout<'a>,
+    /// The second registry.
+    mirror: TestEnv,
+    origin: &'static str,
+}
+
+impl<'a> Project<'a> {
+    /// Runs `init` for the image and its variant, and requires a second builder for both.
+    fn create(program: &'a Path, origin: &'static str, mirror_auth: Auth) -> Self {
+        let checkout = Checkout::new(program, RegistryOptions::default());
+        checkout.git(&["rm", "-q", "-r", ".github", ".forgejo", "quorate.toml", "*.key.pub"]);
+        checkout.git(&["remote", "set-url", "origin", origin]);
+        let mirror = TestEnv::new(RegistryOptions { auth: mirror_auth, ..RegistryOptions::default() });
+        let project = Self { checkout, mirror, origin };
+
+        let repository = project.checkout.env.repository();
+        let init =
+            ["init", "--offline", "--platform=amd64", "--job-image=a.example/ci:1", "--image", &repository];
+        project
+            .run(&[&init[..], &["--public-key=../github.key.pub", "--build", BUILDS[0]]].concat())
+            .exits(0);
+        let builder = ["policy", "add-builder", "home", "--operator=Home", "--public-key=../garnix.key.pub"];
+        let policy = project.read("quorate.toml").replace("quorum = 1", "quorum = 2");
+        let main_rule =
+            policy[policy.find("[[image]]").unwrap()..policy.find("[[builder]]").unwrap()].to_owned();
+        project.write("quorate.toml", &format!("{policy}\n{}", project.run(&builder).exits(0).stdout));
+        project.run(&[&init[..], &["--variant=cuda", "--build", BUILDS[1]]].concat()).exits(0);
+
+        let names = format!("{}\"\nnames = [\"{repository}\"]", project.mirror.repository());
+        let copy_rule = main_rule.replace(&format!("{repository}\""), &names);
+        project.write("quorate.toml", &(project.read("quorate.toml") + &copy_rule));
+        project
+    }
+
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.checkout.path("repository").join(file)).unwrap()
+    }
+
+    fn write(&self, file: &str, text: &str) {
+        self.checkout.env.write(&format!("repository/{file}"), text);
+    }
+
+    #[track_caller]
+    fn edit(&self, file: &str, old: &str, new: &str) {
+        assert_contains(&self.read(file), old);
+        self.write(file, &self.read(file).replacen(old, new, 1));
+    }
+
+    /// Runs a command in the checkout, with the Sigstore of the test bed.
+    fn run(&self, words: &[&str]) -> ProgramOutput {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        command.args(words).current_dir(self.checkout.path("repository")).env_clear();
+        command.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", self.checkout.env.folder());
+        command
+            .env("QUORATE_TRUSTED_ROOT", "trusted_root.json")
+            .env("QUORATE_SIGNING_CONFIG", "signing_config.json");
+        ProgramOutput::from_command(command.env("LOGIN", "mirror:copy-secret"))
+    }
+
+    /// Commits and tags a version with images of its own.
+    fn tag(&self, version: &str) {
+        for target in ["app", "app-cuda"] {
+            let image = build_image(AMD64.0, &format!("{target} {version}")).docker_archive();
+            self.checkout.env.write(&format!("repository/builds/{target}"), image);
+        }
+        self.checkout.git(&["add", "-A"]);
+        self.checkout.git(&["commit", "-q", "-m", version]);
+        self.checkout.git(&["tag", &format!("v{version}")]);
+    }
+
+    /// The second builder attests the checked-out version, whose build gave it the file `result`. Another image is a dissent.
+    fn attest(&self, image: Image, result: &str) -> ProgramOutput {
+        let (prefix, target) = if image == Image::Main { ("git-", "app") } else { ("git-cuda-", "app-cuda") };
+        let candidate =
+            self.checkout.env.reference(&format!("{prefix}{}", self.checkout.git(&["rev-parse", "HEAD"])));
+        let git_ref = format!("refs/tags/{}", self.checkout.git(&["describe", "--tags"]));
+        let source = ["--source-uri", self.origin, "--ref", &git_ref, "--target", target];
+        let mut words =
+            [&["attest", &candidate, "--key=../garnix.key", "--result", result][..], &source].concat();
+        words.extend((!result.ends_with(target)).then_some("--record-dissent"));
+        self.run(&words)
+    }
+
+    fn resolve_in_mirror(&self, tag: &str) -> Option<String> {
+        let run = self.run(&["resolve", &self.mirror.reference(tag), "--creds-env=LOGIN"]);
+        (run.code == 0).then(|| run.stdout.trim().to_owned())
+    }
+
+    fn run_releases(&self, run: impl Fn(Image, Trigger<'_>) -> JobRun) {
+        let env = &self.checkout.env;
+        let start_pending = |image, version: &str| {
+            let log = run(image, Trigger::Bot(&format!("v{version}"))).assert_passed();
+            assert_contains(&log, "pending: votes are missing");
+        };
+
+        // One scheduled run releases two versions, but not the variant, whose own job may need other reviewers.
+        for version in ["1.0.0", "1.1.0"] {
+            self.tag(version);
+            start_pending(Image::Main, version);
+            self.attest(Image::Main, "builds/app").exits(0);
+        }
+        start_pending(Image::Cuda, "1.1.0");
+        self.attest(Image::Cuda, "builds/app-cuda").exits(0);
+        assert_eq!(env.tag_digest("latest"), None);
+
+        let log = run(Image::Main, Trigger::Schedule).assert_passed();
+        let [first, second] = ["1.0.0", "1.1.0"].map(|version| env.tag_digest(version).expect(&log));
+        assert_eq!([env.tag_digest("latest"), env.tag_digest("latest-cuda")], [Some(second.clone()), None]);
+        assert_eq!(
+            ["1.0.0", "latest"].map(|tag| self.resolve_in_mirror(tag)),
+            [Some(first.clone()), Some(second)]
+        );
+        let index = quorate_bed::client::get_manifest(&env.host(), "acme/app", "latest").unwrap().body;
+        let index: Value = serde_json::from_slice(&index).unwrap();
+        assert_eq!(index["annotations"]["org.opencontainers.image.description"], "A shop; $HOME");
+
+        run(Image::Cuda, Trigger::Schedule).assert_passed();
+        self.run(&["verify", &env.reference("1.1.0-cuda"), "--policy=quorate.toml"]).exits(0);
+
+        // After a rollback, a fix for the older version gets its vote late, and the next version gets a dissent.
+        self.run(&["promote", &env.reference("1.0.0"), "--tag=latest", "--allow-rollback"]).exits(0);
+        for (version, result) in [("1.0.1", "builds/app"), ("1.2.0", "builds/app-cuda")] {
+            self.tag(version);
+            start_pending(Image::Main, version);
+            self.attest(Image::Main, result);
+        }
+        assert!(!run(Image::Main, Trigger::Bot("v1.2.0")).has_passed);
+
+        let scheduled = run(Image::Main, Trigger::Schedule);
+        assert!(!scheduled.has_passed, "{}", scheduled.log);
+        assert_contains(&scheduled.log, "a builder disagrees about 1.2.0");
+        let fix = env.tag_digest("1.0.1").expect(&scheduled.log);
+        assert_eq!(["latest", "1.0", "1.2.0"].map(|tag| env.tag_digest(tag)), [Some(first), Some(fix), None]);
+    }
+}
+
+fn release_on_github(act: &Path) {
+    const WORKFLOWS: [&str; 2] =
+        [".github/workflows/release-images.yml", ".github/workflows/release-images-app-cuda.yml"];
+
+    let auth = Auth::Basic { user: "mirror".into(), password: "copy-secret".into() };
+    let mut project = Project::create(act, "https://github.com/acme/app", auth);
+    let key = fs::read_to_string(project.checkout.path("github.key")).unwrap();
+    let secrets = [("REGISTRY_USERNAME", "robot"), ("REGISTRY_PASSWORD", "secret"), ("BUILDER_KEY", &key)];
+    project.checkout.secrets = secrets.map(|(name, value)| (name, value.to_owned())).into();
+    // The jobs pass the program on and hash it, which is much faster with a script.
+    project.checkout.left = Some(Path::new(ROOT).join("tests/peers/actions/stubs/script"));
+    project.checkout.adapt_for_act(&["quorate-images.yml", "quorate-release.yml"]);
+
+    for workflow in WORKFLOWS {
+        project.edit(workflow, "wait: 2h", "wait: 1s");
+    }
+    project.edit(WORKFLOWS[0], "${{ github.event.repository.description }}", "A shop; $HOME");
+    project.edit(
+        WORKFLOWS[0],
+        "      wait:",
+        &format!("      copy-to: {}\n      wait:", project.mirror.repository()),
+    );
+    let copy_login = "      COPY_USERNAME: mirror\n      COPY_PASSWORD: copy-secret\n";
+    project.write(WORKFLOWS[0], &(project.read(WORKFLOWS[0]) + copy_login));
+    assert_only_one_job_moves_tags(&project.read(".github/workflows/quorate-release.yml"));
+
+    project.run_releases(|image, trigger| {
+        let Project { checkout, .. } = &project;
+        let (event, git_ref) = match trigger {
+            Trigger::Bot(git_tag) => ("workflow_dispatch", format!("refs/tags/{git_tag}")),
+            Trigger::Schedule => ("schedule", "refs/heads/main".to_owned()),
+        };
+        let file = checkout.path("repository").join(WORKFLOWS[image as usize]);
+        let run =
+            checkout.run_for(&[event, "--env", &format!("GITHUB_REF={git_ref}")], file.to_str().unwrap());
+
+        // Artifacts belong to one run.
+        fs::remove_dir_all(checkout.path("artifacts")).unwrap();
+        fs::create_dir(checkout.path("artifacts")).unwrap();
+        let is_pending = run.log.contains("pending: votes are missing");
+        assert!(
+            !is_pending || !run.log.contains("/promote app"),
+            "no reviewer is asked in vain:\n{}",
+            run.log
+        );
+        JobRun { has_passed: run.code == 0, log: run.log }
+    });
+}
+
+/// act has no reviewers. GitHub asks them before it starts the job with the `environment`.
+fn assert_only_one_job_moves_tags(workflow: &str) {
+    let (earlier_jobs, last_job) = workflow.split_once("\n  promote:\n").unwrap();
+    assert_contains(last_job, "    environment: ${{ inputs.environment }}\n");
+    assert_eq!(last_job.matches("runs-on:").count(), 1);
+    assert_eq!(earlier_jobs.matches("/promote\n").count(), earlier_jobs.matches("dry-run: true\n").count());
+}
+
+fn release_on_gitlab([node, modules]: [&Path; 2]) {
+    const FILES: [&str; 2] = [".gitlab/release-images.yml", ".gitlab/release-images-app-cuda.yml"];
+
+    let project = Project::create(node, "https://gitlab.com/acme/app", Auth::None);
+    for file in FILES {
+        project.edit(file, "      policy:", "      wait: 1s\n      policy:");
+    }
+    let inputs = format!(
+        "      description: A shop; $HOME\n      copy-to: {}\n      wait:",
+        project.mirror.repository()
+    );
+    project.edit(FILES[0], "      wait:", &inputs);
+
+    project.run_releases(|image, trigger| {
+        let mut gitlab = GitLab::new(&project.checkout, [node, modules]);
+        gitlab.set("CI_PROJECT_URL", project.origin);
+        let source = match trigger {
+            Trigger::Bot(git_tag) => {
+                gitlab.set("CI_COMMIT_TAG", git_tag);
+                "pipeline"
+            }
+            Trigger::Schedule => "schedule",
+        };
+        // The variables of a child pipeline, as the printed trigger job passes them on.
+        gitlab.set("CI_PIPELINE_SOURCE", if image == Image::Main { source } else { "parent_pipeline" });
+        if image == Image::Cuda {
+            gitlab.set("QUORATE_JOB_PARENT_SOURCE", source);
+        }
+
+        let run = gitlab
+            .create_pipeline(&project.checkout)
+            .write_jobs(&format!("include: {}", FILES[image as usize]))
+            .run(&[]);
+        assert_eq!(run.log.contains("quorate:build"), source != "schedule", "{}", run.log);
+        JobRun { has_passed: run.has_passed, log: run.log }
+    });
+}
+
+/// A function stands in for `gh`. [`release_on_github`] runs the dispatch that it would request.
+fn run_steps_of_bots() {
+    let folder = tempfile::tempdir().unwrap();
+    run_git(folder.path(), &["init", "--quiet"]);
+    run_git(folder.path(), &["commit", "--quiet", "--allow-empty", "--message", "Release"]);
+    run_git(folder.path(), &["tag", "v1.4.2"]);
+
+    for bot in ["release-please", "semantic-release"] {
+        let steps = read_printed_block("release-bots.md", bot);
+        let (_, script) = steps.rsplit_once("run: ").unwrap();
+        let mut step = Command::new("bash");
+        step.args(["-ec", &format!("gh() {{ echo \"$@\"; }}; {script}")]).current_dir(folder.path());
+        step.env("GITHUB_REPOSITORY", "acme/app").envs(steps.contains("TAG: ").then_some(("TAG", "v1.4.2")));
+        let request = ProgramOutput::from_command(&mut step).exits(0).stdout;
+        assert_eq!(request, "workflow run release-images.yml --repo acme/app --ref v1.4.2\n", "{bot}");
+    }
+}
+
+fn compare_scripts() {
+    let read = |file: &str| fs::read_to_string(Path::new(ROOT).join(file)).unwrap();
+    let indent = |line: &str| if line == "\n" { line.to_owned() } else { format!("        {line}") };
+    let script: String = read(SCRIPT).split_inclusive('\n').map(indent).collect();
+    assert!(read(GITLAB_TEMPLATE).contains(&format!("      value: |\n{script}      expand: false\n")));
+}
