@@ -23,13 +23,14 @@ use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::edge::server::Asked as ServerRequest;
 use quorate::ops::admit::{Guard as AdmissionGuard, Rules as AdmissionRules};
 use quorate::webhook::Webhook as AdmissionWebhook;
-use quorate_bed::{Fault, round_trip_depth};
+use quorate_bed::{Fault, FaultAction, client, round_trip_depth};
 use quorate_support::TestEnv;
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::peers::{self, api_server};
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::{WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_replica::WebhookReplica;
+use quorate_types::oci::media_type::INDEX;
 use serde_json::{Value, json};
 use voters::Voters;
 
@@ -222,25 +223,14 @@ fn measure_through_api_server(peers: [&Path; 3]) {
 
 /// Starts a replica without votes, after another replica has written many images to the Kubernetes API.
 fn measure_start(peers: [&Path; 3]) {
-    println!("| a new replica | time | memory |\n|---|---|---|");
+    println!("| a new replica | time | peak memory |\n|---|---|---|");
     let cluster = api_server::ApiServer::start(peers);
     let env = TestEnv::start();
-    VoteStore::install(&cluster, &env);
+    let store = VoteStore::install(&cluster, &env);
     let systems = ["x86_64-linux", "aarch64-linux"].map(|system| system.parse().unwrap());
     let voters = Voters::new(&env.repository(), BUILDERS.len());
     env.write("quorate.toml", voters.policy(&systems));
-    let start = |name: &str, row: &str| {
-        let begun = Instant::now();
-        let replica =
-            WebhookReplica::start(&env, "hook", &mut VoteStore::replica_command(&env, name, "hook"));
-        println!(
-            "| {row} | {} ms | {} MiB |",
-            begun.elapsed().as_millis(),
-            replica.client.process.memory_mib()
-        );
-        replica
-    };
-    let first = start("first", "listens, with an empty store");
+    let first = start_replica(&env, "first", "listens, with an empty store");
     let runtime = tokio::runtime::Runtime::new().unwrap();
     // A client limits what it reads in total, and the registry gets slower with each recorded request.
     let admit_batch = async |first_number: u32| -> Vec<String> {
@@ -263,20 +253,45 @@ fn measure_start(peers: [&Path; 3]) {
     };
     let images: Vec<String> =
         (0..KEPT_IMAGES).step_by(BATCH).flat_map(|number| runtime.block_on(admit_batch(number))).collect();
+    let tag = env.reference("stable");
+    let (_, tagged_digest) = images[1].split_once('@').unwrap();
+    let index = client::get_manifest(&env.host(), "acme/app", tagged_digest).unwrap().body;
+    client::put_manifest(&env.host(), "acme/app", "stable", INDEX, &index).unwrap();
+    assert_eq!(first.pin(&tag).as_deref(), Some(tagged_digest));
     let count_entries =
         || cluster.kubectl(&["get", "cacheentries", "--namespace=quorate", "--no-headers"]).lines().count();
     let deadline = Instant::now() + Duration::from_secs(1_200);
-    while count_entries() < images.len() {
+    let has_tag =
+        || store.find_entry(tagged_digest).is_some_and(|entry| entry["metadata"]["labels"].is_object());
+    while count_entries() < images.len() || !has_tag() {
         assert!(Instant::now() < deadline, "the store is incomplete");
         std::thread::sleep(Duration::from_secs(30));
     }
     drop(first);
+    measure_new_replica(&env, &images, (&tag, tagged_digest));
+}
+
+/// Starts a replica. `row` names its result.
+fn start_replica(env: &TestEnv, name: &str, row: &str) -> WebhookReplica {
+    let begun = Instant::now();
+    let replica = WebhookReplica::start(env, "hook", &mut VoteStore::replica_command(env, name, "hook"));
+    println!(
+        "| {row} | {} ms | {} MiB |",
+        begun.elapsed().as_millis(),
+        replica.client.process.peak_memory_mib()
+    );
+    replica
+}
+
+/// The store has `images`, and one tag with its digest.
+fn measure_new_replica(env: &TestEnv, images: &[String], (tag, tagged_digest): (&str, &str)) {
     let files = fs::read_dir(env.path("first")).unwrap().map(|file| file.unwrap().metadata().unwrap().len());
     let size = files.sum::<u64>() >> 20;
 
     env.bed.registry.add_fault(Fault::status(503));
     let begun = Instant::now();
-    let second = start(
+    let second = start_replica(
+        env,
         "second",
         &format!("listens, with {KEPT_IMAGES} images of 2 platforms × 2 votes, {size} MiB in all"),
     );
@@ -284,27 +299,39 @@ fn measure_start(peers: [&Path; 3]) {
         println!(
             "| {row} | {} ms | {} MiB |",
             begun.elapsed().as_millis(),
-            second.client.process.memory_mib()
+            second.client.process.peak_memory_mib()
         );
     };
     assert_eq!(second.answer(&images[0]), "met");
     print_time("has approved a kept image, while the registry is down");
+    assert_eq!(second.pin(tag).as_deref(), Some(tagged_digest));
+    print_time("has pinned a kept tag");
     poll_until("all images", || second.metric("quorate_kept_images") == u64::from(KEPT_IMAGES));
     print_time("has imported all images");
 
-    assert!(images.iter().step_by(500).all(|image| second.answer(image) == "met"));
     env.bed.registry.clear_faults();
-    measure_known_image(&second, &images[1]);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Hang));
+    // If the replica has not noticed the outage, this request waits for its time limit.
+    second.answer(&images[0]);
+    println!("\n| each kept image once | within 1 ms | peak memory |\n|---|---|---|");
+    measure_answers(env, &second, images, "first requests, while the registry hangs");
+    measure_answers(env, &second, images, "known images, while the registry hangs");
+
+    env.bed.registry.clear_faults();
+    poll_until("the end of the outage", || second.validate(&images[2])["warnings"].is_null());
+    measure_answers(env, &second, images, "first requests after the outage, which read the registry");
+    measure_answers(env, &second, images, "known images");
 }
 
 /// The time inside a replica, from its own histogram.
-fn measure_known_image(replica: &WebhookReplica, image: &str) {
+fn measure_answers(env: &TestEnv, replica: &WebhookReplica, images: &[String], row: &str) {
     let count_fast_answers = || replica.metric("quorate_admission_duration_seconds_bucket{le=\"0.001\"}");
-    poll_until("the end of the outage", || replica.validate(image)["warnings"].is_null());
 
     let before = count_fast_answers();
-    for _ in 0..REVIEWS {
+    for image in images {
+        env.bed.registry.clear_requests();
         assert_eq!(replica.answer(image), "met");
     }
-    println!("| answers for a known image | {} of {REVIEWS} within 1 ms | |", count_fast_answers() - before);
+    let (fast, memory) = (count_fast_answers() - before, replica.client.process.peak_memory_mib());
+    println!("| {row} | {fast} of {} | {memory} MiB |", images.len());
 }

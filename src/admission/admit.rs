@@ -1,6 +1,6 @@
 //! `webhook` and `node verify`: whether a cluster may run an image.
 //!
-//! Votes are cached, not verdicts: each request is decided by the current rules and the current time.
+//! Votes are kept, not verdicts: the current rules and the current time decide.
 
 #[cfg(feature = "anchor-evm")]
 use std::collections::BTreeSet;
@@ -11,34 +11,31 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_cluster::review::DecidedImage;
-use quorate_cluster::{AdmissionDecision, ImagePull, ImageUse, RepositoryAdmission, Workload};
+use quorate_cluster::{AdmissionDecision, ImagePull, ImageUse, Workload};
 use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::{Reference, TagOrDigest};
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::ContractRule;
 
 use super::log_cache::{ClusterLogSource, ReleaseLogCache};
-use super::refresh::UsedImages;
-use super::rules::AdmissionRules;
-use super::vote_cache::{ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache};
-use super::vote_import::{SharedVotes, import_replica_votes};
+use super::refresh::{ImageUsage, UsedImages};
+use super::rules::{AdmissionRules, digest_in};
+use super::vote_cache::{
+    CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache,
+};
 use super::vote_store::VoteFolder;
-use crate::clock;
 use crate::ops::answer::{answer_from_error, describe_verdict};
 use crate::ops::log_check::{ReleaseLogCheck, check_release_logs};
 use crate::registry::Registry;
 use crate::sync::{lock_for_reading, lock_for_writing};
 
-/// The size limit of a page of cached votes for another replica, in bytes.
-pub const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;
-
 /// The answer for one image.
 pub(crate) struct ImageDecision {
     pub(crate) decision: AdmissionDecision,
-    /// The reason for the answer, in one line. Empty for a plain approval.
+    /// The reason for the answer, in one line. For an approval by kept votes, it is the failure of the registry.
     pub(crate) reason: String,
-    /// Whether the registry is down, so that kept votes decided.
+    /// Whether the registry cannot be read, so that kept votes decided.
     pub(crate) uses_kept_votes: bool,
 }
 
@@ -47,6 +44,13 @@ impl ImageDecision {
     pub(crate) fn from_error(error: &Error) -> Self {
         let (decision, reason) = answer_from_error(error);
         Self { decision, reason, uses_kept_votes: false }
+    }
+
+    fn new(decision: AdmissionDecision, mut reason: String, access_failure: Option<&Error>) -> Self {
+        if let (AdmissionDecision::Met(_), Some(failure)) = (decision, access_failure) {
+            reason = failure.to_string_with_causes();
+        }
+        Self { decision, reason, uses_kept_votes: access_failure.is_some() }
     }
 }
 
@@ -74,7 +78,7 @@ impl AdmissionGuard {
         })
     }
 
-    fn generation(&self) -> Arc<RulesGeneration> {
+    pub(super) fn generation(&self) -> Arc<RulesGeneration> {
         lock_for_reading(&self.generation).clone()
     }
 
@@ -83,23 +87,8 @@ impl AdmissionGuard {
         self.generation().rules.clone()
     }
 
-    /// A page of the kept votes, for another replica: the images that were used last first, up to [`MAX_SHARED_PAGE_BYTES`] bytes.
-    pub(crate) fn read_kept_votes_page(&self, page: usize) -> Vec<u8> {
-        self.votes.folder.read_page(MAX_SHARED_PAGE_BYTES, page)
-    }
-
-    /// Keeps the votes of another replica, and returns the number of images for which that worked.
-    pub(crate) fn import_shared_votes(&self, images: impl Iterator<Item = SharedVotes>) -> usize {
-        let rules = self.rules();
-
-        let mut imported = 0;
-        for votes in images {
-            match import_replica_votes(&self.votes.folder, &rules, votes) {
-                Ok(()) => imported += 1,
-                Err(error) => self.votes.report_storage_error(error),
-            }
-        }
-        imported
+    pub(crate) fn vote_folder(&self) -> &VoteFolder {
+        &self.votes.folder
     }
 
     /// Why votes could not be kept since the last call.
@@ -114,7 +103,7 @@ impl AdmissionGuard {
 
     /// Reloads logins, and forgets the detected features of registries.
     pub fn reset_registry_state(&self) {
-        self.votes.reset_registry_state();
+        self.votes.reset_client();
     }
 
     /// The answer for each image of an object, within `time_limit`.
@@ -163,7 +152,36 @@ impl AdmissionGuard {
         };
 
         let request = ImageAdmissionRequest { image, requested_name, namespace: "", deadline };
-        self.decide_image(&self.generation(), request).await
+        let answer = self.decide_image(&self.generation(), request).await;
+        self.record_start(requested_name, answer.decision, answer.uses_kept_votes).await;
+        answer
+    }
+
+    /// Records that a Pod starts with these images. They are refreshed from now on, and their tags keep these digests.
+    pub(super) async fn record_pod_start(&self, decisions: &[DecidedImage<'_>]) {
+        for DecidedImage { one: image_use, answer, late, .. } in decisions {
+            if let Ok(image) = &image_use.image {
+                self.record_start(&ImageName::new(image.clone(), &image_use.written), *answer, *late).await;
+            }
+        }
+    }
+
+    async fn record_start(&self, name: &ImageName, decision: AdmissionDecision, uses_kept_votes: bool) {
+        let (AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))) = decision else {
+            return;
+        };
+        let image = name.reference.repository.at_digest(digest);
+
+        // The author of a Pod can write any tag before a digest, so only a resolved tag counts.
+        if let Some(tag) = name.resolved_tag()
+            && !uses_kept_votes
+        {
+            self.votes.keep_tag(&self.rules(), tag, &image).await;
+        }
+        self.used_images.record_use(
+            &ImageName { reference: image, pinned_tag: name.tag().cloned() },
+            ImageUsage::Running,
+        );
     }
 
     async fn decide_image(
@@ -171,91 +189,98 @@ impl AdmissionGuard {
         generation: &Arc<RulesGeneration>,
         request: ImageAdmissionRequest<'_>,
     ) -> ImageDecision {
+        let ImageAdmissionRequest { image, requested_name, .. } = request;
+        let admission = generation.rules.admission_for(&image.repository);
+        if let Some((decision, reason)) = admission.decide_without_votes(digest_in(image)) {
+            return ImageDecision::new(decision, reason, None);
+        }
+
+        let answer = match self.votes.find_recent_approval(generation, requested_name) {
+            // A node has resolved the tag itself, perhaps to another digest.
+            Some((digest, outage)) if digest_in(image).is_none_or(|pulled| pulled == digest) => {
+                ImageDecision::new(AdmissionDecision::Met(digest), String::new(), outage.as_deref())
+            }
+            _ => self.fetch_and_decide(generation, request).await,
+        };
+
+        if answer.decision.is_allowed() {
+            self.used_images.record_use(requested_name, ImageUsage::Idle);
+        }
+        answer
+    }
+
+    async fn fetch_and_decide(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+    ) -> ImageDecision {
         let ImageAdmissionRequest { image, requested_name, namespace, deadline } = request;
 
-        let admission = RepositoryAdmission {
-            policy: &generation.rules.policy,
-            cluster: generation.rules.cluster.as_ref(),
-            repository: &image.repository,
-            now: clock::now(),
-        };
-        let digest = match image.target {
-            TagOrDigest::Digest(digest) => Some(digest),
-            TagOrDigest::Tag(_) => None,
-        };
-        if let Some((decision, reason)) = admission.decide_without_votes(digest) {
-            return ImageDecision { decision, reason, uses_kept_votes: false };
-        }
-
         // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
-        let pinned_tag = if digest.is_some() { requested_name.tag().cloned() } else { None };
+        let pinned_tag = digest_in(image).and(requested_name.tag()).cloned();
         let name = ImageName { reference: image.clone(), pinned_tag };
-        let votes = match self.votes.get_or_fetch_votes(generation, &name, namespace, deadline).await {
-            Ok(found) => found,
-            Err(error) => return ImageDecision::from_error(&error),
-        };
-
-        let (decision, reason) = match self.judge_and_keep_tag(generation, request, &votes).await {
-            Err(error) => answer_from_error(&error),
-            Ok(check) => {
-                let is_origin_unread = votes.image.completeness == ReadCompleteness::WithoutOrigin;
-                let description = describe_verdict(&check.verdict, is_origin_unread);
-                let release = check.to_checked_release(admission.policy);
-                admission.decide_judged_image(check.verdict.digest, release.as_ref(), description)
-            }
-        };
-
-        if decision.is_allowed() {
-            self.used_images.record_admission(requested_name);
+        match self.votes.get_or_fetch_votes(generation, &name, namespace, deadline).await {
+            Ok(votes) => self.decide_by_votes(generation, request, &votes).await,
+            Err(error) => ImageDecision::from_error(&error),
         }
-        ImageDecision { decision, reason, uses_kept_votes: votes.uses_kept_votes }
     }
 
-    /// Reads the votes on an image again, and the digest of its tag.
-    pub(super) async fn refresh_image(&self, name: &ImageName) -> Result<(), Error> {
-        let generation = self.generation();
-        if !generation.rules.needs_votes(&name.reference.repository) {
-            return Ok(());
-        }
-
-        let image = self.votes.refresh_votes(&generation, name).await?;
-        if name.resolved_tag().is_some() {
-            let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
-            let request = ImageAdmissionRequest {
-                image: &name.reference,
-                requested_name: name,
-                namespace: "",
-                deadline,
-            };
-            self.judge_and_keep_tag(&generation, request, &ImageVotes { image, uses_kept_votes: false })
-                .await?;
-        }
-
-        Ok(())
+    /// The answer for an image that the refresh has read, or has taken from the kept votes.
+    pub(super) async fn decide_refreshed_image(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        image: Arc<CachedImage>,
+    ) -> ImageDecision {
+        let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
+        let request =
+            ImageAdmissionRequest { image: &name.reference, requested_name: name, namespace: "", deadline };
+        self.decide_by_votes(generation, request, &ImageVotes { image, access_failure: None }).await
     }
 
-    /// The verdict on an image. If the registry has resolved a tag, its digest is kept for an outage.
-    async fn judge_and_keep_tag(
+    async fn decide_by_votes(
         &self,
         generation: &Arc<RulesGeneration>,
         request: ImageAdmissionRequest<'_>,
         votes: &ImageVotes,
-    ) -> Result<ReleaseLogCheck, Error> {
-        let check = self.judge_with_logs(generation, request, votes).await?;
-        let verdict = &check.verdict;
+    ) -> ImageDecision {
+        let name = request.requested_name;
+        let rules = &*generation.rules;
+
+        let (decision, reason) = match self.judge_with_logs(generation, request, votes).await {
+            Err(error) => answer_from_error(&error),
+            Ok(check) => {
+                let is_origin_unread = votes.image.source.completeness == ReadCompleteness::WithoutOrigin;
+                let description = describe_verdict(&check.verdict, is_origin_unread);
+                let release = check.to_checked_release(&rules.policy);
+                let admission = rules.admission_for(&name.reference.repository);
+                admission.decide_judged_image(check.verdict.digest, release.as_ref(), description)
+            }
+        };
+
+        if votes.access_failure.is_none() {
+            self.keep_new_tag(rules, name, &votes.image, decision).await;
+        }
+        ImageDecision::new(decision, reason, votes.access_failure.as_deref())
+    }
+
+    /// Keeps the registry's digest for a tag with which no Pod has started, such as the tag of an idle `CronJob`.
+    async fn keep_new_tag(
+        &self,
+        rules: &AdmissionRules,
+        name: &ImageName,
+        image: &CachedImage,
+        decision: AdmissionDecision,
+    ) {
+        let Some(tag) = name.resolved_tag() else { return };
+        let is_new = !self.votes.is_importing() && self.votes.find_kept_tag(rules, &name.reference).is_none();
 
         // In an outage, a kept tag replaces the check of the release logs.
-        let rules = &generation.rules;
         let logs_allow_tag =
-            verdict.approval().is_some() || !rules.policy.requires_log_or_contract(&verdict.repository);
-        if let Some(tag) = request.requested_name.resolved_tag()
-            && logs_allow_tag
-            && !votes.uses_kept_votes
-        {
-            self.votes.keep_tag_digest(rules, tag, &votes.image).await;
+            decision.is_allowed() || !rules.policy.requires_log_or_contract(&name.reference.repository);
+        if is_new && logs_allow_tag {
+            self.votes.keep_tag(rules, tag, &image.reference()).await;
         }
-
-        Ok(check)
     }
 
     /// The verdict on an image, with the checks of the release logs.
@@ -266,7 +291,8 @@ impl AdmissionGuard {
         votes: &ImageVotes,
     ) -> Result<ReleaseLogCheck, Error> {
         let ImageAdmissionRequest { requested_name, namespace, deadline, .. } = request;
-        let ImageVotes { image, uses_kept_votes } = votes;
+        let image = &votes.image;
+        let uses_kept_votes = votes.access_failure.is_some();
         let policy = &generation.rules.policy;
 
         let verdict = image.judge_as(&generation.rules, requested_name)?;
@@ -274,9 +300,9 @@ impl AdmissionGuard {
             return Ok(ReleaseLogCheck::new(verdict));
         }
 
-        // While the registry is down, a tag keeps the digest that the logs allowed before.
-        let was_tag_allowed = *uses_kept_votes
-            && self.votes.find_kept_tag_digest(generation, &requested_name.reference) == Some(verdict.digest);
+        // While the registry cannot be read, a tag keeps the digest that the logs allowed before.
+        let kept_image = self.votes.resolve_kept(&generation.rules, &requested_name.reference);
+        let was_tag_allowed = uses_kept_votes && kept_image == Some(image.reference());
         let tag_to_check = if was_tag_allowed { None } else { requested_name.resolved_tag() };
 
         let kept_proofs = uses_kept_votes.then_some(&image.proofs);

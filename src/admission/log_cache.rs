@@ -1,4 +1,4 @@
-//! The release logs that a cluster reads. The last log that was read serves while its registry is down.
+//! The release logs that a cluster reads. The last log that was read serves while its registry cannot be read.
 
 #[cfg(feature = "anchor-evm")]
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ use quorate_verify::policy::{ReleaseLogRule, Verdict};
 use quorate_verify::tlog::InclusionProof;
 
 use super::shared_read::SharedRead;
-use super::vote_cache::{READ_TIMEOUT, REGISTRY_RETRY_AFTER, RulesGeneration, VoteCache};
+use super::vote_cache::{READ_TIMEOUT, RulesGeneration, VoteCache, is_access_failure};
 #[cfg(feature = "anchor-evm")]
 use crate::ops::contract_votes::ContractAnswer;
 use crate::ops::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
@@ -28,6 +28,8 @@ use crate::sync::lock;
 const LOG_MAX_AGE: Duration = Duration::from_secs(60);
 /// If the log lacks a release, a request waits for a new read after this: the release may be new.
 const LOG_MAX_AGE_IF_MISSING: Duration = Duration::from_secs(5);
+/// After an outage of its registry, the last log is used for this long without a read.
+const LOG_RETRY_AFTER: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct CachedLog {
@@ -49,9 +51,7 @@ struct LogCacheLimits {
 pub(super) struct ReleaseLogCache(Mutex<HashMap<String, Arc<Mutex<CachedLog>>>>);
 
 impl ReleaseLogCache {
-    /// The log of an anchor. An old copy is used only if its registry is down.
-    ///
-    /// Any other failure may hide a release.
+    /// The log of an anchor. An old copy is used only after an access failure: bad content may hide a release.
     async fn get_or_fetch(
         &self,
         registry: Registry,
@@ -62,7 +62,7 @@ impl ReleaseLogCache {
         let (old_copy, read) = {
             let mut entry = lock(&cached);
             let old_copy = entry.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
-            let is_down = entry.last_outage.is_some_and(|at| at.elapsed() < REGISTRY_RETRY_AFTER);
+            let is_down = entry.last_outage.is_some_and(|at| at.elapsed() < LOG_RETRY_AFTER);
             if let Some((log, at)) = &old_copy
                 && (is_down || at.elapsed() < limits.max_age)
             {
@@ -87,7 +87,7 @@ impl ReleaseLogCache {
         };
 
         match (&*problem, old_copy) {
-            (ReleaseLogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
+            (ReleaseLogProblem::Unavailable(error), Some(log)) if is_access_failure(error) => Ok(log),
             (ReleaseLogProblem::Unavailable(error), _) => Err(ReleaseLogProblem::Unavailable(error.clone())),
             (ReleaseLogProblem::Refused(refusal), _) => Err(ReleaseLogProblem::Refused(refusal.clone())),
         }
@@ -134,7 +134,7 @@ pub(super) struct ClusterLogSource<'a> {
     pub(super) generation: &'a Arc<RulesGeneration>,
     pub(super) namespace: &'a str,
     pub(super) deadline: tokio::time::Instant,
-    /// While the registry of the image is down: the log proofs that were kept.
+    /// While the registry of the image cannot be read: the log proofs that were kept.
     pub(super) kept_proofs: Option<&'a Vec<InclusionProof>>,
 }
 
@@ -146,13 +146,14 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         if self.kept_proofs.is_some() {
             let key = anchor.key();
-            let why = format!("the registry is down, and no kept proof shows what the log `{key}` has");
+            let why =
+                format!("the registry cannot be read, and no kept proof shows what the log `{key}` has");
             return Err(ReleaseLogProblem::Unavailable(
                 Error::outage(why).hint("try again when the registry answers"),
             ));
         }
 
-        let registry = self.votes.registry().with_deadline(READ_TIMEOUT);
+        let registry = self.votes.client(&self.generation.rules, READ_TIMEOUT);
         let limits = LogCacheLimits {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
             max_age_in_outage: self.generation.rules.stale_period(),
@@ -199,7 +200,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
         }
 
         let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
-        let registry = self.votes.registry().with_deadline(time_limit);
+        let registry = self.votes.client(&self.generation.rules, time_limit);
         let answer = crate::ops::contract_votes::query_contract(&registry, policy, contract, verdict).await?;
 
         if matches!(answer, ContractAnswer::Counted) {
@@ -230,7 +231,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_old_log_serves_only_while_its_registry_is_down() {
+    async fn an_old_log_serves_only_while_its_registry_gives_no_access() {
         crate::init().unwrap();
         let bed = quorate_bed::Registry::start(RegistryOptions::default());
         let name = format!("{}/app", bed.host());
@@ -259,7 +260,7 @@ mod tests {
             (Fault::new(FaultAction::Reset), true),
             (Fault::proxy_not_found(), true),
             (Fault::new(FaultAction::Html), false),
-            (Fault::status(403), false),
+            (Fault::status(403), true),
             (Fault::manifest_unknown(), false),
         ] {
             let logs = ReleaseLogCache::default();

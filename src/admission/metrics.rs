@@ -12,6 +12,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
+use super::admit::AdmissionGuard;
+
 /// The media type of [`WebhookMetrics::to_openmetrics_text`].
 pub const OPENMETRICS_MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -52,8 +54,10 @@ pub struct WebhookMetrics {
 #[derive(Default)]
 pub(super) struct KeptVotesMetrics {
     pub(super) decisions: Counter,
-    pub(super) images: Gauge,
+    images: Gauge,
     pub(super) store_is_current: Gauge,
+    refused_running_images: Gauge,
+    oldest_refresh_age: Gauge,
 }
 
 impl KeptVotesMetrics {
@@ -61,12 +65,25 @@ impl KeptVotesMetrics {
         let metrics = Self::default();
         metrics.store_is_current.set(1);
 
-        let help = "Answers for an image that rely on kept votes, because its registry is down";
+        let help = "Answers for an image that rely on kept votes, because its registry cannot be read";
         registry.register("kept_votes_used", help, metrics.decisions.clone());
         registry.register("kept_images", "Images whose votes this replica keeps", metrics.images.clone());
         let help = "0 if kept votes cannot be read from or written to the Kubernetes API; otherwise 1";
         registry.register("vote_store_current", help, metrics.store_is_current.clone());
+        let help = "Images that Pods run, and that are refused now";
+        registry.register("refused_running_images", help, metrics.refused_running_images.clone());
+        let help = "The longest time for which a used image with kept votes was not read from its registry";
+        registry.register("oldest_refresh_age_seconds", help, metrics.oldest_refresh_age.clone());
         metrics
+    }
+
+    pub(super) fn update_gauges(&self, guard: &AdmissionGuard) {
+        let folder = guard.vote_folder();
+        self.images.set(folder.count_images().try_into().unwrap_or(i64::MAX));
+        self.refused_running_images.set(guard.used_images.count_refused().try_into().unwrap_or(i64::MAX));
+
+        let age = guard.used_images.find_oldest_refresh_age(folder);
+        self.oldest_refresh_age.set(age.as_secs().try_into().unwrap_or(i64::MAX));
     }
 }
 

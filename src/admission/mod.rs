@@ -10,7 +10,7 @@ mod log_cache;
 pub(crate) mod metrics;
 mod refresh;
 pub(crate) mod reload;
-pub(crate) mod replicas;
+mod retention;
 mod reviews;
 pub(crate) mod rules;
 pub(crate) mod rules_loader;
@@ -19,7 +19,7 @@ pub(crate) mod server;
 mod shared_read;
 pub(crate) mod syslog;
 mod tuf_archive;
-mod twins;
+pub(crate) mod twins;
 mod vote_cache;
 pub(crate) mod vote_import;
 pub(crate) mod vote_store;
@@ -28,7 +28,7 @@ mod votes_to_keep;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, OnceLock, RwLock};
 use std::time::{Duration, Instant};
 
 use admit::AdmissionGuard;
@@ -40,12 +40,12 @@ use quorate_types::error::Error;
 use reviews::{AdmissionPhase, TimedOutTags};
 use serde_json::Value;
 use server::{ServerRequest, ServerResponse};
+use twins::responses::{answer_replica, is_replica_request};
 
 use crate::files;
+use crate::kubernetes::KubernetesClient;
 use crate::sync::lock_for_writing;
 
-/// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
-pub const KEPT_VOTES_PATH: &str = "/heard";
 /// The path for requests of Gatekeeper.
 const GATEKEEPER_PATH: &str = "/gatekeeper/validate";
 /// The time limit of the API server, if the request has no `timeout`.
@@ -72,6 +72,8 @@ pub struct AdmissionWebhook {
     /// Whether the mode `enforce` only warns about objects that create Pods.
     refuses_only_pods: bool,
     timed_out_tags: TimedOutTags,
+    /// The API server, if the webhook has `--vote-store`.
+    kubernetes: OnceLock<Arc<KubernetesClient>>,
 }
 
 impl AdmissionWebhook {
@@ -90,6 +92,7 @@ impl AdmissionWebhook {
             instance_id: RandomState::new().hash_one(std::process::id()),
             refuses_only_pods,
             timed_out_tags: TimedOutTags::default(),
+            kubernetes: OnceLock::new(),
         })
     }
 
@@ -107,22 +110,15 @@ impl AdmissionWebhook {
 
     /// Handles a request of the API server, Gatekeeper or another replica.
     pub async fn handle_admission_request(self: Arc<Self>, request: ServerRequest) -> ServerResponse {
+        if is_replica_request(&request) {
+            return answer_replica(self.guard.votes.folder.clone(), self.instance_id, request).await;
+        }
+
         let phase = match (request.method, request.path.as_str()) {
             (Method::POST, "/validate") => AdmissionPhase::Validate,
             (Method::POST, "/mutate") => AdmissionPhase::Mutate,
             (Method::POST, GATEKEEPER_PATH) => {
                 return self.handle_gatekeeper_request(&request.body, &request.query).await;
-            }
-            (Method::GET, KEPT_VOTES_PATH) if request.by_twin => {
-                let page =
-                    request.query.strip_prefix("page=").and_then(|page| page.parse().ok()).unwrap_or(0);
-                return reply_with_votes(move || self.guard.read_kept_votes_page(page)).await;
-            }
-            (Method::GET, twins::CHANGES_PATH) if request.by_twin => {
-                let render = move || {
-                    twins::encode_vote_changes(&self.guard.votes.folder, self.instance_id, &request.query)
-                };
-                return reply_with_votes(render).await;
             }
             (Method::POST, _) => {
                 return ServerResponse::text(
@@ -156,6 +152,8 @@ impl AdmissionWebhook {
 
         let time_limit = response_time_limit(query, GATEKEEPER_TIMEOUT_SECONDS);
         let (_, decisions) = self.guard.decide_workload(&request.images, "", time_limit).await;
+        // Gatekeeper does not state what it checks, and it may write these digests into a Pod.
+        self.guard.record_pod_start(&decisions).await;
 
         self.count_review(path, "", &decisions, started.elapsed());
         ServerResponse::json(&request.to_response_json(&decisions))
@@ -187,9 +185,7 @@ impl AdmissionWebhook {
                 ServerResponse::text(StatusCode::SERVICE_UNAVAILABLE, "shutting down")
             }
             (&Method::GET, "/metrics") => {
-                let images = self.guard.votes.folder.count_images();
-                self.metrics.kept_votes.images.set(images.try_into().unwrap_or(i64::MAX));
-
+                self.metrics.kept_votes.update_gauges(&self.guard);
                 let body = self.metrics.to_openmetrics_text().into_bytes();
                 ServerResponse { status: StatusCode::OK, media_type: metrics::OPENMETRICS_MEDIA_TYPE, body }
             }
@@ -199,12 +195,6 @@ impl AdmissionWebhook {
             ),
         }
     }
-}
-
-/// The response for another replica, with the kept votes that `read` returns.
-async fn reply_with_votes(read: impl FnOnce() -> Vec<u8> + Send + 'static) -> ServerResponse {
-    let body = tokio::task::spawn_blocking(read).await.unwrap_or_default();
-    ServerResponse { status: StatusCode::OK, media_type: "application/x-ndjson", body }
 }
 
 /// Reads a file that an option names.

@@ -9,19 +9,24 @@ use hyper::StatusCode;
 use quorate_cluster::review::{
     AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
 };
-use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, Workload};
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, Workload, find_image_coverage,
+};
 use serde_json::json;
 
 use super::AdmissionWebhook;
 use super::rules::AdmissionRules;
 use super::server::ServerResponse;
 use crate::clock;
+use crate::kubernetes::ResourceCollection;
 use crate::sync::{lock, lock_for_reading};
 
 /// For this long after `/mutate` ran out of time for a tag, `/validate` does not wait for that tag again.
 const TIMEOUT_REMEMBERED_FOR: Duration = Duration::from_secs(5);
 /// The time limit of `/validate` for a Pod with such a tag.
 const VALIDATION_LIMIT_AFTER_TIMEOUT: Duration = Duration::from_millis(250);
+/// How many Pods of a workload are read for an update of its template.
+const MAX_REPLACED_PODS: usize = 20;
 
 /// The two calls of the API server for one object, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,6 +99,11 @@ impl AdmissionWebhook {
             request.effect = request.effect.restrict_to_pods();
         }
 
+        if phase == AdmissionPhase::Validate {
+            self.learn_from_replaced_pods(&mut request, time_limit / 4).await;
+        }
+        let time_limit = time_limit.saturating_sub(started.elapsed());
+
         let response = match (&request.subject, phase) {
             (AdmissionSubject::Nothing(why), _) => {
                 self.metrics.count_review(phase.metrics_label(), "", "passed", started.elapsed());
@@ -107,6 +117,27 @@ impl AdmissionWebhook {
             }
         };
         ServerResponse::json(&response.to_review_json(&request.uid))
+    }
+
+    /// If the request replaces Pods, reads what other webhooks have done to them. Without an answer of the API server
+    /// within `time_limit`, the template is judged as it is written.
+    async fn learn_from_replaced_pods(&self, request: &mut AdmissionRequest, time_limit: Duration) {
+        let (Some(client), Some(selector)) = (self.kubernetes.get(), request.replaced_pods_selector()) else {
+            return;
+        };
+
+        let pods =
+            ResourceCollection::new("api/v1", Some(&request.namespace), "pods").with_label_selector(selector);
+        let page = tokio::time::timeout(time_limit, client.list_page(&pods, MAX_REPLACED_PODS, None)).await;
+        let Ok(Ok(page)) = page else { return };
+        if page.items.is_empty() && page.continue_token.is_some() {
+            return;
+        }
+
+        let rules = self.guard.rules();
+        request.learn_from_pods(&page.items, |repository| {
+            find_image_coverage(&rules.policy, rules.cluster.as_ref(), repository, None, clock::now())
+        });
     }
 
     /// Pins the tags of a Pod to approved digests.
@@ -131,15 +162,27 @@ impl AdmissionWebhook {
         let kept = &request.unpinned_images;
         pod.uses.retain(|image_use| kept.iter().all(|(pointer, _)| *pointer != image_use.json_pointer()));
 
-        let (_, decisions) = self.guard.decide_workload(&pod, &request.namespace, time_limit).await;
+        let (rules, decisions) = self.guard.decide_workload(&pod, &request.namespace, time_limit).await;
         if started.elapsed() >= time_limit {
             self.timed_out_tags.record_undecided(&decisions);
+        }
+
+        // `/validate` cannot tell these digests from digests that the author of a Pod has written.
+        let is_enforced = enforcement_mode(&request.namespace, &rules) == EnforcementMode::Enforce;
+        if !is_enforced || decisions.iter().all(|decided| decided.answer.is_allowed()) {
+            self.record_pod_start(request, &decisions).await;
         }
 
         self.count_review(AdmissionPhase::Mutate.metrics_label(), kind, &decisions, started.elapsed());
         let mut response = AdmissionResponse::for_mutation(&decisions);
         response.patches.extend_from_slice(kept);
         response
+    }
+
+    async fn record_pod_start(&self, request: &AdmissionRequest, decisions: &[DecidedImage<'_>]) {
+        if request.effect == AdmissionEffect::StartsContainers && !request.is_dry_run {
+            self.guard.record_pod_start(decisions).await;
+        }
     }
 
     /// Admits or refuses an object, and logs the result.
@@ -158,6 +201,9 @@ impl AdmissionWebhook {
         let mut response =
             AdmissionResponse::for_validation(mode, &request.effect, rules.policy.digest(), &decisions);
         response.warnings.extend(lock_for_reading(&self.settings_problem).clone());
+        if response.refused.is_none() {
+            self.record_pod_start(request, &decisions).await;
+        }
 
         self.count_review(
             AdmissionPhase::Validate.metrics_label(),

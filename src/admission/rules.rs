@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use quorate_cluster::file::DEFAULT_STALE_PERIOD;
-use quorate_cluster::{ClusterSettings, ImageCoverage, find_image_coverage};
-use quorate_types::oci::Repository;
+use quorate_cluster::{ClusterSettings, RepositoryAdmission};
+use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
@@ -32,9 +32,21 @@ const MAX_REFRESH_PERIOD: Duration = Duration::from_secs(60 * 60);
 impl AdmissionRules {
     /// Whether the policy judges the images of a repository. No other repository is ever contacted.
     pub(super) fn needs_votes(&self, repository: &Repository) -> bool {
-        let coverage =
-            find_image_coverage(&self.policy, self.cluster.as_ref(), repository, None, clock::now());
-        matches!(coverage, ImageCoverage::Judged)
+        self.admission_for(repository).decide_without_votes(None).is_none()
+    }
+
+    /// Like [`Self::needs_votes`], but an exemption for a single digest counts too.
+    pub(super) fn needs_votes_on(&self, image: &Reference) -> bool {
+        self.admission_for(&image.repository).decide_without_votes(digest_in(image)).is_none()
+    }
+
+    pub(super) fn admission_for<'a>(&'a self, repository: &'a Repository) -> RepositoryAdmission<'a> {
+        RepositoryAdmission {
+            policy: &self.policy,
+            cluster: self.cluster.as_ref(),
+            repository,
+            now: clock::now(),
+        }
     }
 
     /// The longest outage of a registry that kept votes bridge.
@@ -55,5 +67,13 @@ impl AdmissionRules {
     /// Whether a kept time is so recent that a later one is not worth a write.
     pub(super) fn is_recent(&self, read_at: Timestamp) -> bool {
         clock::elapsed_since(read_at) < self.refresh_period() / 12
+    }
+}
+
+/// The digest of an image, unless it is named by a tag.
+pub(super) fn digest_in(image: &Reference) -> Option<Digest> {
+    match image.target {
+        TagOrDigest::Digest(digest) => Some(digest),
+        TagOrDigest::Tag(_) => None,
     }
 }

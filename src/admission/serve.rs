@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 
 use super::admit::AdmissionGuard;
 use super::api_store::{KubernetesVoteStore, VoteStoreSync};
-use super::refresh::{ImageRefresher, follow_running_images};
+use super::refresh::ImageRefresher;
 use super::reload::{ServerCertificateFiles, WebhookReloader};
 use super::rules_loader::{AdmissionRulesLoader, AdmissionRulesSource};
 use super::server::{HttpServer, RequestHandler, ServerIdentity};
@@ -85,6 +85,9 @@ pub(crate) async fn serve_webhook(
     let log: ReviewLogger = Box::new(move |line| drop(printer.print_result(&line.to_string())));
     let webhook = AdmissionWebhook::with_refusal_scope(guard, log, request.refuses_only_pods);
     webhook.metrics.set_certificate_expiry(certificate.expiry_unix_time());
+    if let Some(store) = &store {
+        webhook.kubernetes.get_or_init(|| store.client.clone());
+    }
 
     let replicas = request
         .replicas_address
@@ -154,8 +157,9 @@ impl VoteKeeper {
     async fn run(self, shutdown: impl Future<Output = ()>) {
         let Self { webhook, store, replicas, roots, printer } = self;
         let guard = webhook.guard.clone();
+        let kubernetes = webhook.kubernetes.get().cloned();
 
-        let mut store_sync = store.clone().map(|store| VoteStoreSync::new(store, webhook, roots));
+        let mut store_sync = store.map(|store| VoteStoreSync::new(store, webhook, roots));
         if let Some(sync) = &mut store_sync {
             match sync.import_at_startup().await {
                 Ok(images) => printer
@@ -177,10 +181,7 @@ impl VoteKeeper {
         }
         guard.votes.end_first_import();
 
-        if let Some(store) = store {
-            tokio::spawn(follow_running_images(guard.clone(), store));
-        }
-        tokio::spawn(ImageRefresher::run(guard));
+        tokio::spawn(ImageRefresher::new(guard, printer).run(kubernetes));
 
         if let Some(sync) = store_sync {
             sync.run(shutdown).await;

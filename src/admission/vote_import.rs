@@ -42,7 +42,7 @@ pub(super) fn import_replica_votes(
     let mut bundles_to_remove = BTreeSet::new();
     let lacks_votes =
         |own: &KeptVotes| kept.parts.bundles.keys().any(|digest| !own.parts.bundles.contains_key(digest));
-    if let Some(own) = folder.peek_votes(&kept.about.image())?.filter(lacks_votes) {
+    if let Some(own) = folder.read_votes(&kept.about.image())?.filter(lacks_votes) {
         kept.merge(own);
         let verified = verify_kept_votes(rules, &kept);
         has_dissent |= verified.has_dissent;

@@ -1,18 +1,18 @@
 //! The folder in which a cluster keeps votes: one file for each image, with a limit on the total size.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
-use std::time::SystemTime;
 
 use jiff::Timestamp;
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES, MAX_HEADER_BYTES};
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Reference, TagOrDigest};
+use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use tokio::sync::Notify;
 
+use super::retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 use crate::files;
 use crate::sync::lock;
 
@@ -20,7 +20,7 @@ use crate::sync::lock;
 const VOTES_SUFFIX: &str = ".kept";
 /// The suffix of an empty file that marks an image with a dissent. Such images are removed last.
 const DISSENT_SUFFIX: &str = ".dissent";
-/// The total size of all files. When it is exceeded, the least recently used images are removed.
+/// The total size of all files. When it is exceeded, the images with the oldest reads are removed.
 pub(super) const MAX_FOLDER_BYTES: usize = 256 << 20;
 
 /// A folder of stored votes.
@@ -36,18 +36,12 @@ pub struct VoteFolder {
 
 #[derive(Debug, Default)]
 struct VoteFolderIndex {
-    images: HashMap<Reference, IndexedVoteFile>,
-    /// The image that each tag last named, and when.
+    images: HashMap<Reference, VoteFileSummary>,
+    /// The latest kept digest of each tag, and its time.
     tags: HashMap<Reference, (Digest, Timestamp)>,
     total_bytes: usize,
     /// The number of the latest change. Changes are numbered from 1 each time the folder is opened.
     last_change: u64,
-}
-
-#[derive(Debug)]
-struct IndexedVoteFile {
-    summary: VoteFileSummary,
-    last_used: SystemTime,
 }
 
 /// The facts about a file that are known without reading it.
@@ -64,6 +58,16 @@ pub(super) struct VoteFileSummary {
     pub(super) last_change: u64,
     /// The number of the latest change that added votes or proofs.
     pub(super) revision: u64,
+}
+
+impl VoteFileSummary {
+    pub(super) fn retention_facts(&self) -> RetentionFacts {
+        RetentionFacts {
+            has_dissent: self.has_dissent,
+            last_used: self.last_complete_read,
+            bytes: self.bytes,
+        }
+    }
 }
 
 /// Votes to add to the file of an image.
@@ -105,8 +109,6 @@ impl VoteFolderIndex {
         let image = header.image();
         let change = self.last_change;
         let before = self.images.remove(&image);
-        let last_used = before.as_ref().map_or(file.last_used, |before| before.last_used.max(file.last_used));
-        let before = before.map(|before| before.summary);
 
         let revision = match before {
             Some(before) if !file.has_new_parts => before.revision,
@@ -121,32 +123,28 @@ impl VoteFolderIndex {
             revision,
         };
 
-        self.images.insert(image, IndexedVoteFile { summary, last_used });
+        self.images.insert(image, summary);
         self.total_bytes = self.total_bytes + file.bytes - before.map_or(0, |before| before.bytes);
         summary.revision
     }
 
-    /// Removes the least recently used image. Images with a dissent stay, unless they fill half of the folder.
-    fn remove_oldest(&mut self) -> Option<Reference> {
-        let dissents = self.images.values().filter(|entry| entry.summary.has_dissent);
-        let keeps_dissents = dissents.map(|entry| entry.summary.bytes).sum::<usize>() <= self.total_bytes / 2;
-        // The lowest goes first: files without a protected dissent, and of these the least recently used.
-        let priority =
-            |entry: &IndexedVoteFile| (keeps_dissents && entry.summary.has_dissent, entry.last_used);
-        let oldest = self.images.iter().min_by_key(|(_, entry)| priority(entry))?.0.clone();
+    /// Removes the images that do not fit into `max_bytes` bytes, and returns them.
+    fn shrink_to(&mut self, max_bytes: usize) -> Vec<Reference> {
+        let facts = self.images.values().map(|file| (file.key, file.retention_facts())).collect();
+        let limits = RetentionLimits { max_images: usize::MAX, max_bytes, used_since: Timestamp::MIN };
+        let retained: HashSet<Digest> = select_retained_entries(&facts, limits).into_iter().collect();
 
-        self.total_bytes -= self.images.remove(&oldest).map_or(0, |gone| gone.summary.bytes);
-        self.tags.retain(|tag, (digest, _)| {
-            oldest.target != TagOrDigest::Digest(*digest) || tag.repository != oldest.repository
-        });
-        Some(oldest)
+        let removed = self.images.extract_if(|_, file| !retained.contains(&file.key));
+        let removed = removed.map(|(image, _)| image).collect();
+        self.total_bytes = self.images.values().map(|file| file.bytes).sum();
+        self.tags.retain(|tag, (digest, _)| self.images.contains_key(&tag.repository.at_digest(*digest)));
+        removed
     }
 }
 
 /// A file that was found or written.
 struct VoteFileChange {
     bytes: usize,
-    last_used: SystemTime,
     has_dissent: bool,
     has_new_parts: bool,
 }
@@ -174,16 +172,11 @@ impl VoteFolder {
             }
 
             match read_file_header(&file) {
-                Ok(VoteFileHeader { header, file_bytes, modified })
+                Ok(VoteFileHeader { header, file_bytes })
                     if file.ends_with(vote_file_name(&header.image(), VOTES_SUFFIX)) =>
                 {
                     let has_dissent = path.join(vote_file_name(&header.image(), DISSENT_SUFFIX)).exists();
-                    let change = VoteFileChange {
-                        bytes: file_bytes,
-                        last_used: modified,
-                        has_dissent,
-                        has_new_parts: true,
-                    };
+                    let change = VoteFileChange { bytes: file_bytes, has_dissent, has_new_parts: true };
                     index.record_change(&header, &change);
                 }
                 // This file is only an error for its own image, when it is read.
@@ -211,14 +204,6 @@ impl VoteFolder {
     /// The stored votes on an image, which is given by digest. An unreadable file is an error, because it may
     /// contain a dissent.
     pub(crate) fn read_votes(&self, image: &Reference) -> Result<Option<KeptVotes>, Error> {
-        if let Some(entry) = self.lock_index().images.get_mut(image) {
-            entry.last_used = SystemTime::now();
-        }
-        self.peek_votes(image)
-    }
-
-    /// Like [`Self::read_votes`], but the image does not count as used.
-    pub(super) fn peek_votes(&self, image: &Reference) -> Result<Option<KeptVotes>, Error> {
         self.read_vote_file(image).map_err(|error| {
             Error::undecided(format!("the stored votes on `{image}` cannot be read")).caused_by(error)
         })
@@ -226,7 +211,7 @@ impl VoteFolder {
 
     /// The summary of an image's file. A file that is read afterwards is at least as new.
     pub(super) fn file_summary(&self, image: &Reference) -> Option<VoteFileSummary> {
-        self.lock_index().images.get(image).map(|entry| entry.summary)
+        self.lock_index().images.get(image).copied()
     }
 
     /// The revision of an image's votes; 0 if there are none.
@@ -239,7 +224,7 @@ impl VoteFolder {
         let index = &mut *self.lock_index();
         if let Some(entry) = index.images.get_mut(image) {
             index.last_change += 1;
-            entry.summary.last_change = index.last_change;
+            entry.last_change = index.last_change;
         }
     }
 
@@ -249,8 +234,8 @@ impl VoteFolder {
             .lock_index()
             .images
             .iter()
-            .filter(|(_, entry)| entry.summary.last_change > change)
-            .map(|(image, entry)| (image.clone(), entry.summary))
+            .filter(|(_, entry)| entry.last_change > change)
+            .map(|(image, entry)| (image.clone(), *entry))
             .collect();
         changes.sort_unstable_by_key(|(_, summary)| summary.last_change);
         changes
@@ -261,17 +246,32 @@ impl VoteFolder {
         self.lock_index().images.len()
     }
 
-    /// The image that a tag last named, and when.
+    /// The latest kept digest of a tag, and its time.
     pub fn find_tag_digest(&self, tag: &Reference) -> Option<(Digest, Timestamp)> {
         self.lock_index().tags.get(tag).copied()
     }
 
-    /// When a registry last returned the digest of a tag, or all votes on a digest.
+    /// When a registry last returned all votes on an image. For a tag, the time of its kept digest counts too.
     pub(super) fn last_read(&self, image: &Reference) -> Option<Timestamp> {
         match image.target {
-            TagOrDigest::Tag(_) => self.find_tag_digest(image).map(|(_, time)| time),
+            TagOrDigest::Tag(_) => {
+                let (digest, time) = self.find_tag_digest(image)?;
+                Some(time.min(self.last_read(&image.repository.at_digest(digest))?))
+            }
             TagOrDigest::Digest(_) => self.file_summary(image).map(|summary| summary.last_complete_read),
         }
+    }
+
+    /// Records a tag in the file of an image, if there is such a file.
+    pub(super) fn add_tag(&self, image: &Reference, tag: Tag, time: Timestamp) -> Result<(), Error> {
+        let Some(mut kept) = self.read_votes(image)? else { return Ok(()) };
+        kept.about.tags = [(tag, time)].into();
+        // Another write may remove some of these votes first.
+        kept.parts.bundles.clear();
+
+        let origin = VoteOrigin::Registry;
+        self.add_votes(NewVotes { kept, bundles_to_remove: BTreeSet::new(), has_dissent: false, origin })
+            .map(drop)
     }
 
     /// Adds votes to the stored votes on the same image.
@@ -319,60 +319,26 @@ impl VoteFolder {
             let _ = fs::write(self.path.join(vote_file_name(&image, DISSENT_SUFFIX)), b"");
         }
 
-        let last_used = SystemTime::now().min(merged.about.answered.max(Timestamp::UNIX_EPOCH).into());
         let mut index = self.lock_index();
-        let number = index.record_change(
-            &merged.about,
-            &VoteFileChange { bytes: bytes.len(), last_used, has_dissent, has_new_parts },
-        );
+        let number = index
+            .record_change(&merged.about, &VoteFileChange { bytes: bytes.len(), has_dissent, has_new_parts });
         self.shrink_to_size_limit(&mut index);
 
         self.changed.notify_one();
         Ok(VoteFileRevision { number, bundles })
     }
 
-    /// Removes images until the folder has at most [`MAX_FOLDER_BYTES`] bytes.
+    /// If the folder is too large, frees a hundredth of it, so that not each write has to sort all images.
     fn shrink_to_size_limit(&self, index: &mut VoteFolderIndex) {
-        while index.total_bytes > MAX_FOLDER_BYTES {
-            let Some(oldest) = index.remove_oldest() else { break };
+        if index.total_bytes <= MAX_FOLDER_BYTES {
+            return;
+        }
+
+        for image in index.shrink_to(MAX_FOLDER_BYTES - MAX_FOLDER_BYTES / 100) {
             for suffix in [VOTES_SUFFIX, DISSENT_SUFFIX] {
-                let _ = fs::remove_file(self.path.join(vote_file_name(&oldest, suffix)));
+                let _ = fs::remove_file(self.path.join(vote_file_name(&image, suffix)));
             }
         }
-    }
-
-    /// A page of the files, each of at most `max_bytes` bytes. Recently used images come first.
-    ///
-    /// An image that is used between two requests moves to the first page. Other images may then be repeated,
-    /// but are never missed.
-    pub(crate) fn read_page(&self, max_bytes: usize, page: usize) -> Vec<u8> {
-        let mut images: Vec<(SystemTime, Reference, usize)> = self
-            .lock_index()
-            .images
-            .iter()
-            .map(|(image, entry)| (entry.last_used, image.clone(), entry.summary.bytes))
-            .collect();
-        images.sort_by(|one, other| other.cmp(one));
-
-        let mut number = 0;
-        let mut length = 0;
-        let mut bytes = Vec::new();
-        for (_, image, size) in images {
-            length += size;
-            if length > max_bytes {
-                number += 1;
-                length = size;
-            }
-
-            if number > page {
-                break;
-            }
-            if number == page {
-                let path = self.path.join(vote_file_name(&image, VOTES_SUFFIX));
-                bytes.extend(files::read_file(&path).unwrap_or_default());
-            }
-        }
-        bytes
     }
 
     fn read_vote_file(&self, image: &Reference) -> std::io::Result<Option<KeptVotes>> {
@@ -415,7 +381,6 @@ fn vote_file_name(image: &Reference, suffix: &str) -> String {
 struct VoteFileHeader {
     header: KeptVotesHeader,
     file_bytes: usize,
-    modified: SystemTime,
 }
 
 /// Reads the first line and the metadata of a file.
@@ -428,66 +393,32 @@ fn read_file_header(path: &Path) -> std::io::Result<VoteFileHeader> {
     BufReader::new(file.take(MAX_HEADER_BYTES as u64 + 1)).read_until(b'\n', &mut line)?;
 
     match KeptVotesHeader::parse(line.strip_suffix(b"\n").unwrap_or(&line)) {
-        Ok(header) if length <= MAX_ENTRY_BYTES => {
-            Ok(VoteFileHeader { header, file_bytes: length, modified: metadata.modified()? })
-        }
+        Ok(header) if length <= MAX_ENTRY_BYTES => Ok(VoteFileHeader { header, file_bytes: length }),
         _ => Err(std::io::ErrorKind::InvalidData.into()),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_types::oci::media_type::INDEX;
-    use quorate_types::oci::pack::ImageParts;
-
     use super::*;
 
     #[test]
-    fn dissents_are_removed_last_unless_they_fill_half_of_the_folder() {
-        let list_removals = |dissents: &[bool]| {
-            let mut index = VoteFolderIndex::default();
-            for (age, has_dissent) in (0..).zip(dissents) {
-                let (repository, digest) = (format!("ghcr.io/acme/{age}").parse().unwrap(), Digest::of(b""));
-                let about =
-                    KeptVotesHeader { repository, digest, answered: Timestamp::UNIX_EPOCH, tags: [].into() };
-                let used = SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(age);
-                index.record_change(
-                    &about,
-                    &VoteFileChange {
-                        bytes: 1,
-                        last_used: used,
-                        has_dissent: *has_dissent,
-                        has_new_parts: true,
-                    },
-                );
-            }
-            [(); 2].map(|()| index.remove_oldest().unwrap().repository.to_string())
-        };
-        assert_eq!(list_removals(&[true, false, false, false]), ["ghcr.io/acme/1", "ghcr.io/acme/2"]);
-        assert_eq!(list_removals(&[true, true, true, false]), ["ghcr.io/acme/0", "ghcr.io/acme/1"]);
-    }
-
-    #[test]
-    fn pages_have_every_image_once() {
-        let temporary = tempfile::tempdir().unwrap();
-        let folder = VoteFolder::open(temporary.path()).unwrap();
-        for number in 0..5 {
-            let parts = ImageParts::from_root(INDEX, format!("index {number}").into_bytes());
+    fn a_full_folder_drops_old_images_with_their_tags_before_a_dissent() {
+        let mut index = VoteFolderIndex::default();
+        for (second, has_dissent) in (0..).zip([true, false, false]) {
+            let answered = Timestamp::from_second(second).unwrap();
             let about = KeptVotesHeader {
-                repository: "ghcr.io/acme/app".parse().unwrap(),
-                digest: parts.digest(),
-                answered: Timestamp::UNIX_EPOCH,
-                tags: [].into(),
+                repository: format!("ghcr.io/acme/{second}").parse().unwrap(),
+                digest: Digest::of(b""),
+                answered,
+                tags: [("latest".parse().unwrap(), answered)].into(),
             };
-            folder.put(KeptVotes { about, parts }, &BTreeSet::new()).unwrap();
+            index.record_change(&about, &VoteFileChange { bytes: 1, has_dissent, has_new_parts: true });
         }
-        let all = folder.all(MAX_FOLDER_BYTES);
-        assert_eq!(KeptVotes::parse_concatenated(&all).count(), 5);
-        let entry_bytes = all.len() / 5;
-        let pages: Vec<Vec<u8>> =
-            (0..4).map(|page| folder.read_page(2 * entry_bytes + entry_bytes / 2, page)).collect();
-        let images = pages.iter().map(|page| KeptVotes::parse_concatenated(page).count());
-        assert_eq!(images.collect::<Vec<_>>(), [2, 2, 1, 0]);
-        assert_eq!(pages.concat(), all);
+
+        let removed = index.shrink_to(2);
+
+        assert_eq!(removed.iter().map(|image| image.repository.path()).collect::<Vec<_>>(), ["acme/1"]);
+        assert_eq!((index.images.len(), index.tags.len(), index.total_bytes), (2, 2, 2));
     }
 }

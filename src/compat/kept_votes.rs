@@ -12,20 +12,23 @@ use quorate_types::oci::Digest;
 use tokio::time::Instant;
 
 use crate::admission::admit::{AdmissionGuard, ImageDecision};
-use crate::admission::replicas::{ReplicaClient, resolve_replica_addresses};
 use crate::admission::server::ServerIdentity;
+use crate::admission::twins::client::{ReplicaClient, resolve_replica_addresses};
+use crate::admission::twins::responses::read_page;
+use crate::admission::twins::{MAX_SHARED_PAGE_BYTES, import_shared_votes};
 use crate::admission::vote_import::SharedVotes;
 use crate::admission::vote_store::{NewVotes, VoteFolder, VoteOrigin};
 
 impl AdmissionGuard {
     /// The first page of the kept votes.
     pub fn heard(&self) -> Vec<u8> {
-        self.read_kept_votes_page(0)
+        read_page(self.vote_folder(), MAX_SHARED_PAGE_BYTES, 0)
     }
 
     /// Keeps the votes of another replica; returns the number of images.
     pub fn take(&self, heard: &[u8]) -> usize {
-        self.import_shared_votes(
+        import_shared_votes(
+            self,
             KeptVotes::parse_concatenated(heard).map(|kept| SharedVotes { kept, has_dissent: false }),
         )
     }
@@ -56,7 +59,7 @@ impl VoteFolder {
 
     /// The first page of the files, with at most `most` bytes.
     pub fn all(&self, most: usize) -> Vec<u8> {
-        self.read_page(most, 0)
+        read_page(self, most, 0)
     }
 }
 

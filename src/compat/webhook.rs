@@ -1,11 +1,13 @@
 //! The Kubernetes webhook.
 
-pub use crate::admission::{AdmissionWebhook as Webhook, KEPT_VOTES_PATH as HEARD, ReviewLogger as Log};
+pub use crate::admission::twins::KEPT_VOTES_PATH as HEARD;
+pub use crate::admission::{AdmissionWebhook as Webhook, ReviewLogger as Log};
 
 /// Decides whether an image may run.
 pub mod admit {
-    pub use crate::admission::admit::{AdmissionGuard as Guard, MAX_SHARED_PAGE_BYTES as MAX_SHARED};
+    pub use crate::admission::admit::AdmissionGuard as Guard;
     pub use crate::admission::rules::AdmissionRules as Rules;
+    pub use crate::admission::twins::MAX_SHARED_PAGE_BYTES as MAX_SHARED;
 }
 
 /// The TLS certificate of the webhook.

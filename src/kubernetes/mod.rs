@@ -6,6 +6,7 @@ mod login;
 pub(crate) mod pods;
 mod watch;
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use jiff::Timestamp;
@@ -78,6 +79,8 @@ pub(crate) struct ObjectMetadata {
     pub(crate) resource_version: String,
     #[serde(skip_serializing)]
     pub(crate) creation_timestamp: Option<Timestamp>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) labels: BTreeMap<String, String>,
 }
 
 /// All objects of one kind, in one namespace or in the whole cluster.
@@ -181,6 +184,25 @@ impl KubernetesClient {
             resource_version: metadata.resource_version,
             continue_token: metadata.r#continue.filter(|token| !token.is_empty()),
         })
+    }
+
+    /// Passes each object to `visit`. Only one page is in memory at a time.
+    pub(crate) async fn visit_all<T: DeserializeOwned>(
+        &self,
+        collection: &ResourceCollection,
+        objects_per_page: usize,
+        mut visit: impl FnMut(T),
+    ) -> Result<(), KubernetesError> {
+        let mut continue_token = None;
+        loop {
+            let page = self.list_page(collection, objects_per_page, continue_token.as_deref()).await?;
+            page.items.into_iter().for_each(&mut visit);
+
+            continue_token = page.continue_token;
+            if continue_token.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     /// Watches the changes after a resource version. Status 410 means that the version is too old.

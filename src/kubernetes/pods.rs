@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_cluster::listed_pod::ListedPod;
 use quorate_types::error::Error;
+use serde::de::DeserializeOwned;
 
 use super::{KubernetesClient, KubernetesError, ResourceCollection};
 
@@ -21,10 +21,10 @@ pub(crate) struct NamespaceFilter {
 }
 
 /// Passes each Pod that has not finished to `visit`. Only one page of Pods is in memory at a time.
-pub(crate) async fn visit_unfinished_pods(
+pub(crate) async fn visit_unfinished_pods<T: DeserializeOwned>(
     client: &KubernetesClient,
     filter: &NamespaceFilter,
-    mut visit: impl FnMut(ListedPod),
+    mut visit: impl FnMut(T),
 ) -> Result<(), Error> {
     let mut count = 0;
     for collection in filter.to_collections() {

@@ -4,11 +4,15 @@
 //! (<https://github.com/traefik/traefik/issues/5332>). Taken for "there is nothing", it would hide a dissent, or free an
 //! immutable tag.
 
+use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::Reference;
 use reqwest::header::{HeaderName, WWW_AUTHENTICATE};
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
-use super::host::RegistryHost;
+use super::error::RegistryError;
+use super::host::{Access, RegistryHost};
+use super::manifest::ACCEPTED_MANIFEST_TYPES;
 use super::transport::{
     AttemptError, FollowRedirects, RegistryRequest, RegistryResponse, RequestAuthorization,
 };
@@ -73,6 +77,27 @@ pub(super) fn needs_confirmation(request: &RegistryRequest, response: &RegistryR
 }
 
 impl Registry {
+    /// Fails if the 404 for an image may be from a proxy that has lost the route to this repository, although `/v2/` works.
+    pub(crate) async fn require_routed_repository(&self, image: &Reference) -> Result<(), RegistryError> {
+        let repository = &*self.locate_reads(&image.repository);
+        let host = self.host_for(repository)?;
+        let endpoint = format!("manifests/{}", image.target);
+        let request = RegistryRequest {
+            accept: Some(ACCEPTED_MANIFEST_TYPES),
+            max_response_bytes: MAX_MANIFEST_BYTES,
+            redirects: FollowRedirects::Anywhere,
+            ..host.new_request(Method::GET, repository.path(), &endpoint, Access::Pull)?
+        };
+        let request_line = request.request_line(&host);
+
+        let response = self.send(&host, request).await?;
+        let is_unproven = response.presence == Presence::Absent(AbsenceProof::Indirect);
+        if is_unproven && !matches!(self.list_tags(&image.repository).await, Ok(Some(_))) {
+            return Err(self.error_for_response(&host, repository.path(), request_line, &response).await);
+        }
+        Ok(())
+    }
+
     /// The registry's own response to a request that got a 404 without proof. `None` if no registry answers.
     ///
     /// The registry may have started between the 404 and the check of `/v2/`, so the request is sent again afterwards. That

@@ -51,7 +51,7 @@ pub(crate) struct NodeVerifyReport {
 }
 
 impl NodeVerifyReport {
-    /// With `is_from_cache`, the registry did not answer, and cached votes decided.
+    /// With `is_from_cache`, the registry could not be read, and cached votes decided.
     pub(crate) fn new(
         image: &str,
         answer: AdmissionDecision,
@@ -66,7 +66,7 @@ impl NodeVerifyReport {
             _ => why.to_owned(),
         };
         if is_from_cache {
-            line.push_str("; the registry does not answer, so cached votes decided");
+            line.push_str("; the registry cannot be read, so cached votes decided");
         }
 
         if !answer.is_allowed() {

@@ -36,6 +36,8 @@ pub struct AdmissionRequest {
     pub subject: AdmissionSubject,
     /// What happens if the object is admitted.
     pub effect: AdmissionEffect,
+    /// Whether the API server will not store the object.
+    pub is_dry_run: bool,
     /// For the update of a Pod, the images that only lose their digest: each as a JSON pointer and the previous name.
     /// `kubectl apply` of an unchanged file is such an update.
     pub unpinned_images: Vec<(String, String)>,
@@ -139,6 +141,7 @@ struct RawAdmissionRequest {
     old_object: DocumentNode,
     #[serde(default)]
     user_info: RawUserInfo,
+    dry_run: Option<bool>,
 }
 
 #[derive(Deserialize, Default)]
@@ -183,7 +186,15 @@ impl AdmissionRequest {
             _ => AdmissionSubject::Nothing("the operation starts no container"),
         };
         let unpinned_images = list_unpinned_images(&subject, &request.old_object);
-        Ok(Self { uid: request.uid, namespace: request.namespace, subject, effect, unpinned_images })
+        let is_dry_run = request.dry_run == Some(true);
+        Ok(Self {
+            uid: request.uid,
+            namespace: request.namespace,
+            subject,
+            effect,
+            is_dry_run,
+            unpinned_images,
+        })
     }
 
     /// The label selector of the Pods that this request replaces, if it replaces any.
@@ -307,7 +318,7 @@ pub struct DecidedImage<'a> {
     pub answer: AdmissionDecision,
     /// The reason, in one line.
     pub why: String,
-    /// Whether the decision used cached votes because the registry is down.
+    /// Whether the decision used cached votes because the registry cannot be read. For an approval, `why` has the cause.
     pub late: bool,
 }
 
@@ -362,7 +373,10 @@ impl AdmissionResponse {
 
     /// The response of the mutating webhook, which pins the images of a Pod to the checked digests.
     pub fn for_mutation(decisions: &[DecidedImage<'_>]) -> Self {
-        Self { patches: decisions.iter().filter_map(to_patch).collect(), ..Self::default() }
+        // The validating webhook only sees the digest, whose votes may still be fresh.
+        let from_kept_tags = decisions.iter().filter(|decided| decided.late && decided.answer.is_allowed());
+        let warnings = limit_warnings(&from_kept_tags.map(describe_outage).collect::<Vec<_>>());
+        Self { patches: decisions.iter().filter_map(to_patch).collect(), warnings, ..Self::default() }
     }
 
     /// The `AdmissionReview` that responds to the request `uid`.
@@ -403,11 +417,11 @@ fn to_patch(decided: &DecidedImage<'_>) -> Option<(String, String)> {
     }
 }
 
-fn describe_outage(decided: &DecidedImage<'_>) -> String {
-    to_printable_line(&format!(
-        "{}: its registry does not answer: cached votes were used",
-        decided.one.written
-    ))
+fn describe_outage(DecidedImage { one: image_use, answer, why, .. }: &DecidedImage<'_>) -> String {
+    // A digest would leave no room for the cause.
+    let name = image_use.written.split('@').next().unwrap_or_default();
+    let cause = if matches!(answer, AdmissionDecision::Met(_)) { why } else { "its registry cannot be read" };
+    to_printable_line(&format!("{name}: cached votes were used: {cause}"))
 }
 
 /// Why the mode `enforce` refuses an object, with the next step. `None` if it admits the object.

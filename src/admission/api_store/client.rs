@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_types::error::Error;
-use quorate_types::oci::Reference;
+use quorate_types::oci::{Reference, TagOrDigest};
 use tokio::time::timeout;
 
-use super::entry::{TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name};
+use super::ENTRIES_PER_PAGE;
+use super::entry::{TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, tag_label};
 use super::import::import_entry_into;
 use crate::admission::rules::AdmissionRules;
 use crate::admission::server::ServerIdentity;
@@ -61,7 +62,7 @@ pub(super) fn entries_in(namespace: &str) -> ResourceCollection {
 
 /// The entries of one namespace.
 pub(crate) struct KubernetesVoteStore {
-    pub(in crate::admission) client: KubernetesClient,
+    pub(in crate::admission) client: Arc<KubernetesClient>,
     pub(super) entries: ResourceCollection,
     pub(super) identity: Arc<ServerIdentity>,
 }
@@ -70,7 +71,7 @@ impl KubernetesVoteStore {
     pub(crate) async fn new(namespace: &str, identity: Arc<ServerIdentity>) -> Result<Self, Error> {
         let entries = entries_in(namespace);
         Ok(Self {
-            client: KubernetesClient::new(KubernetesLogin::from_environment().await?)?,
+            client: Arc::new(KubernetesClient::new(KubernetesLogin::from_environment().await?)?),
             entries,
             identity,
         })
@@ -85,19 +86,28 @@ impl KubernetesVoteStore {
         })
     }
 
-    /// Adds the entry of one image to the folder, if there is one.
+    /// Adds the entry of a digest to the folder, or all entries that have a tag. Returns whether the store has no more.
+    ///
+    /// Entries of version 0.3.0 have no labels, so a tag that is not found may still be in the store.
     pub(in crate::admission) async fn import_image(
         &self,
         image: &Reference,
         folder: &VoteFolder,
         rules: &AdmissionRules,
-    ) -> Result<(), Error> {
-        let entry = self
-            .fetch_entry(&image_entry_name(hash_reference(image)))
-            .await
-            .map_err(ApiStoreError::into_log_error)?;
-        let Some(entry) = entry else { return Ok(()) };
-        import_entry_into(folder, rules, &entry, &self.identity.current_key()).result
+    ) -> Result<bool, Error> {
+        let import = |entry| import_entry_into(folder, rules, &entry, &self.identity.current_key()).result;
+
+        if let TagOrDigest::Digest(_) = image.target {
+            let entry = self.fetch_entry(&image_entry_name(hash_reference(image))).await;
+            return entry.map_err(ApiStoreError::into_log_error)?.map_or(Ok(()), import).map(|()| true);
+        }
+
+        let with_tag = self.entries.clone().with_label_selector(&tag_label(image));
+        let mut results = Vec::new();
+        let listed =
+            self.client.visit_all(&with_tag, ENTRIES_PER_PAGE, |entry| results.push(import(entry))).await;
+        listed.map_err(|error| ApiStoreError::from(error).into_log_error())?;
+        results.into_iter().try_fold(false, |_, result| result.map(|()| true))
     }
 
     /// The TUF repositories in an entry. There are none unless a replica wrote it.

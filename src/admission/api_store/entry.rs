@@ -9,10 +9,11 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use quorate_cluster::kept::MAX_ENTRY_BYTES;
 use quorate_types::error::Error;
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Reference};
 use serde::{Deserialize, Serialize};
 
 use crate::admission::server::ReplicaKey;
+use crate::admission::vote_store::hash_reference;
 use crate::kubernetes::ObjectMetadata;
 
 /// The size limit of `data`. An object in etcd has at most 1.5 MiB.
@@ -21,6 +22,8 @@ pub(super) const MAX_DATA_BYTES: usize = 1 << 20;
 pub(super) const TRUSTED_ROOTS_ENTRY: &str = "trusted-roots";
 /// The name of an image's entry is this prefix and the hash of its reference.
 const IMAGE_ENTRY_PREFIX: &str = "image-";
+/// The limit of Kubernetes for the name of a label, without its prefix.
+const MAX_LABEL_NAME_CHARS: usize = 63;
 
 /// An object of the store, of the kind `CacheEntry`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -52,6 +55,13 @@ struct CacheEntrySpec {
 /// The name of the entry for the image with this hash of its reference.
 pub(super) fn image_entry_name(key: Digest) -> String {
     format!("{IMAGE_ENTRY_PREFIX}{}", key.to_hex())
+}
+
+/// The label of the entries that have a tag. With it, a new replica finds them before it has imported all entries.
+pub(super) fn tag_label(tag: &Reference) -> String {
+    let mut hash = hash_reference(tag).to_hex();
+    hash.truncate(MAX_LABEL_NAME_CHARS);
+    format!("tag.quorate.dev/{hash}")
 }
 
 /// The hash of the image's reference; `None` if this is not the name of an image's entry.

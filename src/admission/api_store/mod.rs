@@ -16,20 +16,21 @@ pub(crate) mod audit_dissents;
 mod client;
 mod entry;
 mod import;
-mod retention;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 pub(super) use client::KubernetesVoteStore;
 use client::{ApiStoreError, with_request_timeout};
-use entry::{MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key};
+use entry::{
+    MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key, tag_label,
+};
 use jiff::{SignedDuration, Timestamp};
 use quorate_cluster::ClusterSettings;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference};
-use retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -319,7 +320,7 @@ impl VoteStoreSync {
     /// The votes on an image in the folder, and the number of a change that they include.
     fn read_own_votes(&self, image: &Reference) -> Result<Option<(SharedVotes, u64)>, Error> {
         let Some(summary) = self.folder().file_summary(image) else { return Ok(None) };
-        let kept = self.folder().peek_votes(image)?;
+        let kept = self.folder().read_votes(image)?;
         Ok(kept.map(|kept| (SharedVotes { kept, has_dissent: summary.has_dissent }, summary.last_change)))
     }
 
@@ -360,11 +361,7 @@ impl VoteStoreSync {
         let mut facts_by_key: HashMap<_, _> =
             self.stored_images.iter().map(|(key, stored)| (*key, stored.retention)).collect();
         for (key, (_, file)) in &own_files {
-            let own_facts = RetentionFacts {
-                has_dissent: file.has_dissent,
-                last_used: file.last_complete_read,
-                bytes: file.bytes,
-            };
+            let own_facts = file.retention_facts();
             facts_by_key
                 .entry(*key)
                 .and_modify(|stored| *stored = stored.merged_with(own_facts))
@@ -462,6 +459,8 @@ impl VoteStoreSync {
             return Ok(None);
         }
 
+        let tags = votes.kept.about.tags.keys().map(|tag| image.repository.at_tag(tag.clone()));
+        entry.metadata.labels = tags.map(|tag| (tag_label(&tag), String::new())).collect();
         Ok(Some((entry, votes)))
     }
 

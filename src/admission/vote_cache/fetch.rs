@@ -2,93 +2,162 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Instant;
 
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::{ImagePart, ImageParts};
-use quorate_types::oci::{Digest, Tag, media_type};
+use quorate_types::oci::{Digest, Reference, Repository, media_type};
 use quorate_verify::policy::VerdictPurpose;
 
-use super::read_queue::MAX_CONCURRENT_READS;
-use super::{CacheFreshness, CachedImage, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache};
+use super::memory::{CacheFreshness, CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
+use super::registry_state::{MAX_CONCURRENT_READS, is_access_failure};
+use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
 use crate::admission::kept_proofs;
 use crate::admission::rules::AdmissionRules;
+use crate::admission::vote_import::import_foreign_dissent;
 use crate::admission::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::admission::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
 use crate::clock;
 use crate::image::images::missing_image_error;
 use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
+use crate::ops::image_parts::verify_image_parts;
 use crate::ops::requirements::build_requirements;
 use crate::ops::sign::annotate_bundle;
-use crate::registry::{KnownManifests, Registry, build_bundle_manifest};
+use crate::registry::{KnownManifests, RawManifest, Registry, build_bundle_manifest};
 
 impl VoteCache {
     /// Reads an image for a request.
-    pub(super) async fn fetch_and_keep_votes(
+    pub(super) async fn fetch_for_request(
         &self,
         generation: &RulesGeneration,
         name: &ImageName,
     ) -> Result<Arc<CachedImage>, Error> {
-        let registry = self.registry().with_deadline(READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
-        let result = Box::pin(self.fetch_with_client(&registry, generation, name)).await;
+        let rules = &*generation.rules;
+        let registry = self.client(rules, READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
+
+        // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.
+        let mut image = name.reference.clone();
+        if self.folder.find_tag_digest(&image).is_some() {
+            image = self.fetch_tag(&registry, &image).await?;
+            if let Some(cached) = self.find_fresh(generation, &image, name) {
+                return Ok(cached);
+            }
+        }
+
+        let result = self.fetch_unless_fresh(&registry, generation, name, &image).await;
         if result.is_ok() || !registry.is_over_memory_limit() {
             return result;
         }
 
         // An image with many votes gets the whole limit of `verify`, but only one image at a time.
-        let queue = self.queue_for(&name.reference.repository);
-        let _turn = queue.large_read.lock().await;
-        Box::pin(self.fetch_with_client(&registry.with_deadline(READ_TIMEOUT), generation, name)).await
+        let state = self.state_of(&image.repository);
+        let _turn = state.large_read.lock().await;
+        self.fetch_unless_fresh(&self.client(rules, READ_TIMEOUT), generation, name, &image).await
     }
 
-    /// Reads an image without a request. This takes no turn in the queues, and downloads no kept manifest.
-    pub(in crate::admission) async fn refresh_votes(
+    /// Reads `image`, which `name` leads to. For a new tag of an image in memory, the index is enough.
+    async fn fetch_unless_fresh(
         &self,
+        registry: &Registry,
         generation: &RulesGeneration,
         name: &ImageName,
+        image: &Reference,
     ) -> Result<Arc<CachedImage>, Error> {
-        let registry =
-            self.registry().with_deadline(READ_TIMEOUT).with_known_manifests(&self.known_manifests);
-        let mut image = name.reference.clone();
-        if name.resolved_tag().is_some() {
-            let head =
-                registry.fetch_manifest_head(&image).await?.ok_or_else(|| missing_image_error(&image))?;
-            image = image.repository.at_digest(head.digest);
+        let (registry, index) = self.fetch_index(registry, &generation.rules, image).await?;
+        match self.find_fresh(generation, &image.repository.at_digest(index.digest), name) {
+            Some(cached) => Ok(cached),
+            None => Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index)).await,
         }
-
-        if let Some(kept) = self.folder.peek_votes(&image)? {
-            add_kept_manifests(&self.known_manifests, &generation.rules, kept);
-        }
-
-        let pinned = ImageName { reference: image, pinned_tag: name.tag().cloned() };
-        Box::pin(self.fetch_with_client(&registry, generation, &pinned)).await
     }
 
-    async fn fetch_with_client(
+    /// Reads an image, even if it is in memory.
+    pub(super) async fn fetch_for_refresh(
         &self,
         registry: &Registry,
         generation: &RulesGeneration,
         name: &ImageName,
     ) -> Result<Arc<CachedImage>, Error> {
-        let rules = &*generation.rules;
-        let repository = &name.reference.repository;
+        let image = match name.resolved_tag() {
+            Some(_) => self.fetch_tag(registry, &name.reference).await?,
+            None => name.reference.clone(),
+        };
 
-        let index = fetch_required_manifest(registry, &name.reference).await?;
-        let by_digest = repository.at_digest(index.digest);
-        if name.resolved_tag().is_some()
-            && let Some(cached) = self.find_in_memory(generation, &by_digest)
-            && cached.freshness(rules, name) == CacheFreshness::Fresh
+        // The manifests of an image without votes are in no file.
+        let registry = registry.with_known_manifests(&self.known_manifests);
+        let (registry, index) = self.fetch_index(&registry, &generation.rules, &image).await?;
+        Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index)).await
+    }
+
+    /// The votes in memory for a tag that the registry has resolved to `image`, if they need no refresh.
+    fn find_fresh(
+        &self,
+        generation: &RulesGeneration,
+        image: &Reference,
+        name: &ImageName,
+    ) -> Option<Arc<CachedImage>> {
+        name.resolved_tag()?;
+        let cached = self.find_in_memory(generation, image)?;
+        (cached.freshness(&generation.rules, name) == CacheFreshness::Fresh).then_some(cached)
+    }
+
+    /// The image that a tag names. Docker Hub does not count this HEAD request as a pull.
+    async fn fetch_tag(&self, registry: &Registry, tag: &Reference) -> Result<Reference, Error> {
+        match registry.fetch_manifest_head(tag).await? {
+            Some(head) => Ok(tag.repository.at_digest(head.digest)),
+            None => Err(self.explain_absence(registry, tag).await),
+        }
+    }
+
+    /// The index of an image, and a client that does not download its kept manifests again.
+    async fn fetch_index(
+        &self,
+        registry: &Registry,
+        rules: &AdmissionRules,
+        image: &Reference,
+    ) -> Result<(Registry, RawManifest), Error> {
+        let mut registry = registry.clone();
+        if self.folder.file_summary(image).is_some()
+            && let Some(kept) = self.folder.read_votes(image)?
         {
-            return Ok(cached);
+            add_kept_manifests(&self.known_manifests, rules, kept);
+            registry = registry.with_known_manifests(&self.known_manifests);
         }
 
-        let context = JudgingContext::new(registry, &rules.policy, &rules.trusts, &rules.evidence_from);
-        let (mut parts, skipped) = context.fetch_image_parts(repository.into(), index).await?;
+        match registry.fetch_manifest(image).await? {
+            Some(index) => Ok((registry, index)),
+            None => Err(self.explain_absence(&registry, image).await),
+        }
+    }
 
-        let mut revision = self.folder.votes_revision(&by_digest);
+    /// The error for a 404. If the cluster may know the image, it matters whether the 404 is from a proxy.
+    async fn explain_absence(&self, registry: &Registry, image: &Reference) -> Error {
+        let may_be_kept = self.is_importing() || self.folder.last_read(image).is_some();
+        if may_be_kept && let Err(error) = Box::pin(registry.require_routed_repository(image)).await {
+            return error.into();
+        }
+        missing_image_error(image)
+    }
+
+    async fn fetch_and_keep_votes(
+        &self,
+        registry: &Registry,
+        generation: &RulesGeneration,
+        name: &ImageName,
+        index: RawManifest,
+    ) -> Result<Arc<CachedImage>, Error> {
+        let rules = &*generation.rules;
+        let repository = &name.reference.repository;
+        let by_digest = repository.at_digest(index.digest);
+
+        let context = JudgingContext::new(registry, &rules.policy, &rules.trusts, &rules.evidence_from);
+        let fetched = context.fetch_image_parts(repository.into(), index.clone()).await;
+        if fetched.as_ref().is_err_and(is_access_failure) {
+            Box::pin(self.keep_readable_dissents(registry, rules, repository, &index)).await;
+        }
+        let (mut parts, skipped) = fetched?;
+
+        let revision = self.folder.votes_revision(&by_digest);
         let earlier = self.folder.read_votes(&by_digest)?;
         let last_complete_read = earlier.as_ref().map(|earlier| earlier.about.answered);
         for proof in earlier.iter().flat_map(|earlier| kept_proofs::log_proof_parts(&earlier.parts)) {
@@ -108,7 +177,7 @@ impl VoteCache {
             Some(_) if judged.is_approved_without_origin() => ReadCompleteness::WithoutOrigin,
             Some(_) => ReadCompleteness::Partial,
         };
-        let answered = match last_complete_read {
+        let last_complete_read = match last_complete_read {
             Some(time) if completeness == ReadCompleteness::Partial || rules.is_recent(time) => time,
             _ => clock::now(),
         };
@@ -118,86 +187,77 @@ impl VoteCache {
         let verdict = context.decide(&gathered, &expected);
         kept_proofs::add_log_proofs(registry, &rules.policy, &verdict, &mut parts).await;
 
-        let VoteSelection { bundles_to_keep: bundles, bundles_to_remove } =
+        let selection =
             select_votes_to_keep(&parts, &kept_digests, &gathered.verified_bundles, MAX_ENTRY_BYTES);
-        let mut has_unsaved_dissent = false;
-        if !bundles.is_empty() {
-            let about = KeptVotesHeader {
-                repository: repository.clone(),
-                digest: parts.digest(),
-                answered,
-                tags: BTreeMap::new(),
-            };
-            let kept = KeptVotes { about, parts: ImageParts { bundles, ..parts.clone() } };
-            let has_dissent = has_dissent_or_conflict(&verdict, &gathered.verified_bundles);
-            let votes = NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry };
-
-            let written = self.write_votes(votes).await;
-            has_unsaved_dissent = has_dissent && written.is_none();
-
-            // Another replica may have added votes that this read has not judged.
-            if let Some(file) = written
-                && file.bundles.iter().all(|digest| parts.bundles.contains_key(digest))
-            {
-                revision = file.number;
-            }
-        }
-
-        let read = CachedImage::new(gathered.candidate, gathered.evidence, &parts, answered, revision);
-        let read = Arc::new(CachedImage { read_at: Some(Instant::now()), completeness, ..read });
-
-        // Otherwise, requests only get the result of a refresh through the folder.
-        if has_unsaved_dissent {
-            generation.lock_cache().insert(by_digest, &read);
-        }
-        Ok(read)
-    }
-
-    /// Records that a tag names `image` now, if the image has kept votes.
-    pub(in crate::admission) async fn keep_tag_digest(
-        &self,
-        rules: &AdmissionRules,
-        tag: &Tag,
-        image: &CachedImage,
-    ) {
-        let candidate = &image.candidate;
-        let repository = candidate.repository();
-        let digest = candidate.digest();
-
-        let is_recorded = || {
-            let kept = self.folder.find_tag_digest(&repository.at_tag(tag.clone()));
-            kept.is_some_and(|(kept_digest, time)| kept_digest == digest && rules.is_recent(time))
-        };
-        if is_recorded() || self.folder.file_summary(&repository.at_digest(digest)).is_none() {
-            return;
-        }
-
-        // Many Pods with this tag may start at once.
-        let _turn = self.tag_write.lock().await;
-        if is_recorded() {
-            return;
-        }
-
+        let has_dissent = has_dissent_or_conflict(&verdict, &gathered.verified_bundles);
         let about = KeptVotesHeader {
             repository: repository.clone(),
-            digest,
-            answered: image.last_complete_read,
-            tags: [(tag.clone(), clock::now())].into(),
+            digest: parts.digest(),
+            answered: last_complete_read,
+            tags: BTreeMap::new(),
         };
-        let kept = KeptVotes {
-            about,
-            parts: ImageParts::from_root(candidate.media_type(), candidate.bytes().to_vec()),
-        };
-        let votes = NewVotes {
-            kept,
-            bundles_to_remove: BTreeSet::new(),
-            has_dissent: false,
-            origin: VoteOrigin::Registry,
-        };
-        self.write_votes(votes).await;
+        let written = self.write_votes(about, &parts, selection, has_dissent).await;
+
+        // Another replica may have added votes that this read has not judged.
+        let is_judged =
+            |file: &&VoteFileRevision| file.bundles.iter().all(|digest| parts.bundles.contains_key(digest));
+        let revision = written.as_ref().filter(is_judged).map_or(revision, |file| file.number);
+        let source =
+            VoteSource { read_at: Some(clock::monotonic_now()), completeness, last_complete_read, revision };
+        let image = CachedImage::new(gathered, &parts, source);
+
+        // Otherwise, requests only get the result of a refresh through the folder.
+        if has_dissent && written.is_none() {
+            generation.lock_memory().insert_image(&image);
+        }
+        Ok(image)
     }
 
-    async fn write_votes(&self, votes: NewVotes) -> Option<VoteFileRevision> {
+    /// Reads the repositories of `--evidence-from` one by one, after one of them has failed. The kept votes decide
+    /// next, and must include a dissent in the other repositories.
+    async fn keep_readable_dissents(
+        &self,
+        registry: &Registry,
+        rules: &AdmissionRules,
+        repository: &Repository,
+        index: &RawManifest,
+    ) {
+        if rules.evidence_from.is_empty() {
+            return;
+        }
+        let Some(mut kept) = self.folder.get(&repository.at_digest(index.digest)) else { return };
+
+        let none: &[Repository] = &[];
+        let selections: Vec<_> = [none].into_iter().chain(rules.evidence_from.chunks(1)).collect();
+        for others in selections {
+            let context = JudgingContext::new(registry, &rules.policy, &rules.trusts, others);
+            let context = context.with_deadline(PROBE_TIMEOUT);
+            let Ok((parts, _)) = context.fetch_image_parts(repository.into(), index.clone()).await else {
+                continue;
+            };
+
+            kept.parts.bundles.extend(parts.bundles);
+            if let Err(error) = import_foreign_dissent(&self.folder, rules, &kept) {
+                self.report_storage_error(error);
+            }
+        }
+    }
+
+    /// Adds the selected votes to the file of an image. `None` if there are none, or if they cannot be written.
+    async fn write_votes(
+        &self,
+        about: KeptVotesHeader,
+        parts: &ImageParts,
+        selection: VoteSelection,
+        has_dissent: bool,
+    ) -> Option<VoteFileRevision> {
+        let VoteSelection { bundles_to_keep: bundles, bundles_to_remove } = selection;
+        if bundles.is_empty() {
+            return None;
+        }
+
+        let kept = KeptVotes { about, parts: ImageParts { bundles, ..parts.clone() } };
+        let votes = NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry };
         let folder = self.folder.clone();
         let written = tokio::task::spawn_blocking(move || folder.add_votes(votes)).await.ok()?;
         written.map_err(|error| self.report_storage_error(error)).ok()

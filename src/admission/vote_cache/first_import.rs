@@ -1,17 +1,17 @@
 //! Answers requests while a new replica still imports the kept votes of the cluster.
 //!
-//! The votes that are not imported yet may have a dissent. So a request first imports the entry of its own image, or
-//! waits for the end of the import.
+//! The votes that are not imported yet may have a dissent. So a request first imports the entries of its own image
+//! and tag, or waits for the end of the import.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 
 use quorate_types::error::Error;
+use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::{Reference, TagOrDigest};
 use tokio::time::{Instant, timeout_at};
 
-use super::{ImageVotes, RulesGeneration, VoteCache};
+use super::{ImageVotes, RulesGeneration, VoteCache, is_access_failure};
 use crate::admission::api_store::KubernetesVoteStore;
 use crate::sync::lock;
 
@@ -19,7 +19,7 @@ use crate::sync::lock;
 pub(super) struct FirstImport {
     store: Option<Arc<KubernetesVoteStore>>,
     has_other_replicas: bool,
-    /// The images whose entries were imported for requests.
+    /// The images and tags whose entries were imported for requests.
     imported: Mutex<HashSet<Reference>>,
 }
 
@@ -37,6 +37,10 @@ impl VoteCache {
         self.first_import.send_replace(None);
     }
 
+    pub(in crate::admission) fn is_importing(&self) -> bool {
+        self.first_import.borrow().is_some()
+    }
+
     /// Whether requests should go to other replicas, because these have all kept votes already.
     pub(in crate::admission) fn is_behind_other_replicas(&self) -> bool {
         self.first_import.borrow().as_ref().is_some_and(|import| import.has_other_replicas)
@@ -50,28 +54,46 @@ impl VoteCache {
         namespace: &str,
         deadline: Instant,
     ) -> Result<ImageVotes, Arc<Error>> {
-        let find_votes = || self.find_votes(generation, name, namespace, deadline);
-        let Some(import) = self.first_import.borrow().clone() else { return find_votes().await };
+        let import = self.first_import.borrow().clone();
+        let votes = match import {
+            None => self.find_votes(generation, name, namespace, deadline).await,
+            Some(import) => {
+                Box::pin(self.find_during_import(&import, generation, name, namespace, deadline)).await
+            }
+        }?;
 
-        // The kept digest of a tag can be in any entry, so only the registry can resolve a tag.
-        let find_early = || async {
-            find_votes().await.ok().filter(|votes| name.resolved_tag().is_none() || !votes.uses_kept_votes)
-        };
-        let digest = match name.reference.target {
-            TagOrDigest::Digest(digest) => Some(digest),
-            TagOrDigest::Tag(_) => match find_votes().await {
-                Ok(votes) if !votes.uses_kept_votes => Some(votes.image.candidate.digest()),
-                Err(error) if !error.is_outage() => return Err(error),
+        generation.remember_approval(name, &votes.image);
+        Ok(votes)
+    }
+
+    async fn find_during_import(
+        self: &Arc<Self>,
+        import: &FirstImport,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        namespace: &str,
+        deadline: Instant,
+    ) -> Result<ImageVotes, Arc<Error>> {
+        let find_votes = |deadline| self.find_votes(generation, name, namespace, deadline);
+
+        let mut image = Some(name.reference.clone());
+        if name.resolved_tag().is_some() {
+            // If the registry hangs, the other half of the time is for the store.
+            let halfway = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+            image = match find_votes(halfway).await {
+                Ok(ImageVotes { image, access_failure: None }) => Some(image.reference()),
+                Err(error) if !is_access_failure(&error) => return Err(error),
+                _ if self.try_import(import, generation, &name.reference, deadline).await => {
+                    self.resolve_kept(&generation.rules, &name.reference)
+                }
                 _ => None,
-            },
-        };
+            };
+        }
 
-        if let Some(digest) = digest
-            && self
-                .try_import_entry(&import, generation, name.reference.repository.at_digest(digest), deadline)
-                .await
-            && let Some(votes) = find_early().await
-            && votes.image.candidate.digest() == digest
+        if let Some(image) = image
+            && self.try_import(import, generation, &image, deadline).await
+            && let Ok(votes) = find_votes(deadline).await
+            && votes.image.reference() == image
         {
             return Ok(votes);
         }
@@ -83,27 +105,27 @@ impl VoteCache {
             return Err(Arc::new(Error::undecided(message)));
         }
 
-        find_votes().await
+        find_votes(deadline).await
     }
 
-    /// Returns whether the folder has all votes that the store has on an image.
-    async fn try_import_entry(
+    /// Returns whether the folder has all votes that the store has on an image, or all digests of a tag.
+    async fn try_import(
         &self,
         import: &FirstImport,
         generation: &RulesGeneration,
-        image: Reference,
+        image: &Reference,
         deadline: Instant,
     ) -> bool {
         let Some(store) = &import.store else { return false };
-        if lock(&import.imported).contains(&image) {
+        if lock(&import.imported).contains(image) {
             return true;
         }
 
         let result =
-            timeout_at(deadline, Box::pin(store.import_image(&image, &self.folder, &generation.rules))).await;
-        let is_imported = matches!(result, Ok(Ok(())));
+            timeout_at(deadline, Box::pin(store.import_image(image, &self.folder, &generation.rules))).await;
+        let is_imported = matches!(result, Ok(Ok(true)));
         if is_imported {
-            lock(&import.imported).insert(image);
+            lock(&import.imported).insert(image.clone());
         }
         is_imported
     }

@@ -1,252 +1,65 @@
-//! The votes on the images of a cluster: cached in memory, kept on disk, and read from registries.
+//! The votes on the images of a cluster. `docs/admission.md` has a diagram.
 //!
-//! Requests for the same image share one read. Kept votes only grow, so a dissent still counts if the registry no
-//! longer returns it. While the registry is down, the kept votes decide.
+//! A request takes the first of these that has an answer:
 //!
-//! Other replicas add votes to the folder at any time. A cached image is used only until that happens.
+//! 1. The memory, if the registry was read recently.
+//! 2. The kept votes, if the registry is known to be down.
+//! 3. The registry. Requests for the same image share one read, which adds its votes to the kept votes.
+//! 4. The kept votes, if that read gets no access.
+//!
+//! Kept votes only grow, so a dissent still counts if the registry no longer returns it. Other replicas add votes at
+//! any time, and the memory is used only until that happens.
 
 mod fetch;
 mod first_import;
-mod read_queue;
+mod kept;
+mod memory;
+mod registry_state;
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, RwLock};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex, RwLock};
+use std::time::Duration;
 
-use jiff::Timestamp;
-use quorate_cluster::kept::KeptVotes;
+use futures_util::future::join_all;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
-use quorate_verify::policy::{
-    Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide,
-};
-use quorate_verify::tlog::InclusionProof;
+use quorate_types::oci::{Digest, Reference, Repository};
+use tokio::time::Instant;
 
 use self::first_import::FirstImport;
-use self::read_queue::ReadQueue;
-use super::rules::AdmissionRules;
+use self::memory::CacheFreshness;
+pub(super) use self::memory::{CachedImage, ReadCompleteness, RulesGeneration};
+pub(super) use self::registry_state::is_access_failure;
+use self::registry_state::{MAX_CONCURRENT_READS, RegistryState};
+use super::rules::{AdmissionRules, digest_in};
 use super::shared_read::SharedRead;
 use super::vote_store::VoteFolder;
-use crate::clock;
-use crate::ops::image_parts::verify_image_parts;
-use crate::ops::log_check::collect_log_proofs;
-use crate::ops::requirements::build_requirements;
 use crate::registry::{KnownManifests, Registry};
 use crate::sync::{lock, lock_for_reading, lock_for_writing};
 
-/// Refresh a cached approval in the background after this.
-const APPROVAL_REFRESH_AFTER: Duration = Duration::from_secs(300);
-/// After this, a request waits for the refresh.
-const APPROVAL_MAX_AGE: Duration = Duration::from_secs(600);
-/// Short, because the next vote may approve the image.
-const REFUSAL_MAX_AGE: Duration = Duration::from_secs(10);
-/// For how long a tag names the same digest.
-const TAG_MAX_AGE: Duration = Duration::from_secs(5);
 /// The time limit for reading one image, or one release log.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(60);
-/// A read that takes longer holds up the reads that wait for their turn.
-const REGISTRY_SLOW_AFTER: Duration = Duration::from_secs(3);
-/// While a registry is down, cached votes are used for this long without waiting for it.
-pub(super) const REGISTRY_RETRY_AFTER: Duration = Duration::from_secs(30);
-/// Bytes of cached images.
-const MAX_CACHED_BYTES: usize = 64 << 20;
-/// What a cached image needs in addition to its bytes, measured for an image with two votes.
-const CACHED_IMAGE_OVERHEAD: usize = 11 << 10;
-
-/// An image as its registry returned it, with its verified votes.
-pub(super) struct CachedImage {
-    candidate: Candidate,
-    evidence: ImageEvidence,
-    /// Proofs that the image is in the release logs of the policy.
-    pub(super) proofs: Vec<InclusionProof>,
-    size_bytes: usize,
-    /// When it was read from the registry. `None` if it comes from disk.
-    read_at: Option<Instant>,
-    pub(super) completeness: ReadCompleteness,
-    /// When the registry last returned all votes.
-    last_complete_read: Timestamp,
-    /// The revision of the image's file. All votes of that revision are in `evidence`.
-    revision: u64,
-}
-
-/// Whether a read reached all repositories that have votes on an image.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ReadCompleteness {
-    Complete,
-    /// The image's repository has a quorum of its own, and does not need an unread repository of `names`.
-    WithoutOrigin,
-    /// The image is refused, and a repository could not be read. A later approval from such a read is never fresh.
-    Partial,
-}
+/// The time limit of a probe. A connection from the time of the outage may never answer.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The votes on an image.
 pub(super) struct ImageVotes {
     pub(super) image: Arc<CachedImage>,
-    /// Whether the registry is down, so that these are the votes that it returned before.
-    pub(super) uses_kept_votes: bool,
-}
-
-/// What to do with a cached image.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum CacheFreshness {
-    Fresh,
-    RefreshInBackground,
-    Expired,
-}
-
-impl CacheFreshness {
-    fn from_age(is_approved: bool, age: Duration) -> Self {
-        match is_approved {
-            true if age < APPROVAL_REFRESH_AFTER => Self::Fresh,
-            true if age < APPROVAL_MAX_AGE => Self::RefreshInBackground,
-            false if age < REFUSAL_MAX_AGE => Self::Fresh,
-            _ => Self::Expired,
-        }
-    }
-}
-
-impl CachedImage {
-    fn new(
-        candidate: Candidate,
-        evidence: ImageEvidence,
-        parts: &ImageParts,
-        last_complete_read: Timestamp,
-        revision: u64,
-    ) -> Self {
-        let children = parts.children.values().map(|part| part.bytes.len());
-        let bundles = parts.bundles.values().map(|bundle| bundle.len());
-        let size_bytes =
-            CACHED_IMAGE_OVERHEAD + parts.root.bytes.len() + children.chain(bundles).sum::<usize>();
-
-        Self {
-            candidate,
-            evidence,
-            proofs: collect_log_proofs(parts),
-            size_bytes,
-            read_at: None,
-            completeness: ReadCompleteness::Complete,
-            last_complete_read,
-            revision,
-        }
-    }
-
-    /// The verdict on the image for a request that uses this name, by the current time.
-    pub(super) fn judge_as(&self, rules: &AdmissionRules, name: &ImageName) -> Result<Verdict, Error> {
-        let expected = build_requirements(
-            &rules.policy,
-            &name.reference.repository,
-            None,
-            None,
-            VerdictPurpose::Verify,
-        )?
-        .with_tag_of(name);
-        Ok(decide(&rules.policy, &self.candidate, &self.evidence, clock::now(), &expected))
-    }
-
-    /// The verdict on the image as the release that `tag` is to leave.
-    pub(super) fn judge_as_leaving(&self, rules: &AdmissionRules, tag: &Tag) -> Verdict {
-        decide(
-            &rules.policy,
-            &self.candidate,
-            &self.evidence,
-            clock::now(),
-            &ReleaseExpectations::for_tagged_release(tag),
-        )
-    }
-
-    fn freshness(&self, rules: &AdmissionRules, name: &ImageName) -> CacheFreshness {
-        let is_approved = self.judge_as(rules, name).is_ok_and(|verdict| verdict.approval().is_some());
-        if is_approved && self.completeness == ReadCompleteness::Partial {
-            return CacheFreshness::Expired;
-        }
-
-        self.read_at.map_or(CacheFreshness::Expired, |at| CacheFreshness::from_age(is_approved, at.elapsed()))
-    }
-}
-
-/// The rules of a cluster, and the images that were verified under them.
-///
-/// A request keeps the generation that it began with. So votes that old rules accepted never reach new rules.
-pub(super) struct RulesGeneration {
-    pub(super) rules: Arc<AdmissionRules>,
-    cache: Mutex<ImageCache>,
-}
-
-/// A read of an image, shared by all requests that wait for it.
-#[derive(Clone)]
-struct SharedImageRead {
-    result: SharedRead<CachedImage, Error>,
-    /// Whether the registry is being asked. Before that, the read waits for its turn.
-    has_begun: Arc<AtomicBool>,
-}
-
-#[derive(Default)]
-struct ImageCache {
-    /// Images by digest, and when each was last used.
-    images: HashMap<Reference, (Arc<CachedImage>, Instant)>,
-    /// The digests that tags named, and when.
-    tags: HashMap<Reference, (Digest, Instant)>,
-    pending_reads: HashMap<ImageName, SharedImageRead>,
-    total_bytes: usize,
-}
-
-impl ImageCache {
-    fn insert(&mut self, image: Reference, cached: &Arc<CachedImage>) {
-        self.total_bytes += cached.size_bytes;
-        if let Some((before, _)) = self.images.insert(image, (cached.clone(), Instant::now())) {
-            self.total_bytes -= before.size_bytes;
-        }
-
-        while self.total_bytes > MAX_CACHED_BYTES {
-            let oldest = self.images.iter().min_by_key(|(_, (_, used))| *used);
-            let Some(oldest) = oldest.map(|(image, _)| image.clone()) else { break };
-            self.total_bytes -= self.images.remove(&oldest).map_or(0, |(gone, _)| gone.size_bytes);
-        }
-
-        self.tags.retain(|_, (_, at)| at.elapsed() < TAG_MAX_AGE);
-    }
-
-    fn get(&mut self, image: &Reference) -> Option<Arc<CachedImage>> {
-        let by_digest = match &image.target {
-            TagOrDigest::Digest(_) => image.clone(),
-            TagOrDigest::Tag(_) => {
-                let (digest, _) = self.tags.get(image).filter(|(_, at)| at.elapsed() < TAG_MAX_AGE)?;
-                image.repository.at_digest(*digest)
-            }
-        };
-
-        let (cached, used) = self.images.get_mut(&by_digest)?;
-        *used = Instant::now();
-        Some(cached.clone())
-    }
-}
-
-impl RulesGeneration {
-    pub(super) fn new(rules: AdmissionRules) -> Arc<Self> {
-        Arc::new(Self { rules: Arc::new(rules), cache: Mutex::default() })
-    }
-
-    fn lock_cache(&self) -> MutexGuard<'_, ImageCache> {
-        lock(&self.cache)
-    }
+    /// Why the registry cannot be read, if these are kept votes.
+    pub(super) access_failure: Option<Arc<Error>>,
 }
 
 /// Reads the votes on images, and keeps them.
 pub(super) struct VoteCache {
     registry: RwLock<Registry>,
+    /// The state of each registry, by its host. Only registries of the policy are read.
+    registry_states: Mutex<HashMap<String, Arc<RegistryState>>>,
+    known_manifests: KnownManifests,
     pub(super) folder: Arc<VoteFolder>,
-    /// Why votes could not be kept on disk, if that was not reported yet.
+    /// Why votes could not be kept, if that was not reported yet.
     storage_error: Mutex<Option<Error>>,
-    /// The queue of each registry. Only registries of the policy are read.
-    queues: Mutex<HashMap<String, Arc<ReadQueue>>>,
-    /// Repositories whose registry is down, and when that was last noticed.
-    outages: Mutex<HashMap<Repository, Instant>>,
     /// Held while the digest of a tag is written.
     tag_write: tokio::sync::Mutex<()>,
-    known_manifests: KnownManifests,
     /// Set until a new replica has the kept votes of the cluster.
     first_import: tokio::sync::watch::Sender<Option<Arc<FirstImport>>>,
 }
@@ -255,22 +68,22 @@ impl VoteCache {
     pub(super) fn new(registry: Registry, folder: VoteFolder) -> Arc<Self> {
         Arc::new(Self {
             registry: RwLock::new(registry),
+            registry_states: Mutex::default(),
+            known_manifests: KnownManifests::default(),
             folder: Arc::new(folder),
             storage_error: Mutex::default(),
-            queues: Mutex::default(),
-            outages: Mutex::default(),
             tag_write: tokio::sync::Mutex::default(),
-            known_manifests: KnownManifests::default(),
             first_import: tokio::sync::watch::Sender::default(),
         })
     }
 
-    pub(super) fn registry(&self) -> Registry {
-        lock_for_reading(&self.registry).clone()
+    /// The client for one read.
+    pub(super) fn client(&self, rules: &AdmissionRules, time_limit: Duration) -> Registry {
+        lock_for_reading(&self.registry).with_deadline(time_limit).with_mirrors(rules.cluster.as_ref())
     }
 
-    /// Forgets logins and what is known of registries.
-    pub(super) fn reset_registry_state(&self) {
+    /// Forgets logins and the detected features of registries.
+    pub(super) fn reset_client(&self) {
         let mut registry = lock_for_writing(&self.registry);
         *registry = registry.for_new_run();
     }
@@ -285,160 +98,136 @@ impl VoteCache {
         *lock(&self.storage_error) = Some(error);
     }
 
-    /// An image from memory, unless the folder has received other votes, or another digest for the tag, since.
-    fn find_in_memory(&self, generation: &RulesGeneration, image: &Reference) -> Option<Arc<CachedImage>> {
-        let cached = generation.lock_cache().get(image)?;
-
-        // A request would keep the previous digest of the tag again, with a later time.
-        if let Some((digest, read_at)) = self.folder.find_tag_digest(image)
-            && digest != cached.candidate.digest()
-            && clock::elapsed_since(read_at) < TAG_MAX_AGE
-        {
-            return None;
-        }
-
-        self.has_all_kept_votes(&image.repository, &cached).then_some(cached)
-    }
-
-    fn has_all_kept_votes(&self, repository: &Repository, image: &CachedImage) -> bool {
-        self.folder.votes_revision(&repository.at_digest(image.candidate.digest())) <= image.revision
-    }
-
-    /// The votes on an image from memory, the registry or the folder, by `deadline`.
-    ///
-    /// Old votes are used only if the registry is down. Any other failure is an answer: it may hide a dissent.
+    /// The votes on an image, by `deadline`.
     async fn find_votes(
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
         namespace: &str,
-        deadline: tokio::time::Instant,
+        deadline: Instant,
     ) -> Result<ImageVotes, Arc<Error>> {
-        let image = &name.reference;
-        let current_votes = |image| Ok(ImageVotes { image, uses_kept_votes: false });
-
-        let cached = self
-            .find_in_memory(generation, image)
-            .map(|cached| (cached.freshness(&generation.rules, name), cached));
-        if let Some((CacheFreshness::Fresh, cached)) = cached {
-            return current_votes(cached);
-        }
-
-        let mut read = self.join_or_start_read(generation, name, namespace);
-        if let Some((CacheFreshness::RefreshInBackground, cached)) = cached {
-            return current_votes(cached);
-        }
-
-        let kept_votes = || {
-            self.find_kept_votes(generation, image).map(|image| ImageVotes { image, uses_kept_votes: true })
-        };
-        if self.is_registry_down(&image.repository)
-            && let Some(found) = kept_votes()
+        let resolved = generation.lock_memory().resolve(&name.reference);
+        if let Some(image) = resolved.and_then(|image| self.find_in_memory(generation, &image))
+            && self.use_unless_expired(generation, name, image.freshness(&generation.rules, name))
         {
-            return Ok(found);
+            return Ok(ImageVotes { image, access_failure: None });
         }
 
-        let waiting_since = Instant::now();
-        let error = loop {
-            match read.result.wait_until(deadline).await {
-                Some(Ok(found)) if self.has_all_kept_votes(&image.repository, &found) => {
-                    return current_votes(found);
-                }
-                // Votes of another replica arrived during the read.
-                Some(Ok(_)) => read = self.join_or_start_read(generation, name, namespace),
-                Some(Err(error)) => break error,
-                None => {
-                    break Arc::new(self.record_timeout(&read, &image.repository, waiting_since.elapsed()));
+        if let Some(outage) =
+            self.state_of(&name.reference.repository).find_outage(&name.reference.repository)
+            && let Some(image) = self.find_kept_votes(generation, &name.reference)
+        {
+            self.read_in_background(generation, name);
+            return Ok(ImageVotes { image, access_failure: Some(outage) });
+        }
+
+        match self.wait_for_read(generation, name, namespace, deadline).await {
+            Ok(image) => Ok(ImageVotes { image, access_failure: None }),
+            Err(error) if is_access_failure(&error) => {
+                match self.find_kept_votes(generation, &name.reference) {
+                    Some(image) => Ok(ImageVotes { image, access_failure: Some(error) }),
+                    None => Err(self.explain_expired_votes(&name.reference, &error).map_or(error, Arc::new)),
                 }
             }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Steps 1 and 2 for an image that was approved under this name a moment ago, without its votes. Returns its digest,
+    /// and the outage if there is one.
+    pub(super) fn find_recent_approval(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+    ) -> Option<(Digest, Option<Arc<Error>>)> {
+        if self.is_importing() {
+            return None;
+        }
+
+        let repository = &name.reference.repository;
+        let find_approval = |image: &Reference| {
+            let source = generation.lock_memory().find_approval(image, name)?;
+            let digest = digest_in(image)?;
+            (self.folder.votes_revision(image) <= source.revision).then_some((digest, source))
         };
 
-        if !error.is_outage() {
-            return Err(error);
-        }
-        if let Some(found) = kept_votes() {
-            return Ok(found);
-        }
-
-        Err(self.explain_expired_votes(image, &error).map_or(error, Arc::new))
-    }
-
-    /// The error in an outage, if the kept votes of an image, or the kept digest of a tag, are too old.
-    fn explain_expired_votes(&self, image: &Reference, outage: &Error) -> Option<Error> {
-        let read_at = self.folder.last_read(image).filter(|time| *time > Timestamp::UNIX_EPOCH)?;
-        let outage = outage.to_string_with_causes();
-        Some(Error::outage(format!(
-            "{outage}, and the kept votes of {read_at:.0} are too old; a higher `stale` in the cluster file accepts them"
-        )))
-    }
-
-    /// The error for a request that ends before the read does.
-    fn record_timeout(&self, read: &SharedImageRead, repository: &Repository, waited: Duration) -> Error {
-        let has_begun = read.has_begun.load(Ordering::Relaxed);
-        if has_begun && waited >= REGISTRY_SLOW_AFTER {
-            // The next request for the same Pod need not wait again. The end of the read corrects this.
-            lock(&self.outages).insert(repository.clone(), Instant::now());
+        let resolved = generation.lock_memory().resolve(&name.reference);
+        if let Some((digest, source)) = resolved.as_ref().and_then(find_approval)
+            && self.use_unless_expired(generation, name, source.freshness(true))
+        {
+            return Some((digest, None));
         }
 
-        if has_begun || self.queue_for(repository).has_slow_read() {
-            return Error::outage(
-                "its registry has not answered in time; reading goes on, and the next request may succeed",
-            );
+        let outage = self.state_of(repository).find_outage(repository)?;
+        let kept = self.resolve_kept(&generation.rules, &name.reference)?;
+        let (digest, source) = find_approval(&kept)?;
+        if !self.is_within_stale(&generation.rules, &kept, &source) {
+            return None;
         }
 
-        // No outage: a flood of requests must not bring back an old approval.
-        Error::undecided("too many images are being read; the next request may succeed")
+        self.read_in_background(generation, name);
+        Some((digest, Some(outage)))
     }
 
-    fn is_registry_down(&self, repository: &Repository) -> bool {
-        lock(&self.outages).get(repository).is_some_and(|at| at.elapsed() < REGISTRY_RETRY_AFTER)
+    /// Returns whether cached votes may be used. If they expire soon, it starts a read.
+    fn use_unless_expired(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        freshness: CacheFreshness,
+    ) -> bool {
+        if freshness == CacheFreshness::RefreshInBackground {
+            self.read_in_background(generation, name);
+        }
+        freshness != CacheFreshness::Expired
     }
 
-    /// The digest that a tag named last, unless that is too long ago.
-    pub(super) fn find_kept_tag_digest(
-        &self,
-        generation: &RulesGeneration,
-        tag: &Reference,
-    ) -> Option<Digest> {
-        self.folder
-            .find_tag_digest(tag)
-            .filter(|(_, at)| generation.rules.is_usable_in_outage(*at))
-            .map(|(digest, _)| digest)
+    /// The votes in memory on an image, which is given by digest, unless the folder has received other votes since.
+    fn find_in_memory(&self, generation: &RulesGeneration, image: &Reference) -> Option<Arc<CachedImage>> {
+        let cached = generation.lock_memory().find_image(image)?;
+        self.has_all_kept_votes(&cached).then_some(cached)
     }
 
-    /// The votes that a registry returned before it went down, unless that is too long ago.
-    fn find_kept_votes(&self, generation: &RulesGeneration, image: &Reference) -> Option<Arc<CachedImage>> {
-        let by_digest = match &image.target {
-            TagOrDigest::Digest(_) => image.clone(),
-            TagOrDigest::Tag(_) => image.repository.at_digest(self.find_kept_tag_digest(generation, image)?),
+    fn has_all_kept_votes(&self, image: &CachedImage) -> bool {
+        self.folder.votes_revision(&image.reference()) <= image.source.revision
+    }
+
+    async fn wait_for_read(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        namespace: &str,
+        deadline: Instant,
+    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+        let start = Instant::now();
+        loop {
+            match self.join_or_start_read(generation, name, namespace).wait_until(deadline).await {
+                // Votes of another replica arrived during the read.
+                Some(Ok(image)) if !self.has_all_kept_votes(&image) => {}
+                Some(result) => return result,
+                None => {
+                    return Err(self
+                        .state_of(&name.reference.repository)
+                        .record_timeout(name, start.elapsed()));
+                }
+            }
+        }
+    }
+
+    /// Starts a read for which no request waits, unless the repository is being read, or the registry is busy. So an
+    /// outage leaves no backlog.
+    fn read_in_background(self: &Arc<Self>, generation: &Arc<RulesGeneration>, name: &ImageName) {
+        let repository = &name.reference.repository;
+        let is_busy = {
+            let memory = generation.lock_memory();
+            let pending = memory.pending_reads.keys().map(|other| &other.reference.repository);
+            let mut of_registry = pending.filter(|other| other.host() == repository.host()).zip(1..);
+            of_registry.any(|(other, count)| other == repository || count >= MAX_CONCURRENT_READS / 2)
         };
 
-        let summary = self.folder.file_summary(&by_digest);
-        let revision = summary.map_or(0, |summary| summary.revision);
-        let kept = self
-            .find_in_memory(generation, &by_digest)
-            .or_else(|| self.load_from_folder(generation, by_digest, revision));
-
-        // Another replica may have read the same votes later.
-        let answered = summary.map_or(Timestamp::MIN, |summary| summary.last_complete_read);
-        kept.filter(|image| generation.rules.is_usable_in_outage(image.last_complete_read.max(answered)))
-    }
-
-    /// Verifies the votes in the file of an image, which is given by digest, and adds the image to the cache.
-    fn load_from_folder(
-        &self,
-        generation: &RulesGeneration,
-        image: Reference,
-        revision: u64,
-    ) -> Option<Arc<CachedImage>> {
-        let KeptVotes { about: header, parts } = self.folder.get(&image)?;
-        let AdmissionRules { policy, trusts, .. } = &*generation.rules;
-        let gathered = verify_image_parts(&image.repository, &parts, Vec::new(), policy, trusts);
-
-        let kept = CachedImage::new(gathered.candidate, gathered.evidence, &parts, header.answered, revision);
-        let kept = Arc::new(kept);
-        generation.lock_cache().insert(image, &kept);
-        Some(kept)
+        if !is_busy {
+            self.join_or_start_read(generation, name, "");
+        }
     }
 
     /// The read of an image that is under way, or a new one. It goes on if no request waits for it any more.
@@ -447,84 +236,78 @@ impl VoteCache {
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
         namespace: &str,
-    ) -> SharedImageRead {
-        let mut cache = generation.lock_cache();
-        if let Some(read) = cache.pending_reads.get(name).filter(|read| read.result.is_pending()) {
+    ) -> SharedRead<CachedImage, Error> {
+        let mut memory = generation.lock_memory();
+        if let Some(read) = memory.pending_reads.get(name).filter(|read| read.is_pending()) {
             return read.clone();
         }
 
-        let has_begun = Arc::new(AtomicBool::default());
-        let votes = self.clone();
-        let generation = generation.clone();
-        let begun = has_begun.clone();
-        let owned_name = name.clone();
-        let namespace = namespace.to_owned();
-        let task = async move {
-            let queue = votes.queue_for(&owned_name.reference.repository);
-            let _turn = queue.wait_for_turn(&namespace).await;
-            begun.store(true, Ordering::Relaxed);
-            votes.fetch_into_cache(&generation, &owned_name).await
-        };
-
-        let result = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
-        let read = SharedImageRead { result, has_begun };
-        cache.pending_reads.insert(name.clone(), read.clone());
+        let task = self.clone().read_into_memory(generation.clone(), name.clone(), namespace.to_owned());
+        let read = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
+        memory.pending_reads.insert(name.clone(), read.clone());
         read
     }
 
-    fn queue_for(&self, repository: &Repository) -> Arc<ReadQueue> {
-        lock(&self.queues).entry(repository.host().to_owned()).or_default().clone()
-    }
-
-    /// Reads an image into the cache, and notes whether its registry is down.
-    async fn fetch_into_cache(
-        &self,
-        generation: &RulesGeneration,
-        name: &ImageName,
+    async fn read_into_memory(
+        self: Arc<Self>,
+        generation: Arc<RulesGeneration>,
+        name: ImageName,
+        namespace: String,
     ) -> Result<Arc<CachedImage>, Arc<Error>> {
-        let image = &name.reference;
-        let repository = &image.repository;
+        let state = self.state_of(&name.reference.repository);
+        let read = async { Box::pin(self.fetch_for_request(&generation, &name)).await };
+        let result = state.run_in_turn(&namespace, read).await.map_err(Arc::new);
+        state.record_result(&name, result.as_ref().err());
 
-        let mut reading = Box::pin(self.fetch_and_keep_votes(generation, name));
-        let queue = self.queue_for(repository);
-        let mut slow_read_guard = None;
-        let result = loop {
-            if let Ok(result) = tokio::time::timeout(REGISTRY_SLOW_AFTER, &mut reading).await {
-                break result;
+        if let Ok(image) = &result {
+            generation.lock_memory().insert_image(image);
+            generation.remember_approval(&name, image);
+            if name.resolved_tag().is_some() {
+                generation.lock_memory().insert_tag(&name.reference, image.candidate.digest());
             }
-
-            slow_read_guard.get_or_insert_with(|| queue.count_slow_read());
-            // A registry that was down is down until it answers.
-            if let Some(at) = lock(&self.outages).get_mut(repository) {
-                *at = Instant::now();
-            }
-        };
-
-        self.record_registry_state(repository, result.as_ref().err());
-
-        let result = result.map_err(Arc::new);
-        let mut cache = generation.lock_cache();
-        cache.pending_reads.remove(name);
-        if let Ok(read) = &result {
-            let digest = read.candidate.digest();
-            if matches!(image.target, TagOrDigest::Tag(_)) {
-                cache.tags.insert(image.clone(), (digest, Instant::now()));
-            }
-            cache.insert(repository.at_digest(digest), read);
         }
+        generation.lock_memory().pending_reads.remove(&name);
         result
     }
 
-    /// Records whether a registry is down, after a read that succeeded or ended with `error`.
-    fn record_registry_state(&self, repository: &Repository, error: Option<&Error>) {
-        let mut outages = lock(&self.outages);
-        outages.retain(|_, at| at.elapsed() < REGISTRY_RETRY_AFTER);
+    /// Reads the votes on an image for the refresh. This takes no turn in the queue, and leaves the memory to requests.
+    pub(super) async fn refresh_votes(
+        &self,
+        generation: &RulesGeneration,
+        name: &ImageName,
+        time_limit: Duration,
+    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+        let registry = self.client(&generation.rules, time_limit);
+        let result = Box::pin(self.fetch_for_refresh(&registry, generation, name)).await.map_err(Arc::new);
+        self.state_of(&name.reference.repository).record_result(name, result.as_ref().err());
+        result
+    }
 
-        if error.is_some_and(Error::is_outage) {
-            outages.insert(repository.clone(), Instant::now());
-        } else {
-            outages.remove(repository);
+    /// Probes each registry that is down.
+    pub(super) async fn probe_registries(&self, generation: &RulesGeneration) {
+        let states: Vec<_> = lock(&self.registry_states).values().cloned().collect();
+        let probes: Vec<_> = states.iter().map(|state| self.probe_registry(generation, state)).collect();
+        join_all(probes).await;
+    }
+
+    /// Reads an image of each failed repository, until a read fails again.
+    async fn probe_registry(&self, generation: &RulesGeneration, state: &RegistryState) {
+        while let Some(name) = state.select_probe() {
+            let repository = &name.reference.repository;
+            if generation.rules.needs_votes(repository) {
+                let _ = self.refresh_votes(generation, &name, PROBE_TIMEOUT).await;
+            } else {
+                state.record_result(&name, None);
+            }
+
+            if state.find_outage(repository).is_some() {
+                break;
+            }
         }
+    }
+
+    fn state_of(&self, repository: &Repository) -> Arc<RegistryState> {
+        lock(&self.registry_states).entry(repository.host().to_owned()).or_default().clone()
     }
 }
 

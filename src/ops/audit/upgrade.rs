@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_cluster::install::{WEBHOOK_NAME, list_unchecked_namespaces};
+use quorate_cluster::listed_pod::ListedPod;
 use quorate_cluster::upgrade::InstalledWebhook;
 use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, Workload};
 use quorate_types::error::Error;
@@ -143,19 +144,24 @@ pub(crate) async fn list_running_images(
 
     let left_out = list_unchecked_namespaces(own_namespace, &[]).into_iter().map(str::to_owned).collect();
     let mut images = BTreeMap::new();
-    visit_unfinished_pods(client, &NamespaceFilter { left_out, ..NamespaceFilter::default() }, |pod| {
-        let namespace = pod.workload.namespace.unwrap_or_default();
-        if checked.as_ref().is_some_and(|checked| !checked.contains(&namespace)) {
-            return;
-        }
+    visit_unfinished_pods(
+        client,
+        &NamespaceFilter { left_out, ..NamespaceFilter::default() },
+        |pod: ListedPod| {
+            let namespace = pod.workload.namespace.unwrap_or_default();
+            if checked.as_ref().is_some_and(|checked| !checked.contains(&namespace)) {
+                return;
+            }
 
-        for image_use in pod.workload.uses {
-            let key = (image_use.written.clone(), image_use.running.clone());
-            let image_use = ImageUse { can_start: false, ..image_use };
-            let image = images.entry(key).or_insert(RunningImage { image_use, namespaces: BTreeSet::new() });
-            image.namespaces.insert(namespace.clone());
-        }
-    })
+            for image_use in pod.workload.uses {
+                let key = (image_use.written.clone(), image_use.running.clone());
+                let image_use = ImageUse { can_start: false, ..image_use };
+                let image =
+                    images.entry(key).or_insert(RunningImage { image_use, namespaces: BTreeSet::new() });
+                image.namespaces.insert(namespace.clone());
+            }
+        },
+    )
     .await?;
 
     Ok(images.into_values().collect())

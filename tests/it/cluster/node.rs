@@ -144,6 +144,10 @@ fn stored_votes_are_used_while_the_registry_is_down() {
     assert!(node.next_syslog_line().unwrap().contains("so cached votes decided"));
     node.assert_pull(&new.reference, &new.digest, false, "; next: try again");
     node.env.bed.registry.clear_faults();
+    node.env.bed.registry.add_fault(Fault::status(401));
+    node.assert_pull(&good.reference, &good.digest, true, "registry-denied");
+    node.assert_pull(&new.reference, &new.digest, false, "registry-denied");
+    node.env.bed.registry.clear_faults();
     // If a registry does not answer, the node answers in time.
     node.env.bed.registry.add_fault(Fault::new(FaultAction::Hang));
     let run = node.pull_with(&new.reference, &new.digest, &[("QUORATE_TIMEOUT", "2")]);

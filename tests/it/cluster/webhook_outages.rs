@@ -6,10 +6,13 @@ use std::fs;
 use std::process::Command;
 
 use jiff::{SignedDuration, Timestamp};
-use quorate_bed::{Fault, Tuf};
+use quorate_bed::{Fault, Tuf, client};
 use quorate_support::waiting::poll_until;
+use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;
-use quorate_support::{AMD64, NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, NAR_HASH, ProgramOutput, Release, TestEnv};
+use quorate_types::oci::media_type::INDEX;
+use serde_json::json;
 
 const CLUSTER: &str = "version = 1\nmode = \"enforce\"\n";
 
@@ -80,6 +83,77 @@ fn a_refresh_downloads_no_kept_manifest_and_finds_a_dissent() {
             .any(|file| file.unwrap().path().extension() == Some("dissent".as_ref()))
     });
     assert_eq!(replica.answer(&release.reference), "refused");
+}
+
+#[test]
+fn the_refresh_counts_a_refused_running_image() {
+    let env = start_env();
+    env.write("cluster.toml", format!("{CLUSTER}stale = \"24s\"\n"));
+    let [running, idle] = ["1", "2"].map(|number| env.assemble_candidate(&format!("git-{number}"), number));
+    for release in [&running, &idle] {
+        env.attest_all(release, &["github", "garnix"]);
+    }
+    let replica = WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    assert_eq!(replica.pin(&running.reference).as_ref(), Some(&running.digest));
+    // The mode `enforce` refuses a Pod whose tag is not pinned, so this image does not run.
+    assert_eq!(replica.answer(&idle.reference), "met");
+    assert_eq!(replica.metric("quorate_refused_running_images"), 0);
+
+    for release in [&idle, &running] {
+        env.attest(release, "basement", AMD64.1, &["--nar-hash", &NAR_HASH.replace("pQpa", "aaaa")]).exits(0);
+    }
+    poll_until("the dissent", || replica.answer(&idle.reference) == "refused");
+    poll_until("the gauge", || replica.metric("quorate_refused_running_images") == 1);
+
+    env.bed.registry.add_fault(Fault::status(401));
+    poll_until("the age", || replica.metric("quorate_oldest_refresh_age_seconds") > 2);
+    assert_eq!(replica.metric("quorate_refused_running_images"), 1);
+}
+
+#[test]
+fn without_access_a_tag_means_the_digest_of_its_last_pod() {
+    let env = start_env();
+    let [old, new] = ["1", "2"].map(|number| env.approved_release(&format!("git-{number}"), number));
+    let stable = env.reference("stable");
+    let move_tag = |release: &Release| {
+        let index = client::get_manifest(&env.host(), "acme/app", &release.digest).unwrap().body;
+        client::put_manifest(&env.host(), "acme/app", "stable", INDEX, &index).unwrap();
+    };
+    let start = || WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    let pin_without_access = || {
+        env.bed.registry.add_fault(Fault::status(401));
+        let replica = start();
+        let digest = replica.pin(&stable).unwrap();
+        let warnings = replica.validate(&format!("{stable}@{digest}"))["warnings"].to_string();
+        assert!(warnings.contains("registry-denied"), "{warnings}");
+        assert_eq!(replica.metric("quorate_kept_votes_used_total"), 2);
+        env.bed.registry.clear_faults();
+        digest
+    };
+    move_tag(&old);
+    assert_eq!(start().pin(&stable).as_ref(), Some(&old.digest));
+
+    // None of these requests starts a Pod with the new digest of the tag.
+    move_tag(&new);
+    let replica = start();
+    let pod = pod_with_image(&stable);
+    let deployment = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "spec": { "template": pod } });
+    let mut refused_pod = pod.clone();
+    refused_pod["spec"]["initContainers"] = json!([{ "name": "other", "image": "other.test/app:1" }]);
+    let request = json!({ "uid": "7", "operation": "CREATE", "dryRun": true, "object": pod });
+    let dry_run =
+        json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
+    replica.block_on(async {
+        assert_eq!(replica.client.review("/validate", "shop", &deployment).await["allowed"], true);
+        replica.client.review("/mutate", "shop", &refused_pod).await;
+        assert!(replica.client.post("/mutate", dry_run.to_string()).await.1.contains("patch"));
+    });
+    assert_eq!(replica.answer(&format!("{stable}@{}", new.digest)), "met");
+    drop(replica);
+    assert_eq!(pin_without_access(), old.digest);
+
+    assert_eq!(start().pin(&stable).as_ref(), Some(&new.digest));
+    assert_eq!(pin_without_access(), new.digest);
 }
 
 #[test]

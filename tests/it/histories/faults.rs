@@ -83,9 +83,9 @@ impl Fault {
         matches!(self, Self::Failure { trigger, .. } if trigger.requests == Requests::Mirror)
     }
 
-    /// Whether the command gets no answer at all.
+    /// Whether the command gets no access at all.
     pub fn is_total_outage(self) -> bool {
-        self.is_outage() && Failure::ALL.map(Self::lasting).contains(&self)
+        Failure::ALL.map(Self::lasting).contains(&self)
     }
 }
 

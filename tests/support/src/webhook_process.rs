@@ -64,8 +64,17 @@ impl WebhookProcess {
 
     /// The resident memory in MiB.
     pub fn memory_mib(&self) -> u64 {
+        self.read_status_mib("VmRSS:")
+    }
+
+    /// The highest resident memory since the start, in MiB.
+    pub fn peak_memory_mib(&self) -> u64 {
+        self.read_status_mib("VmHWM:")
+    }
+
+    fn read_status_mib(&self, field: &str) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix(field)).unwrap();
         line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() >> 10
     }
 

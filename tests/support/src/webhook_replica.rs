@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
@@ -35,9 +37,22 @@ impl WebhookReplica {
         Self { client: WebhookClient::connect(WebhookProcess::spawn(command), &authority), runtime }
     }
 
+    /// Runs requests of [`Self::client`].
+    pub fn block_on<T>(&self, requests: impl Future<Output = T>) -> T {
+        self.runtime.block_on(requests)
+    }
+
     /// The response of `/validate` for a Pod in the namespace `shop`.
     pub fn validate(&self, image: &str) -> Value {
         self.runtime.block_on(self.client.review("/validate", "shop", &pod_with_image(image)))
+    }
+
+    /// The digest that `/mutate` writes into a Pod, if any.
+    pub fn pin(&self, image: &str) -> Option<String> {
+        let response = self.runtime.block_on(self.client.review("/mutate", "shop", &pod_with_image(image)));
+        let patch = STANDARD.decode(response["patch"].as_str()?).unwrap();
+        let patch: Value = serde_json::from_slice(&patch).unwrap();
+        Some(patch[0]["value"].as_str()?.split_once('@')?.1.to_owned())
     }
 
     /// The answer for an image: `met`, `refused`, `undecided` or `exempt`.

@@ -142,8 +142,8 @@ impl Question<'_> {
                 .push(self.select_votes(model, |stored| stored.place == self.place && !stored.is_unlisted));
             readable.push(self.select_votes(model, |stored| stored.place == self.place));
         }
-        if is_outage {
-            // A cluster does not need the registry.
+        if matches!(fault, Some(Fault::Failure { .. })) {
+            // A cluster does not need access to the registry.
             readable.push(BTreeSet::new());
         }
         let may_be_approved = readable.iter().any(|read| {

@@ -13,7 +13,7 @@ use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error as TlsError};
 use tokio::time::{Instant, timeout_at};
 
-use super::server::ReplicaKey;
+use crate::admission::server::ReplicaKey;
 use crate::http;
 use crate::http::tls::verify_handshakes_with_provider;
 

@@ -1,4 +1,4 @@
-//! Which images the store keeps. All replicas apply the same rule, so none writes an entry that another deletes.
+//! Which images the folder and the store keep. All replicas apply the same rule, so none writes an entry that another deletes.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -10,7 +10,7 @@ use quorate_types::oci::Digest;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct RetentionFacts {
     pub(super) has_dissent: bool,
-    /// When the image was last used.
+    /// When the votes were last read. The refresh reads the votes on all images in use.
     pub(super) last_used: Timestamp,
     /// The size of the entry before compression.
     pub(super) bytes: usize,
@@ -27,7 +27,7 @@ impl RetentionFacts {
     }
 }
 
-/// The bounds of the store.
+/// The bounds of the folder or the store.
 #[derive(Clone, Copy)]
 pub(super) struct RetentionLimits {
     pub(super) max_images: usize,

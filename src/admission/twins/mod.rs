@@ -1,7 +1,11 @@
-//! `--twins`: replicas copy kept votes directly from each other, at startup and every few seconds.
+//! `--twins`: replicas copy kept votes directly from each other, at startup and every few seconds. The cache
+//! does not depend on this module, and a cluster with `--vote-store` does not need it.
 //!
 //! A replica requests the files that have changed since its last request. The response is a [`ChangesHeader`] on
 //! one line, followed by the files.
+
+pub(crate) mod client;
+pub(crate) mod responses;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -16,15 +20,17 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use super::KEPT_VOTES_PATH;
-use super::admit::{AdmissionGuard, MAX_SHARED_PAGE_BYTES};
-use super::replicas::{ReplicaClient, ReplicaError, resolve_replica_addresses};
+use self::client::{ReplicaClient, ReplicaError, resolve_replica_addresses};
+use super::admit::AdmissionGuard;
 use super::server::ServerIdentity;
-use super::vote_import::SharedVotes;
-use super::vote_store::VoteFolder;
+use super::vote_import::{SharedVotes, import_replica_votes};
 
+/// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
+pub const KEPT_VOTES_PATH: &str = "/heard";
+/// The size limit of a page of cached votes for another replica, in bytes.
+pub const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;
 /// The path of the changed files: `?reader=RUN&run=RUN&after=CHANGE`.
-pub(super) const CHANGES_PATH: &str = "/heard/changes";
+const CHANGES_PATH: &str = "/heard/changes";
 /// Shorter than the time for which a replica accepts requests after SIGTERM.
 const COPY_INTERVAL: Duration = Duration::from_secs(2);
 /// The time limit of one round. The next round copies the rest.
@@ -47,39 +53,6 @@ struct ChangesHeader {
     cursor: ChangeCursor,
     /// The digests of the images that have a dissent.
     dissents: BTreeSet<Digest>,
-}
-
-/// The response to a request for [`CHANGES_PATH`]. `instance_id` identifies this process. A file that cannot be read is
-/// offered again in the next response.
-pub(super) fn encode_vote_changes(folder: &VoteFolder, instance_id: u64, query: &str) -> Vec<u8> {
-    let query_number =
-        |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.parse::<u64>().ok());
-    let is_same_run = query_number("run=") == Some(instance_id);
-    let change = if is_same_run { query_number("after=").unwrap_or(0) } else { 0 };
-    let mut header =
-        ChangesHeader { cursor: ChangeCursor { run: instance_id, change }, dissents: BTreeSet::new() };
-
-    // The DNS name of the replicas also has the address of the reader.
-    let is_own_request = query_number("reader=") == Some(instance_id);
-    let changes = if is_own_request { Vec::new() } else { folder.list_changes_after(change) };
-
-    let mut page_bytes = Vec::new();
-    for (image, summary) in changes {
-        header.cursor.change = summary.last_change;
-        let read = folder.peek_votes(&image).inspect_err(|_| folder.mark_as_changed(&image));
-        let Ok(Some(kept)) = read else { continue };
-
-        if summary.has_dissent {
-            header.dissents.insert(kept.about.digest);
-        }
-        page_bytes.extend(kept.to_bytes().unwrap_or_default());
-        if page_bytes.len() >= PAGE_BYTES {
-            break;
-        }
-    }
-
-    // Serializing numbers and digests cannot fail.
-    [serde_json::to_vec(&header).unwrap_or_default(), b"\n".to_vec(), page_bytes].concat()
 }
 
 /// Copies the votes of the other replicas.
@@ -234,52 +207,25 @@ impl ReplicaSync {
         let import = move || {
             let share =
                 |kept: KeptVotes| SharedVotes { has_dissent: dissents.contains(&kept.about.digest), kept };
-            guard.import_shared_votes(KeptVotes::parse_concatenated(&files).map(share))
+            import_shared_votes(&guard, KeptVotes::parse_concatenated(&files).map(share))
         };
         spawn_blocking(import).await.unwrap_or_default()
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::fs;
+/// Keeps the votes of another replica, and returns the number of images for which that worked.
+pub(crate) fn import_shared_votes(
+    guard: &AdmissionGuard,
+    images: impl Iterator<Item = SharedVotes>,
+) -> usize {
+    let rules = guard.rules();
 
-    use quorate_cluster::kept::KeptVotesHeader;
-    use quorate_types::oci::media_type::INDEX;
-    use quorate_types::oci::pack::ImageParts;
-
-    use super::*;
-
-    #[test]
-    fn a_file_that_could_not_be_read_is_offered_again() {
-        let temporary = tempfile::tempdir().unwrap();
-        let folder = VoteFolder::open(temporary.path()).unwrap();
-        let parts = ImageParts::from_root(INDEX, b"index".to_vec());
-        let about = KeptVotesHeader {
-            repository: "ghcr.io/acme/app".parse().unwrap(),
-            digest: parts.digest(),
-            answered: jiff::Timestamp::UNIX_EPOCH,
-            tags: [].into(),
-        };
-        folder.put(KeptVotes { about, parts }, &BTreeSet::new()).unwrap();
-        let mut cursor = 0;
-        let mut count_next_files = || {
-            let response = encode_vote_changes(&folder, 1, &format!("reader=2&run=1&after={cursor}"));
-            let (header, files) =
-                response.split_at(response.iter().position(|byte| *byte == b'\n').unwrap() + 1);
-            cursor = serde_json::from_slice::<ChangesHeader>(header).unwrap().cursor.change;
-            KeptVotes::parse_concatenated(files).count()
-        };
-
-        let mut paths = fs::read_dir(temporary.path()).unwrap().map(|entry| entry.unwrap().path());
-        let file = paths.find(|path| fs::metadata(path).unwrap().len() > 0).unwrap();
-        let content = fs::read(&file).unwrap();
-        fs::remove_file(&file).unwrap();
-        fs::create_dir(&file).unwrap();
-        assert_eq!(count_next_files(), 0);
-
-        fs::remove_dir(&file).unwrap();
-        fs::write(&file, content).unwrap();
-        assert_eq!([count_next_files(), count_next_files()], [1, 0]);
+    let mut imported = 0;
+    for votes in images {
+        match import_replica_votes(guard.vote_folder(), &rules, votes) {
+            Ok(()) => imported += 1,
+            Err(error) => guard.votes.report_storage_error(error),
+        }
     }
+    imported
 }

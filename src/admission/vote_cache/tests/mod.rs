@@ -1,13 +1,15 @@
+mod outages;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use futures_util::future::join_all;
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
 use quorate_cluster::kept::MAX_ENTRY_BYTES;
 use quorate_types::nix::NarHash;
-use quorate_types::oci::{Descriptor, ImageIndex, Manifest, media_type};
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::oci::{Descriptor, ImageIndex, Manifest, Tag, media_type};
 use quorate_verify::attestation::{
     BuildContent, BuildPredicate, BuildRemarks, Bundle, NamedTrusts, SigstoreTrust, Statement,
     StatementClaim, TransparencyRequirement, envelope,
@@ -16,13 +18,16 @@ use quorate_verify::policy::Policy;
 use tempfile::TempDir;
 
 use self::CacheOutcome::{Approved, ApprovedInOutage, Refused, RefusedInOutage};
+use super::memory::{APPROVAL_MAX_AGE, REFUSAL_MAX_AGE, VoteSource};
 use super::*;
 use crate::admission::vote_import::{
     SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size,
 };
 use crate::admission::votes_to_keep::{VoteSelection, select_votes_to_keep};
+use crate::clock;
+use crate::clock::simulation::skip_time;
 use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::fetch_required_manifest;
+use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
 use crate::registry::RegistryClientOptions;
 use crate::sigstore::signer::KeyPair;
 
@@ -40,10 +45,11 @@ enum CacheOutcome {
 
 /// A registry with one image, which two of three builders voted for.
 struct VotedImageFixture {
-    registry: quorate_bed::Registry,
-    keys: [KeyPair; 3],
+    registry: Arc<quorate_bed::Registry>,
+    keys: Arc<[KeyPair; 3]>,
     child: Descriptor,
     config_digest: Digest,
+    index: ImageIndex,
     image: Reference,
     folder: TempDir,
 }
@@ -51,26 +57,50 @@ struct VotedImageFixture {
 impl VotedImageFixture {
     async fn start() -> Self {
         crate::init().unwrap();
-        let registry = quorate_bed::Registry::start(RegistryOptions::default());
-        let image = Image::build("linux", "amd64", None, &[("file", b"content", 0o644)]);
-        image.push(&registry.host(), "app", "amd64").unwrap();
+        let registry = Arc::new(quorate_bed::Registry::start(RegistryOptions::default()));
+        let keys = Arc::new([(); 3].map(|()| KeyPair::generate().unwrap().0));
+        Self::release(registry, keys, "acme/app", "first").await
+    }
+
+    /// Another image of the same builders, in the repository `path` of the same registry.
+    async fn add_release(&self, path: &str, content: &str) -> Self {
+        Self::release(self.registry.clone(), self.keys.clone(), path, content).await
+    }
+
+    /// Pushes an image as `latest`.
+    async fn release(
+        registry: Arc<quorate_bed::Registry>,
+        keys: Arc<[KeyPair; 3]>,
+        path: &str,
+        content: &str,
+    ) -> Self {
+        let image = Image::build("linux", "amd64", None, &[("file", content.as_bytes(), 0o644)]);
+        image.push(&registry.host(), path, content).unwrap();
         let platform = Some("linux/amd64".parse().unwrap());
         let child =
             Descriptor { platform, ..Descriptor::from_content(media_type::MANIFEST, &image.manifest) };
         let index = ImageIndex::assemble(vec![child.clone()], BTreeMap::new()).unwrap();
-        client::put_manifest(&registry.host(), "app", "latest", media_type::INDEX, index.bytes()).unwrap();
-        let repository: Repository = format!("{}/app", registry.host()).parse().unwrap();
+        let repository: Repository = format!("{}/{path}", registry.host()).parse().unwrap();
         let fixture = Self {
             registry,
-            keys: [(); 3].map(|()| KeyPair::generate().unwrap().0),
+            keys,
             child: Descriptor { platform: None, ..child },
             config_digest: Digest::of(&image.config),
             image: repository.at_digest(Digest::of(index.bytes())),
+            index,
             folder: tempfile::tempdir().unwrap(),
         };
+        fixture.move_tag_here("latest");
         fixture.attach_vote(0, 1).await;
         fixture.attach_vote(1, 1).await;
         fixture
+    }
+
+    fn move_tag_here(&self, tag: &str) {
+        let path = self.image.repository.path();
+        let status =
+            client::put_manifest(&self.registry.host(), path, tag, media_type::INDEX, self.index.bytes());
+        assert_eq!(status.unwrap(), 201);
     }
 
     /// Has a builder vote that the build had this result.
@@ -114,22 +144,27 @@ impl VotedImageFixture {
 
     /// The rules of a policy with these builders.
     fn generation_with(&self, builders: &[usize]) -> Arc<RulesGeneration> {
+        RulesGeneration::new(self.rules_with(builders, ""))
+    }
+
+    /// The rules for all repositories of the registry. `more` is the end of the policy.
+    fn rules_with(&self, builders: &[usize], more: &str) -> AdmissionRules {
         let mut policy = format!(
-            "version = 1\n[trust.default]\ntransparency = \"none\"\n[[image]]\nrepository = \"{}\"\n\
+            "version = 1\n[trust.default]\ntransparency = \"none\"\n[[image]]\nrepository = \"{}/acme/*\"\n\
              platforms = [\"linux/amd64\"]\nquorum = 2\n",
-            self.image.repository
+            self.registry.host()
         );
         for builder in builders {
             let (name, key) = (BUILDERS[*builder], self.keys[*builder].public().to_pem());
             let _ =
                 write!(policy, "[[builder]]\nname = \"{name}\"\noperator = \"{name}\"\nkey = '''{key}'''\n");
         }
-        let policy = Policy::parse(&policy, |_| Err("inline".to_owned())).unwrap();
+        let policy = Policy::parse(&(policy + more), |_| Err("inline".to_owned())).unwrap();
         let root = quorate_bed::trusted_root(&[], &[]).to_string();
         let trusts = NamedTrusts::from_default_trust(
             SigstoreTrust::new(root.as_bytes(), TransparencyRequirement::None).unwrap(),
         );
-        RulesGeneration::new(AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() })
+        AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() }
     }
 
     /// A cache that starts with the votes on disk.
@@ -150,31 +185,31 @@ impl VotedImageFixture {
         let found = cache.get_or_fetch_votes(rules, &self.image.clone().into(), "", until).await?;
         let verdict = found.image.judge_as(&rules.rules, &self.image.clone().into()).unwrap();
         Ok(match verdict.approval() {
-            Some(_) if found.uses_kept_votes => ApprovedInOutage,
+            Some(_) if found.access_failure.is_some() => ApprovedInOutage,
             Some(_) => Approved,
-            None if found.uses_kept_votes => RefusedInOutage,
+            None if found.access_failure.is_some() => RefusedInOutage,
             None => Refused,
         })
     }
 }
 
-/// Makes the cached images older.
-fn age_cached_images(rules: &RulesGeneration, by: Duration) {
-    for (image, _) in rules.lock_cache().images.values_mut() {
-        let image = Arc::get_mut(image).unwrap();
-        image.read_at = image.read_at.and_then(|at| at.checked_sub(by));
-    }
-}
-
 #[test]
 fn approvals_are_refreshed_before_they_expire() {
-    let freshness =
-        |is_approved, seconds| CacheFreshness::from_age(is_approved, Duration::from_secs(seconds));
-    assert_eq!(freshness(true, 299), CacheFreshness::Fresh);
+    let freshness = |is_approved, seconds| {
+        let source = VoteSource {
+            read_at: Some(clock::monotonic_now()),
+            completeness: ReadCompleteness::Complete,
+            last_complete_read: clock::now(),
+            revision: 0,
+        };
+        skip_time(Duration::from_secs(seconds));
+        source.freshness(is_approved)
+    };
+    assert_eq!(freshness(true, 290), CacheFreshness::Fresh);
     assert_eq!(freshness(true, 300), CacheFreshness::RefreshInBackground);
-    assert_eq!(freshness(true, 599), CacheFreshness::RefreshInBackground);
+    assert_eq!(freshness(true, 590), CacheFreshness::RefreshInBackground);
     assert_eq!(freshness(true, 600), CacheFreshness::Expired);
-    assert_eq!(freshness(false, 9), CacheFreshness::Fresh);
+    assert_eq!(freshness(false, 0), CacheFreshness::Fresh);
     assert_eq!(freshness(false, 10), CacheFreshness::Expired);
 }
 
@@ -185,11 +220,11 @@ async fn a_dissent_counts_for_the_first_request_after_ten_minutes() {
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
     fixture.attach_vote(2, 2).await;
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
-    age_cached_images(&rules, APPROVAL_MAX_AGE);
+    skip_time(APPROVAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
     // From now on, also while the registry is down and for a new process.
     fixture.registry.add_fault(Fault::status(503));
-    age_cached_images(&rules, APPROVAL_MAX_AGE);
+    skip_time(APPROVAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
     assert_eq!(
         fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap(),
@@ -198,30 +233,33 @@ async fn a_dissent_counts_for_the_first_request_after_ten_minutes() {
 }
 
 #[tokio::test]
-async fn old_votes_decide_only_while_the_registry_is_down() {
+async fn kept_votes_bridge_failures_to_get_access_but_no_bad_content() {
     let fixture = VotedImageFixture::start().await;
     assert_eq!(
         fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap(),
         Approved
     );
     fixture.attach_vote(2, 2).await;
-    let manifest = format!("/manifests/{}", fixture.child.digest);
+    let config = format!("/blobs/{}", fixture.config_digest);
     let referrers = format!("/referrers/{}", fixture.child.digest);
-    for (path, action, is_outage) in [
+    for (path, action, is_bridged) in [
         ("", FaultAction::Reset, true),
         (&*referrers, FaultAction::Status(quorate_bed::CannedResponse::status(429)), true),
         (&referrers, FaultAction::Status(quorate_bed::CannedResponse::status(503)), true),
-        ("", FaultAction::Status(quorate_bed::CannedResponse::status(403)), false),
+        ("", FaultAction::Status(quorate_bed::CannedResponse::status(401)), true),
+        ("", FaultAction::Status(quorate_bed::CannedResponse::status(403)), true),
+        (&referrers, FaultAction::Status(quorate_bed::CannedResponse::status(403)), true),
+        ("/v2/acme/app/", FaultAction::Status(quorate_bed::CannedResponse::proxy_not_found()), true),
         ("", FaultAction::Status(quorate_bed::CannedResponse::proxy_not_found()), true),
         ("", FaultAction::Status(quorate_bed::CannedResponse::registry_error(404, "NAME_UNKNOWN")), false),
         ("", FaultAction::Html, false),
         (&referrers, FaultAction::Replace(b"[]".to_vec()), false),
-        (&manifest, FaultAction::Truncate, false),
-        (&manifest, FaultAction::Replace(vec![b' '; 5 << 20]), false),
+        (&config, FaultAction::Truncate, false),
+        (&referrers, FaultAction::Replace(vec![b' '; 5 << 20]), false),
     ] {
         fixture.registry.add_fault(Fault::new(action.clone()).path(path));
         let answer = fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await;
-        assert_eq!(answer.ok(), is_outage.then_some(ApprovedInOutage), "{path} {action:?}");
+        assert_eq!(answer.ok(), is_bridged.then_some(ApprovedInOutage), "{path} {action:?}");
         fixture.registry.clear_faults();
     }
     // Anyone with push access can attach more than is read.
@@ -233,7 +271,7 @@ async fn old_votes_decide_only_while_the_registry_is_down() {
         let number = BTreeMap::from([("number".to_owned(), number.to_string())]);
         let junk = Manifest::new_referrer(media_type::BUNDLE, layer, &fixture.child, number).unwrap();
         let (host, digest) = (fixture.registry.host(), junk.digest().to_string());
-        client::put_manifest(&host, "app", &digest, media_type::MANIFEST, junk.bytes()).unwrap()
+        client::put_manifest(&host, "acme/app", &digest, media_type::MANIFEST, junk.bytes()).unwrap()
     };
     assert!((0..205).map(put).all(|status| status == 201));
     let error =
@@ -250,7 +288,7 @@ async fn new_rules_verify_old_votes_again() {
     // A request that began before finds the old rules, and leaves nothing to the new ones.
     let revoked = fixture.generation_with(&[0, 2]);
     assert_eq!(fixture.decide(&cache, &revoked).await.unwrap(), RefusedInOutage);
-    age_cached_images(&rules, APPROVAL_MAX_AGE);
+    skip_time(APPROVAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), ApprovedInOutage);
     assert_eq!(fixture.decide(&cache, &revoked).await.unwrap(), RefusedInOutage);
 }
@@ -268,31 +306,6 @@ async fn a_file_that_cannot_be_read_may_have_a_dissent() {
     let error =
         fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap_err();
     assert!(error.to_string().contains("cannot be read"), "{error}");
-}
-
-#[tokio::test]
-async fn a_flood_of_requests_is_no_outage() {
-    let fixture = VotedImageFixture::start().await;
-    assert_eq!(
-        fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1])).await.unwrap(),
-        Approved
-    );
-    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1]));
-    let queue = cache.queue_for(&fixture.image.repository);
-    let _others = join_all((0..read_queue::MAX_CONCURRENT_READS).map(|_| queue.wait_for_turn(""))).await;
-    let now = tokio::time::Instant::now;
-    let error =
-        cache.get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", now()).await.err().unwrap();
-    assert!(error.to_string().contains("too many images"), "{error}");
-    // If the others wait for a registry, it may be down for this image, too.
-    let _slow = queue.count_slow_read();
-    assert!(
-        cache
-            .get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", now())
-            .await
-            .unwrap()
-            .uses_kept_votes
-    );
 }
 
 #[tokio::test]
@@ -363,13 +376,10 @@ async fn a_dissent_that_arrives_during_a_read_counts() {
     let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
     let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1)]).await;
     // A read that has judged the image before the dissent arrives, and that a later request joins.
-    let approval = cache.fetch_and_keep_votes(&rules, &fixture.image.clone().into()).await.unwrap();
+    let approval = cache.fetch_for_request(&rules, &fixture.image.clone().into()).await.unwrap();
     import_replica_votes(&cache.folder, &rules.rules, disputed).unwrap();
     let result = SharedRead::start(async { Ok(approval) }, || Error::undecided("interrupted"));
-    rules
-        .lock_cache()
-        .pending_reads
-        .insert(fixture.image.clone().into(), SharedImageRead { result, has_begun: Arc::default() });
+    rules.lock_memory().pending_reads.insert(fixture.image.clone().into(), result);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
 }
 
@@ -416,16 +426,6 @@ async fn a_dissent_is_shared_although_another_builder_fills_the_file() {
 }
 
 #[tokio::test]
-async fn a_full_queue_of_one_registry_delays_no_other() {
-    let fixture = VotedImageFixture::start().await;
-    let cache = fixture.open_cache();
-    let hanging = cache.queue_for(&"hanging.test/app".parse().unwrap());
-    let _reads = join_all((0..read_queue::MAX_CONCURRENT_READS).map(|_| hanging.wait_for_turn(""))).await;
-
-    assert_eq!(fixture.decide(&cache, &fixture.generation_with(&[0, 1])).await.unwrap(), Approved);
-}
-
-#[tokio::test]
 async fn a_new_replica_approves_nothing_before_it_has_the_kept_dissents() {
     let fixture = VotedImageFixture::start().await;
     let cache = fixture.open_cache();
@@ -448,30 +448,6 @@ async fn a_new_replica_approves_nothing_before_it_has_the_kept_dissents() {
 }
 
 #[tokio::test]
-async fn a_tag_that_moves_back_keeps_its_latest_digest() {
-    let fixture = VotedImageFixture::start().await;
-    let cache = fixture.open_cache();
-    let rules = fixture.generation_with(&[0, 1]);
-    let tag: Tag = "latest".parse().unwrap();
-    let by_tag = fixture.image.repository.at_tag(tag.clone());
-    let first = cache.refresh_votes(&rules, &by_tag.clone().into()).await.unwrap();
-
-    let child = Descriptor { platform: Some("linux/amd64".parse().unwrap()), ..fixture.child.clone() };
-    let index = ImageIndex::assemble(vec![child], [("a".to_owned(), "b".to_owned())].into()).unwrap();
-    client::put_manifest(&fixture.registry.host(), "app", "latest", media_type::INDEX, index.bytes())
-        .unwrap();
-    let second = cache.refresh_votes(&rules, &by_tag.clone().into()).await.unwrap();
-
-    for image in [&first, &second, &first] {
-        cache.keep_tag_digest(&rules.rules, &tag, image).await;
-        assert_eq!(
-            fixture.open_cache().find_kept_tag_digest(&rules, &by_tag),
-            Some(image.candidate.digest())
-        );
-    }
-}
-
-#[tokio::test]
 async fn a_dissent_of_a_refresh_counts_although_it_cannot_be_written() {
     let fixture = VotedImageFixture::start().await;
     let cache = fixture.open_cache();
@@ -480,11 +456,11 @@ async fn a_dissent_of_a_refresh_counts_although_it_cannot_be_written() {
 
     fixture.attach_vote(2, 2).await;
     std::fs::remove_dir_all(fixture.folder.path()).unwrap();
-    cache.refresh_votes(&rules, &fixture.image.clone().into()).await.unwrap();
+    cache.refresh_votes(&rules, &fixture.image.clone().into(), READ_TIMEOUT).await.unwrap();
     assert!(cache.take_storage_error().is_some());
 
     fixture.registry.add_fault(Fault::status(503));
-    age_cached_images(&rules, REFUSAL_MAX_AGE);
+    skip_time(REFUSAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
 }
 
@@ -499,27 +475,6 @@ async fn repeated_votes_of_a_builder_do_not_crowd_out_its_other_results() {
     let bundles = reduce_votes_to_size(&rules.rules, &votes.kept, 64 << 10).parts.bundles;
     assert!(bundles.len() < 100);
     assert!(conflicts.iter().all(|vote| bundles.contains_key(&Digest::of(vote))));
-}
-
-#[tokio::test]
-async fn a_kept_move_of_a_tag_ends_its_digest_in_memory() {
-    let fixture = VotedImageFixture::start().await;
-    let cache = fixture.open_cache();
-    let rules = fixture.generation_with(&[0, 1]);
-    let tag: Tag = "latest".parse().unwrap();
-    let name = ImageName::from(fixture.image.repository.at_tag(tag.clone()));
-    let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
-    cache.get_or_fetch_votes(&rules, &name, "", deadline).await.unwrap();
-
-    let child = Descriptor { platform: Some("linux/amd64".parse().unwrap()), ..fixture.child.clone() };
-    let index = ImageIndex::assemble(vec![child], [("a".to_owned(), "b".to_owned())].into()).unwrap();
-    client::put_manifest(&fixture.registry.host(), "app", "latest", media_type::INDEX, index.bytes())
-        .unwrap();
-    let moved = cache.refresh_votes(&rules, &name).await.unwrap();
-    cache.keep_tag_digest(&rules.rules, &tag, &moved).await;
-
-    let found = cache.get_or_fetch_votes(&rules, &name, "", deadline).await.unwrap();
-    assert_eq!(found.image.candidate.digest(), moved.candidate.digest());
 }
 
 #[tokio::test]

@@ -1,0 +1,122 @@
+//! The kept votes and tags that decide while a registry cannot be read.
+//!
+//! The kept digest of a tag is the digest with which a Pod last started: nodes have that image, and may lack the image
+//! that the tag names in the registry. Its time is that start, or the last refresh that could read the tag.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use quorate_cluster::kept::KeptVotes;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
+
+use super::VoteCache;
+use super::memory::{CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
+use crate::admission::rules::AdmissionRules;
+use crate::clock;
+use crate::ops::image_parts::verify_image_parts;
+
+impl VoteCache {
+    /// The kept votes on an image, unless they are too old for an outage.
+    pub(super) fn find_kept_votes(
+        &self,
+        generation: &RulesGeneration,
+        image: &Reference,
+    ) -> Option<Arc<CachedImage>> {
+        let image = self.resolve_kept(&generation.rules, image)?;
+        let kept = self.find_in_memory(generation, &image).or_else(|| {
+            let loaded = self.load_from_folder(&generation.rules, &image)?;
+            generation.lock_memory().insert_image(&loaded);
+            Some(loaded)
+        })?;
+        self.is_within_stale(&generation.rules, &image, &kept.source).then_some(kept)
+    }
+
+    /// The kept votes on an image, whatever their age is. This leaves the memory to requests.
+    pub(in crate::admission) fn peek_kept_votes(
+        &self,
+        generation: &RulesGeneration,
+        image: &Reference,
+    ) -> Option<Arc<CachedImage>> {
+        self.find_in_memory(generation, image).or_else(|| self.load_from_folder(&generation.rules, image))
+    }
+
+    /// Whether the votes on an image, which is given by digest, are recent enough for an outage.
+    pub(super) fn is_within_stale(
+        &self,
+        rules: &AdmissionRules,
+        image: &Reference,
+        source: &VoteSource,
+    ) -> bool {
+        // The refresh or another replica may have read the same votes later.
+        let last_read = self.folder.last_read(image).unwrap_or(Timestamp::MIN);
+        rules.is_usable_in_outage(source.last_complete_read.max(last_read))
+    }
+
+    /// Verifies the votes in the file of an image, which is given by digest.
+    fn load_from_folder(&self, rules: &AdmissionRules, image: &Reference) -> Option<Arc<CachedImage>> {
+        let revision = self.folder.votes_revision(image);
+        let KeptVotes { about, parts } = self.folder.get(image)?;
+        let gathered =
+            verify_image_parts(&image.repository, &parts, Vec::new(), &rules.policy, &rules.trusts);
+
+        let completeness = ReadCompleteness::Complete;
+        let source = VoteSource { read_at: None, completeness, last_complete_read: about.answered, revision };
+        Some(CachedImage::new(gathered, &parts, source))
+    }
+
+    /// The error after an access failure, if the kept votes of an image, or the kept digest of a tag, are too old.
+    pub(super) fn explain_expired_votes(&self, image: &Reference, failure: &Error) -> Option<Error> {
+        let read_at = self.folder.last_read(image).filter(|time| *time > Timestamp::UNIX_EPOCH)?;
+        let failure = failure.to_string_with_causes();
+        Some(Error::outage(format!(
+            "{failure}, and the kept votes of {read_at:.0} are too old; a higher `stale` in the cluster file accepts them"
+        )))
+    }
+
+    /// The image by its digest, which for a tag is its kept digest.
+    pub(in crate::admission) fn resolve_kept(
+        &self,
+        rules: &AdmissionRules,
+        image: &Reference,
+    ) -> Option<Reference> {
+        let TagOrDigest::Tag(_) = image.target else { return Some(image.clone()) };
+        self.find_kept_tag(rules, image).map(|(digest, _)| image.repository.at_digest(digest))
+    }
+
+    /// The kept digest of a tag and its time, unless it is too old for an outage.
+    pub(in crate::admission) fn find_kept_tag(
+        &self,
+        rules: &AdmissionRules,
+        tag: &Reference,
+    ) -> Option<(Digest, Timestamp)> {
+        self.folder.find_tag_digest(tag).filter(|(_, time)| rules.is_usable_in_outage(*time))
+    }
+
+    /// Makes `image` the kept digest of a tag, if the image has kept votes.
+    pub(in crate::admission) async fn keep_tag(&self, rules: &AdmissionRules, tag: &Tag, image: &Reference) {
+        let is_kept = || {
+            let kept = self.folder.find_tag_digest(&image.repository.at_tag(tag.clone()));
+            kept.is_some_and(|(digest, time)| {
+                image.target == TagOrDigest::Digest(digest) && rules.is_recent(time)
+            })
+        };
+        if is_kept() || self.folder.file_summary(image).is_none() {
+            return;
+        }
+
+        // Many Pods with this tag may start at once.
+        let _turn = self.tag_write.lock().await;
+        if is_kept() {
+            return;
+        }
+
+        let folder = self.folder.clone();
+        let image = image.clone();
+        let tag = tag.clone();
+        let now = clock::now();
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || folder.add_tag(&image, tag, now)).await {
+            self.report_storage_error(error);
+        }
+    }
+}
