@@ -2,7 +2,7 @@
 
 use memchr::memmem;
 
-use crate::fix::{FixAction, SuggestedFix, is_safe_word, pick_later_version};
+use crate::fix::{FixAction, SuggestedFix, is_plain_argument, is_safe_word, pick_later_version};
 use crate::groups::CauseFinding;
 use crate::table::{COMMIT_DATE, DifferenceCause, EPOCH_ARGUMENT};
 
@@ -127,7 +127,11 @@ impl GoBuild {
         let mut fixes = if has_other_time_flag(&ours, &theirs) {
             [EPOCH_ARGUMENT, COMMIT_DATE].map(|(action, line)| SuggestedFix::new(action, line)).into()
         } else {
-            vec![set_variable("GOFLAGS=\"${GOFLAGS:-} -trimpath -buildvcs=false\"")]
+            // The user's flags stay. If they have `-tags` too, Go uses the last one.
+            let is_tags = |setting: &&String| setting.starts_with("-tags=") && is_plain_argument(setting);
+            let tags =
+                ours.iter().chain(&theirs).find(is_tags).map_or_else(String::new, |tags| format!(" {tags}"));
+            vec![set_variable(&format!("GOFLAGS=\"${{GOFLAGS:-}}{tags} -trimpath -buildvcs=false\""))]
         };
         fixes.extend(
             ours.iter().filter(|setting| is_go_variable(setting)).map(|variable| set_variable(variable)),
