@@ -92,6 +92,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             builds::rebuild_check::trials,
             builds::reproducible::trials,
             builds::causes::trials,
+            builds::go_tools::trials,
             builds::dockerfile_parser::trials,
         ],
     ),

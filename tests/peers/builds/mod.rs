@@ -5,6 +5,7 @@ mod apt_mirror;
 pub(crate) mod causes;
 pub(crate) mod dockerfile_parser;
 pub(crate) mod dockerfiles;
+pub(crate) mod go_tools;
 pub(crate) mod installables;
 pub(crate) mod nar;
 pub(crate) mod nix;

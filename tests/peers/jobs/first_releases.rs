@@ -55,6 +55,14 @@ const STEPS: [(Change, &str, [&str; 3]); 4] = [
 /// The options of `init` for [`Project::with_streamed_image`].
 const STREAMED_IMAGE: [&str; 4] = ["--platform", "amd64", "--package", "./deploy#streamed"];
 
+/// The options of `init` for [`Project::with_package_for_each_architecture`].
+const CROSS_PACKAGES: [&str; 4] = [
+    "--platform",
+    "amd64,arm64",
+    "--package",
+    "amd64=packages.x86_64-linux.image-amd64,arm64=packages.x86_64-linux.image-arm64",
+];
+
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("first_releases::{name}");
     vec![
@@ -74,7 +82,13 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(
             &name("a_streamed_image_on_gitlab"),
             [Peer::Node, Peer::ForgeModules, Peer::Nix],
-            release_streamed_image_on_gitlab,
+            |[node, modules, nix]| {
+                release_flake_on_gitlab(
+                    &gitlab_project(node).with_streamed_image(nix),
+                    [node, modules],
+                    &STREAMED_IMAGE,
+                );
+            },
         ),
         peers.trial(
             &name("a_gitlab_without_a_registry"),
@@ -86,6 +100,19 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             [Peer::Act, Peer::Buildkit],
             |[act, buildkit]| {
                 release_on_forgejo(forgejo_project(act).with_dockerfile(buildkit), &["--platform", "amd64"]);
+            },
+        ),
+        peers.trial(
+            &name("cross_packages_on_github"),
+            [Peer::Act, Peer::Nix],
+            release_cross_packages_on_github,
+        ),
+        peers.trial(
+            &name("cross_packages_on_gitlab"),
+            [Peer::Node, Peer::ForgeModules, Peer::Nix],
+            |[node, modules, nix]| {
+                let project = gitlab_project(node).with_package_for_each_architecture(nix);
+                release_flake_on_gitlab(&project, [node, modules], &CROSS_PACKAGES);
             },
         ),
         peers.trial(&name("docker_hub"), [Peer::Act, Peer::Buildkit], release_on_docker_hub),
@@ -129,6 +156,16 @@ impl<'a> Project<'a> {
         self.checkout.build_with_real_nix(nix);
         fs::create_dir(self.checkout.path("repository/deploy")).unwrap();
         self.checkout.env.write("repository/deploy/flake.nix", flake);
+        self
+    }
+
+    /// A flake in which an amd64 machine builds the images of both architectures.
+    fn with_package_for_each_architecture(mut self, nix: &Path) -> Self {
+        let flake = r#"{ outputs = _: { packages.x86_64-linux = builtins.mapAttrs (name: image: derivation {
+            inherit name; system = "x86_64-linux"; builder = "/bin/sh"; args = [ "-c" "/bin/cp ${image} $out; exit" ];
+            }) { image-amd64 = ./builds/x86_64-linux; image-arm64 = ./builds/aarch64-linux; }; }; }"#;
+        self.checkout.build_with_real_nix(nix);
+        self.checkout.env.write("repository/flake.nix", flake);
         self
     }
 
@@ -313,12 +350,28 @@ fn release_on_forgejo(mut project: Project<'_>, options: &[&str]) {
     project.quorate(&["verify"], "latest").exits(0);
 }
 
-fn release_streamed_image_on_gitlab([node, modules, nix]: [&Path; 3]) {
-    let project =
-        Project::new(node, "https://gitlab.example/acme/app", "ci", Auth::None).with_streamed_image(nix);
+fn release_cross_packages_on_github([act, nix]: [&Path; 2]) {
+    let mut project = Project::new(act, "https://github.com/acme/app", "robot", Auth::None)
+        .with_package_for_each_architecture(nix);
+    project.init(PROGRAM.as_ref(), &[&CROSS_PACKAGES[..], &["--public-key", "../github.key.pub"]].concat());
+    project.checkout.secrets = vec![("BUILDER_KEY", project.checkout.secrets[0].1.clone())];
+    project.checkout.left =
+        Some(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs/script").into());
+    project.checkout.adapt_for_act(&["quorate-images.yml", "quorate-release.yml"]);
+    project.tag("1.0.0");
+
+    run_workflow(&project.checkout, ".github");
+    project.quorate(&["verify"], "latest").exits(0);
+}
+
+fn gitlab_project(node: &Path) -> Project<'_> {
+    Project::new(node, "https://gitlab.example/acme/app", "ci", Auth::None)
+}
+
+fn release_flake_on_gitlab(project: &Project<'_>, [node, modules]: [&Path; 2], packages: &[&str]) {
     project.checkout.env.write("repository/.gitlab-ci.yml", "include: .gitlab/release-images.yml\n");
     let options = ["--public-key", "../github.key.pub", "--job-image", "a.example/ci:1", "--offline"];
-    project.init(PROGRAM.as_ref(), &[&STREAMED_IMAGE[..], &options].concat());
+    project.init(PROGRAM.as_ref(), &[packages, &options].concat());
     project.tag("1.0.0");
 
     let mut gitlab = GitLab::new(&project.checkout, [node, modules]);
