@@ -273,7 +273,8 @@ impl AdmissionGuard {
         decision: AdmissionDecision,
     ) {
         let Some(tag) = name.resolved_tag() else { return };
-        let is_new = !self.votes.is_importing() && self.votes.find_kept_tag(rules, &name.reference).is_none();
+        let is_new =
+            !self.votes.is_importing() && self.vote_folder().find_tag_digest(&name.reference).is_none();
 
         // In an outage, a kept tag replaces the check of the release logs.
         let logs_allow_tag =

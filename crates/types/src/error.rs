@@ -57,7 +57,7 @@ impl Error {
         Self::new(ErrorKind::Undecided, message)
     }
 
-    /// A service is down: no connection, a timeout, 429 or 5xx. Only then do cached votes decide.
+    /// A service is down: no connection, a timeout, 429 or 5xx.
     #[doc(hidden)]
     pub fn outage(message: impl Into<String>) -> Self {
         Self { condition: Some(ErrorCondition::Outage), ..Self::undecided(message) }

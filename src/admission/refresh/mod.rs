@@ -86,15 +86,16 @@ impl ImageRefresher {
 
     /// Lists the cluster six times in each period, and after a new refusal.
     async fn list_forever(&self, client: &KubernetesClient) {
+        let mut has_failed = false;
         loop {
             let result =
                 cluster_objects::follow_cluster(client, &self.guard.rules(), &self.guard.used_images).await;
-            let mut lists_per_period = 6;
+            // A new account gets its rights late, so a first failure is repeated sooner.
+            let lists_per_period = if result.is_err() && !has_failed { 60 } else { 6 };
+            has_failed = result.is_err();
             if let Err(error) = result {
                 let hint = "if the webhook lacks a right, install it again; until then, it also refreshes the images that it has admitted";
                 self.guard.votes.report_storage_error(error.hint(hint));
-                // A new account gets its rights late.
-                lists_per_period = 60;
             }
 
             // A changed `stale` applies at once.
@@ -155,7 +156,7 @@ impl ImageRefresher {
         let last_read = self.guard.vote_folder().last_read(&name.reference);
         last_read.is_none_or(|time| clock::elapsed_since(time) >= due_age)
             || image.bad_answer.is_some()
-            || self.find_unrecorded_start(rules, name, image.listed.newest_pod.as_deref()).is_some()
+            || self.find_unrecorded_start(name, image.listed.newest_pod.as_deref()).is_some()
     }
 
     /// Reads the names of one registry, and logs the first failure to get access.
@@ -196,16 +197,13 @@ impl ImageRefresher {
     ) -> Result<Arc<CachedImage>, Arc<Error>> {
         let rules = &*generation.rules;
         let votes = &self.guard.votes;
-        let find_kept_digest = || votes.find_kept_tag(rules, &name.reference).map(|(digest, _)| digest);
+        let find_kept_digest = || votes.folder.find_tag_digest(&name.reference).map(|(digest, _)| digest);
 
         let kept_digest = find_kept_digest();
         let current = votes.refresh_votes(generation, name, READ_TIMEOUT).await?;
 
-        let started_digests = [
-            self.find_unrecorded_start(rules, name, newest_pod),
-            kept_digest,
-            newest_pod.map(|pod| pod.digest),
-        ];
+        let started_digests =
+            [self.find_unrecorded_start(name, newest_pod), kept_digest, newest_pod.map(|pod| pod.digest)];
         let mut started = None;
         for digest in started_digests.into_iter().flatten() {
             started = self.refresh_if_approved(generation, name, digest, &current).await?;
@@ -231,14 +229,9 @@ impl ImageRefresher {
 
     /// The digest of a Pod whose node has resolved the tag after the time of its kept digest. The webhook has not seen
     /// that Pod, for example because its namespace is left out.
-    fn find_unrecorded_start(
-        &self,
-        rules: &AdmissionRules,
-        tag: &ImageName,
-        pod: Option<&StartedPod>,
-    ) -> Option<Digest> {
+    fn find_unrecorded_start(&self, tag: &ImageName, pod: Option<&StartedPod>) -> Option<Digest> {
         let pod = pod.filter(|pod| !pod.is_pinned)?;
-        let (kept_digest, kept_at) = self.guard.votes.find_kept_tag(rules, &tag.reference)?;
+        let (kept_digest, kept_at) = self.guard.vote_folder().find_tag_digest(&tag.reference)?;
         (pod.digest != kept_digest && pod.created_at > kept_at).then_some(pod.digest)
     }
 

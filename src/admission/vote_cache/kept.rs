@@ -8,7 +8,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use quorate_cluster::kept::KeptVotes;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
+use quorate_types::oci::{Reference, Tag, TagOrDigest};
 
 use super::VoteCache;
 use super::memory::{CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
@@ -74,23 +74,15 @@ impl VoteCache {
         )))
     }
 
-    /// The image by its digest, which for a tag is its kept digest.
+    /// The image by its digest, which for a tag is its kept digest, unless that is too old for an outage.
     pub(in crate::admission) fn resolve_kept(
         &self,
         rules: &AdmissionRules,
         image: &Reference,
     ) -> Option<Reference> {
         let TagOrDigest::Tag(_) = image.target else { return Some(image.clone()) };
-        self.find_kept_tag(rules, image).map(|(digest, _)| image.repository.at_digest(digest))
-    }
-
-    /// The kept digest of a tag and its time, unless it is too old for an outage.
-    pub(in crate::admission) fn find_kept_tag(
-        &self,
-        rules: &AdmissionRules,
-        tag: &Reference,
-    ) -> Option<(Digest, Timestamp)> {
-        self.folder.find_tag_digest(tag).filter(|(_, time)| rules.is_usable_in_outage(*time))
+        let (digest, time) = self.folder.find_tag_digest(image)?;
+        rules.is_usable_in_outage(time).then(|| image.repository.at_digest(digest))
     }
 
     /// Makes `image` the kept digest of a tag, if the image has kept votes.

@@ -5,7 +5,7 @@ use std::fs;
 
 use jiff::{SignedDuration, Timestamp};
 use libtest_mimic::Trial;
-use quorate_bed::{Fault, Tuf};
+use quorate_bed::{Fault, Tuf, client};
 use quorate_support::peers::Peers;
 use quorate_support::peers::api_server::{API_SERVER_PEERS, ApiServer, CLUSTER_TOML};
 use quorate_support::peers::project::combined_output;
@@ -13,23 +13,29 @@ use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_replica::WebhookReplica;
 use quorate_support::{AMD64, NAR_HASH, Release, TestEnv};
+use quorate_types::oci::media_type::INDEX;
 use serde_json::{Value, json};
 
 const KEPT_IMAGES: &str = "quorate_kept_images";
 const STORE_IS_CURRENT: &str = "quorate_vote_store_current";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![peers.trial("kubernetes::replicas_keep_votes_in_the_api", API_SERVER_PEERS, |peers| {
-        let cluster = ApiServer::start(peers);
-        let fixture = StoreFixture::new();
-        let store = VoteStore::install(&cluster, &fixture.env);
-        assert_account_has_few_rights(&cluster);
-        share_votes_and_restore_deleted_entries(&fixture, &cluster, &store);
-        replace_all_replicas_during_an_outage(&fixture);
-        distrust_entries_of_others(&fixture, &cluster, &store);
-        drop_unused_images(&fixture, &cluster, &store);
-        work_without_the_api(&fixture, cluster);
-    })]
+    vec![
+        peers.trial("kubernetes::replicas_keep_votes_in_the_api", API_SERVER_PEERS, |peers| {
+            let cluster = ApiServer::start(peers);
+            let fixture = StoreFixture::new();
+            let store = VoteStore::install(&cluster, &fixture.env);
+            assert_account_has_few_rights(&cluster);
+            share_votes_and_restore_deleted_entries(&fixture, &cluster, &store);
+            replace_all_replicas_during_an_outage(&fixture);
+            distrust_entries_of_others(&fixture, &cluster, &store);
+            drop_unused_images(&fixture, &cluster, &store);
+            work_without_the_api(&fixture, cluster);
+        }),
+        peers.trial("kubernetes::the_refresh_follows_the_cluster", API_SERVER_PEERS, |peers| {
+            follow_the_cluster(&ApiServer::start(peers));
+        }),
+    ]
 }
 
 /// A project with two releases, and a TUF repository.
@@ -205,4 +211,109 @@ fn work_without_the_api(fixture: &StoreFixture, cluster: ApiServer) {
         assert_eq!(fixture.answers(&replica), ["met", "refused"]);
         assert_eq!(replica.metric(STORE_IS_CURRENT), 0);
     }
+}
+
+/// Creates an object in a namespace that the webhook does not check, as if it were older than the webhook.
+fn create_unchecked(cluster: &ApiServer, api_version: &str, kind: &str, name: &str, mut object: Value) {
+    object["apiVersion"] = api_version.into();
+    object["kind"] = kind.into();
+    object["metadata"]["name"] = name.into();
+    object["metadata"]["namespace"] = "kube-system".into();
+    let created = cluster.kubectl_with_stdin(&["create", "--filename=-"], object.to_string().as_bytes());
+    assert!(created.status.success(), "{}", combined_output(&created));
+}
+
+/// Creates workloads without Pods. This API server has no controllers, so the test also creates their revisions.
+fn create_idle_workloads(cluster: &ApiServer, [weekly, scaled, previous, stateful, ancient]: [&str; 5]) {
+    let labels = json!({ "app": "web" });
+    let template = |image: &str| json!({ "metadata": { "labels": labels }, "spec": { "containers": [{ "name": "app", "image": image }] } });
+    let spec =
+        |image| json!({ "replicas": 0, "selector": { "matchLabels": labels }, "template": template(image) });
+    let owners = |kind| json!([{ "apiVersion": "apps/v1", "kind": kind, "name": "web", "uid": kind, "controller": true }]);
+
+    let mut job = template(weekly);
+    job["spec"]["restartPolicy"] = "Never".into();
+    let schedule = json!({ "schedule": "@weekly", "jobTemplate": { "spec": { "template": job } } });
+    create_unchecked(cluster, "batch/v1", "CronJob", "weekly", json!({ "spec": schedule }));
+    create_unchecked(cluster, "apps/v1", "Deployment", "web", json!({ "spec": spec(scaled) }));
+
+    // Revision 11 is a restart.
+    for (revision, image) in [("11", scaled), ("10", scaled), ("9", previous), ("8", ancient)] {
+        let annotations = json!({ "deployment.kubernetes.io/revision": revision });
+        let metadata = json!({ "annotations": annotations, "ownerReferences": owners("Deployment") });
+        let object = json!({ "metadata": metadata, "spec": spec(image) });
+        create_unchecked(cluster, "apps/v1", "ReplicaSet", &format!("web-{revision}"), object);
+    }
+    for (revision, image) in [(3, scaled), (2, stateful), (1, ancient)] {
+        let metadata = json!({ "ownerReferences": owners("StatefulSet") });
+        let object = json!({ "metadata": metadata, "revision": revision, "data": { "spec": { "template": template(image) } } });
+        create_unchecked(cluster, "apps/v1", "ControllerRevision", &format!("web-{revision}"), object);
+    }
+}
+
+fn follow_the_cluster(cluster: &ApiServer) {
+    let env = TestEnv::start();
+    let store = VoteStore::install(cluster, &env);
+    let releases = ["1", "2", "3", "4", "5", "6", "7"].map(|number| {
+        let release = env.assemble_candidate(&format!("git-{number}"), number);
+        env.attest_all(&release, &["github", "garnix"]);
+        release
+    });
+    let [running, moved, idle @ ..] = &releases;
+    create_idle_workloads(cluster, idle.each_ref().map(|release| &*release.reference));
+
+    // A node has resolved `stable`, and the tag has moved since.
+    let stable = env.reference("stable");
+    let index = client::get_manifest(&env.host(), "acme/app", &moved.digest).unwrap().body;
+    client::put_manifest(&env.host(), "acme/app", "stable", INDEX, &index).unwrap();
+    create_unchecked(
+        cluster,
+        "v1",
+        "Pod",
+        "web",
+        json!({ "spec": { "containers": [{ "name": "app", "image": stable }] } }),
+    );
+    let container = json!({ "name": "app", "image": stable, "imageID": format!("{}@{}", env.repository(), running.digest) });
+    let status = json!({ "status": { "containerStatuses": [container] } }).to_string();
+    cluster.kubectl(&[
+        "patch",
+        "pod",
+        "web",
+        "-n",
+        "kube-system",
+        "--subresource=status",
+        "--type=merge",
+        "-p",
+        &status,
+    ]);
+
+    let start =
+        |name| WebhookReplica::start(&env, "hook", &mut VoteStore::replica_command(&env, name, "hook"));
+    let first = start("first");
+    let [fresh @ .., ancient] = idle;
+    let has_tag = |release: &Release| {
+        store.find_entry(&release.digest).is_some_and(|entry| entry["metadata"]["labels"].is_object())
+    };
+    poll_until("the refresh", || fresh.iter().chain([running]).all(has_tag));
+    drop(first);
+
+    env.bed.registry.add_fault(Fault::status(401));
+    let second = start("second");
+    assert_eq!(second.pin(&stable).as_ref(), Some(&running.digest));
+    for release in fresh {
+        assert_eq!(second.pin(&release.reference).as_ref(), Some(&release.digest));
+    }
+    assert_eq!(second.pin(&ancient.reference), None);
+
+    // Only a third replica reads the dissent.
+    env.bed.registry.clear_faults();
+    assert_eq!(second.metric("quorate_refused_running_images"), 0);
+    env.attest(running, "basement", AMD64.1, &["--nar-hash", &NAR_HASH.replace("pQpa", "aaaa")]).exits(0);
+    let third = start("third");
+    assert_eq!(third.answer(&by_digest(running)), "refused");
+    poll_until("the gauge", || second.metric("quorate_refused_running_images") > 0);
+    let list_events =
+        || cluster.kubectl(&["get", "events", "-n", "kube-system", "--field-selector=reason=ImageRefused"]);
+    poll_until("the Event", || list_events().contains("pod/web"));
+    assert!(list_events().contains("a builder disagrees: basement"), "{}", list_events());
 }

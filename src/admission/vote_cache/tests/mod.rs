@@ -1,3 +1,4 @@
+mod histories;
 mod outages;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use quorate_cluster::kept::MAX_ENTRY_BYTES;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Descriptor, ImageIndex, Manifest, Tag, media_type};
+use quorate_verify::attestation::predicate::BUILD_V1;
 use quorate_verify::attestation::{
     BuildContent, BuildPredicate, BuildRemarks, Bundle, NamedTrusts, SigstoreTrust, Statement,
     StatementClaim, TransparencyRequirement, envelope,
@@ -28,6 +30,7 @@ use crate::clock;
 use crate::clock::simulation::skip_time;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
+use crate::ops::sign::annotate_bundle;
 use crate::registry::RegistryClientOptions;
 use crate::sigstore::signer::KeyPair;
 
@@ -103,15 +106,20 @@ impl VotedImageFixture {
         assert_eq!(status.unwrap(), 201);
     }
 
+    fn digest(&self) -> Digest {
+        Digest::of(self.index.bytes())
+    }
+
     /// Has a builder vote that the build had this result.
     async fn attach_vote(&self, builder: usize, result: u8) {
         let (repository, slot) = (&self.image.repository, BUILDERS[builder].parse().unwrap());
         let bundle = self.sign_vote(builder, result, 1);
         let attached = Registry::new(RegistryClientOptions::default()).unwrap();
-        attached.attach_bundle(true, repository, &self.child, &slot, &bundle, BTreeMap::new()).await.unwrap();
+        let annotations = annotate_bundle(BUILD_V1, None);
+        attached.attach_bundle(true, repository, &self.child, &slot, &bundle, annotations).await.unwrap();
     }
 
-    fn sign_vote(&self, builder: usize, result: u8, sequence: u64) -> Vec<u8> {
+    fn build_statement(&self, builder: usize, result: u8, sequence: u64) -> Vec<u8> {
         let statement = Statement {
             name: self.image.repository.clone(),
             subject: self.child.digest,
@@ -131,7 +139,11 @@ impl VotedImageFixture {
                 remarks: BuildRemarks::default(),
             },
         };
-        let (payload, key) = (statement.to_payload().unwrap(), &self.keys[builder]);
+        statement.to_payload().unwrap()
+    }
+
+    fn sign_vote(&self, builder: usize, result: u8, sequence: u64) -> Vec<u8> {
+        let (payload, key) = (self.build_statement(builder, result, sequence), &self.keys[builder]);
         let signature = key.sign(&envelope::pre_auth_encoding(&payload)).unwrap();
         let bundle = Bundle::from_key_signature(
             envelope::build_envelope(payload, signature),

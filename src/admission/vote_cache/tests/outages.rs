@@ -5,6 +5,7 @@ use std::future::pending;
 use quorate_bed::CannedResponse;
 
 use super::*;
+use crate::admission::vote_cache::memory::TAG_MAX_AGE;
 
 /// A request that gives up. Nothing else can end its wait, so the result does not depend on the load.
 const SHORT_WAIT: Duration = Duration::from_millis(200);
@@ -141,6 +142,30 @@ async fn a_closed_repository_for_votes_hides_no_dissent_in_another() {
 }
 
 #[tokio::test]
+async fn a_known_tag_downloads_no_manifest() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let rules = fixture.generation_with(&[0, 1]);
+    let tag = "latest".parse().unwrap();
+    let name = ImageName::from(fixture.image.repository.at_tag(Clone::clone(&tag)));
+    let request =
+        async || cache.get_or_fetch_votes(&rules, &name, "", Instant::now() + READ_TIMEOUT).await.unwrap();
+    request().await;
+    cache.keep_tag(&rules.rules, &tag, &fixture.image).await;
+
+    fixture.registry.clear_requests();
+    skip_time(TAG_MAX_AGE);
+    request().await;
+    assert_eq!(fixture.registry.requests().len(), 1);
+
+    skip_time(APPROVAL_MAX_AGE);
+    request().await;
+    let requests = fixture.registry.requests();
+    assert!(requests.iter().any(|request| request.path.contains("/referrers/")));
+    assert!(!requests.iter().any(|request| request.method == "GET" && request.path.contains("/manifests/")));
+}
+
+#[tokio::test]
 async fn a_recent_approval_ends_with_its_votes_its_name_and_its_time() {
     let fixture = VotedImageFixture::start().await;
     let cache = fixture.open_cache();
@@ -160,4 +185,20 @@ async fn a_recent_approval_ends_with_its_votes_its_name_and_its_time() {
     let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1)]).await;
     import_replica_votes(&cache.folder, &rules.rules, disputed).unwrap();
     assert!(!is_recent(&name));
+}
+
+#[tokio::test]
+async fn a_recent_approval_does_not_outlast_a_waiver() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let end = clock::now() + SignedDuration::from_mins(4);
+    fixture.attach_vote(2, 2).await;
+    let dissent = Digest::of(&fixture.build_statement(2, 2, 1));
+    let waiver = format!("[[waive]]\nstatement = '{dissent}'\nreason = 'a broken disk'\nuntil = {end:.0}\n");
+    let rules = RulesGeneration::new(fixture.rules_with(&[0, 1, 2], &waiver));
+
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
+    assert!(cache.find_recent_approval(&rules, &fixture.image.clone().into()).is_none());
+    skip_time(Duration::from_secs(250));
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
 }
