@@ -83,6 +83,8 @@ mod progress;
 #[cfg(feature = "cli")]
 mod rebuild;
 #[cfg(feature = "cli")]
+mod recently_used;
+#[cfg(feature = "cli")]
 mod registry;
 #[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the program uses it"))]
 pub mod report;

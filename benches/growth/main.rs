@@ -7,6 +7,7 @@
 #![allow(clippy::print_stdout, reason = "the table is its result")]
 
 mod idle_rebuild;
+mod status;
 #[path = "../voters/mod.rs"]
 mod voters;
 
@@ -49,7 +50,7 @@ fn main() {
     print_row("verify: platforms, 2 votes each", [1, 9], |platforms| measure_verify(2, platforms, 1, 1));
     print_row("verify: images in one command", [10, 100], |images| measure_verify(2, 1, images, 1));
     print_row("promote: tags that the repository has", [2_000, 20_000], measure_promote);
-    print_row("status --all: releases of 2 platforms", [100, 1_000], measure_status);
+    print_row("status --all: releases of 2 platforms", [100, 1_000], status::measure_all_releases);
     print_row("push: MB in one layer", [50, 500], measure_push);
     print_row("verify: images in the policy", [10, 100], measure_large_policy);
     let costs = LazyCell::new(|| [80, 800].map(measure_next_release));
@@ -59,12 +60,21 @@ fn main() {
     }
     print_row("compare: MB in each of two images", [50, 500], |size| measure_compare(size as u64));
     print_row("idle round of rebuild: images with 1000 tags each", [5, 50], idle_rebuild::measure_idle_round);
+
+    if is_selected("status requests") {
+        status::print_requests();
+    }
+}
+
+/// Whether the arguments select the row or table with this name.
+fn is_selected(what: &str) -> bool {
+    let names: Vec<_> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
+    names.is_empty() || names.iter().any(|name| what.starts_with(name))
 }
 
 /// What it costs by one size and by another.
 fn print_row(what: &str, [small, large]: [usize; 2], cost: impl Fn(usize) -> Cost) {
-    let names: Vec<_> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
-    if !names.is_empty() && !names.iter().any(|name| what.starts_with(name)) {
+    if !is_selected(what) {
         return;
     }
     let (before, after) = (cost(small), cost(large));
@@ -230,26 +240,4 @@ fn measure_next_release(size: u64) -> [Cost; 3] {
         env.quorate(&command(RUNS).split(' ').collect::<Vec<_>>()).exits(0);
         measure_runs(&env, &|run| command(run).split(' ').map(str::to_owned).collect())
     })
-}
-
-/// `status` with the lists for a clean-up. Each release has a version tag, a candidate tag and four votes.
-fn measure_status(releases: usize) -> Cost {
-    let env = TestEnv::start();
-    let systems = [SYSTEMS[0], SYSTEMS[1]].map(|name| name.parse().unwrap());
-    let mut voters = Voters::new(&env.repository(), 2);
-    env.write("quorate.toml", voters.policy(&systems));
-
-    let runtime = Runtime::new().unwrap();
-    let registry = registry_client();
-    for number in 0..u32::try_from(releases).unwrap() {
-        voters.git_ref = Some(format!("refs/tags/v1.0.{number}"));
-        let digest = runtime.block_on(voters.release(&registry.with_memory_share(1), &systems, number, 1));
-
-        let index = client::get_manifest(&env.host(), "acme/app", &digest.to_string()).unwrap();
-        let kind = index.header("content-type").unwrap();
-        for tag in [format!("1.0.{number}"), format!("git-{number}")] {
-            assert_eq!(client::put_manifest(&env.host(), "acme/app", &tag, kind, &index.body).unwrap(), 201);
-        }
-    }
-    measure_runs(&env, &|_| ["status", "--all", "-o", "json"].map(str::to_owned).into())
 }

@@ -161,6 +161,13 @@ impl Bench {
         let ours = workloads
             .each_ref()
             .map(|workload| workload.measure(&|_| vec![workload.project.command(&["status"])]));
+        let without_cache = workloads.each_ref().map(|workload| {
+            workload.measure(&|run| {
+                let mut command = workload.project.command(&["status"]);
+                command.env("XDG_CACHE_HOME", workload.project.path(&format!("cache-{run}")));
+                vec![command]
+            })
+        });
         let by_hand = self.peers.path_of(Peer::Crane).map(|crane| {
             workloads.each_ref().map(|workload| {
                 workload.measure(&|_| {
@@ -176,7 +183,8 @@ impl Bench {
         });
 
         let rows = vec![
-            ("quorate".to_owned(), Some(ours)),
+            ("quorate".to_owned(), Some(without_cache)),
+            ("quorate, with its cache".to_owned(), Some(ours)),
             ("crane ls, and verify for each version".to_owned(), by_hand),
         ];
         self.print_table("status of 20 releases, 2 platforms × 2 votes", rows);

@@ -14,6 +14,7 @@ use quorate::policy::Policy;
 use quorate_bed::client;
 use quorate_bed::image::Image;
 use quorate_support::{COMMIT, SOURCE};
+use quorate_types::oci::index::CREATED_ANNOTATION;
 use quorate_types::oci::media_type;
 use quorate_verify::attestation::envelope;
 
@@ -62,11 +63,25 @@ impl Voters {
         number: u32,
         votes: usize,
     ) -> Digest {
+        self.release_image(registry, systems, number, votes, None).await
+    }
+
+    /// Like [`Self::release`]. With `shared_content`, the images are those of all other releases with this content, and only
+    /// the time in the index differs.
+    pub(crate) async fn release_image(
+        &self,
+        registry: &Registry,
+        systems: &[NixSystem],
+        number: u32,
+        votes: usize,
+        shared_content: Option<u32>,
+    ) -> Digest {
+        let content = shared_content.unwrap_or(number).to_be_bytes();
         let (host, path) = (self.repository.host().to_owned(), self.repository.path().to_owned());
         let mut children = Vec::new();
         for system in systems {
             let platform = system.platform();
-            let files: [(&str, &[u8], u32); 1] = [("number", &number.to_be_bytes(), 0o644)];
+            let files: [(&str, &[u8], u32); 1] = [("number", &content, 0o644)];
             let image = Image::build("linux", platform.architecture(), platform.variant(), &files);
             let (manifest, config) = (image.manifest.clone(), Digest::of(&image.config));
             let (host, path, tag) =
@@ -81,7 +96,9 @@ impl Voters {
             stream::iter(all).buffer_unordered(CONCURRENT_VOTES).collect::<Vec<()>>().await;
             children.push(child);
         }
-        let index = ImageIndex::assemble(children, BTreeMap::new()).unwrap();
+        let time = shared_content.map(|_| jiff::Timestamp::from_second(number.into()).unwrap());
+        let annotations = time.map(|time| (CREATED_ANNOTATION.to_owned(), time.to_string()));
+        let index = ImageIndex::assemble(children, annotations.into_iter().collect()).unwrap();
         let (bytes, digest) = (index.bytes().to_vec(), Digest::of(index.bytes()));
         let put = move || {
             client::put_manifest(&host, &path, &digest.to_string(), media_type::INDEX, &bytes).unwrap()

@@ -76,7 +76,7 @@ fn main() -> ExitCode {
     release_with_quorum(&project);
     let refusal = release_with_dissent(&project);
     move_latest_by_hand(&project);
-    show_status(&project);
+    restore_latest(&project);
     println!("\nAll steps went as they should.");
 
     if let Some(file) = options.picture {
@@ -177,12 +177,6 @@ fn release_with_dissent(project: &Project) -> String {
     format!("{votes}…\n\n{latest}\n")
 }
 
-fn show_status(project: &Project) {
-    print_title("A release engineer looks at all releases");
-    let status = project.shell.run(0, "status");
-    assert!(status.contains("`latest` names an unapproved image"));
-}
-
 fn move_latest_by_hand(project: &Project) {
     let Project { shell, image, .. } = project;
 
@@ -203,6 +197,20 @@ fn move_latest_by_hand(project: &Project) {
 
     print_title("The deploy job refuses this image");
     assert_eq!(shell.run(1, &format!("verify {image}:latest")).matches("0 (2 needed)").count(), 2);
+}
+
+fn restore_latest(project: &Project) {
+    let Project { shell, image, .. } = project;
+
+    print_title("A release engineer looks at all releases");
+    let status = shell.run(0, "status");
+    assert!(status.contains("`latest` names an unapproved image"));
+
+    print_title("The command of the report restores `latest`");
+    let (_, command) = status.split_once("Next:\nquorate ").expect("the report ends with a command");
+    shell.run(0, command.trim_end());
+    assert_eq!(project.resolve_tag("latest"), project.resolve_tag(FIRST.version));
+    shell.run(0, &format!("verify {image}:latest"));
 }
 
 /// Creates the state in which the trial of `docs/examples.md` begins.

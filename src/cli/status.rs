@@ -17,18 +17,20 @@ use super::policy_args::PolicySourceArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
+use crate::ops::SharedChecks;
 use crate::ops::context::JudgingContext;
-use crate::ops::log_check::RunLogCache;
-use crate::ops::status::{StatusRun, suggest_next_step};
+use crate::ops::status::{StatusRun, ends_soon};
 use crate::registry::Access;
-use crate::report::status::{ApprovalChange, MEDIA_TYPE, StatusReport};
+use crate::report::status::{
+    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
+};
 use crate::report::style::{format_count, quote_for_shell};
 use crate::{clock, files};
 
 /// Show the releases and candidates of repositories
 ///
 /// Prints one row for each release and candidate, with its version, votes, state and tags. Each release tag is checked as
-/// by `verify`. The exit code is 0, or 3 if a read failed. Use `verify` to protect a deployment.
+/// by `verify`, and each release is planned as by `promote --dry-run`. The exit code is 0, or 3 if a read failed. Use `verify` to protect a deployment.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -46,7 +48,8 @@ pub(super) struct StatusArgs {
     all: bool,
     /// Show which approvals this policy would change
     ///
-    /// All releases are read. The exit code is 1 if this policy refuses a released image.
+    /// All releases are read. The exit code is 1 if this policy refuses a released image, and 3 if a release cannot be
+    /// judged.
     #[arg(long, value_name = "FILE", env = "QUORATE_NEW_POLICY")]
     new_policy: Option<PathBuf>,
 }
@@ -74,30 +77,37 @@ impl CliCommand for StatusArgs {
             None => None,
         };
 
+        for repository in &repositories {
+            registry.announce_access(repository, Access::Pull)?;
+        }
+        let snapshot = &registry.with_snapshot(files::cache_folder("manifests"));
+        let (checks, new_checks) = (SharedChecks::new(), SharedChecks::new());
+        let to_context = |policy, trusts, checks| {
+            JudgingContext::new(snapshot, policy, trusts, &evidence_from).with_shared_checks(checks)
+        };
         let run = StatusRun {
-            context: JudgingContext::new(&registry, &policy, &trusts, &evidence_from),
-            new_policy: new_policy.as_ref().zip(new_trusts.as_ref()),
+            context: to_context(&policy, &trusts, &checks),
+            new_context: (new_policy.as_ref().zip(new_trusts.as_ref()))
+                .map(|(policy, trusts)| to_context(policy, trusts, &new_checks)),
             reads_all: self.all || new_policy.is_some(),
             lists_kept_objects: session.options.output == OutputFormat::Json,
-            logs: RunLogCache::default(),
-            new_logs: RunLogCache::default(),
+            shared_options: self.format_shared_options(session),
+            has_log_keys: std::env::var_os("QUORATE_ANCHOR").is_some_and(|keys| !keys.is_empty()),
         };
-        let mut statuses = Vec::new();
-        for repository in repositories {
-            registry.announce_access(repository, Access::Pull)?;
-            statuses.push(run.read_repository(repository).await);
-        }
+        let statuses = run.read_repositories(&repositories).await;
 
-        let next_step = if new_policy.is_some() { None } else { suggest_next_step(&statuses) };
         let report = StatusReport {
+            next_command: run.suggest_next_step(&statuses).filter(|_| new_policy.is_none()),
             repositories: statuses,
             policy: policy.digest(),
             new_policy: new_policy.as_ref().map(Policy::digest),
-            next_command: next_step.map(|command| command + &self.format_shared_options(session)),
             now: clock::now(),
         };
-        let error = find_error(&report);
-        Ok(CommandOutput::new(report, error))
+        let error = find_lost_approvals(&report)
+            .or_else(|| find_failed_read(&report, run.reads_all))
+            .or_else(|| new_policy.as_ref().and_then(|_| self.find_unjudged_releases(&report, &policy)));
+        let notes = describe_waivers_without_row(&report, &policy);
+        Ok(CommandOutput::new(report, error).with_notes(notes))
     }
 }
 
@@ -135,6 +145,35 @@ impl StatusArgs {
         Ok(exact)
     }
 
+    /// The error of a preview that could not compare the policies on all releases.
+    fn find_unjudged_releases(&self, report: &StatusReport, policy: &Policy) -> Option<Error> {
+        let fail = |why: String| Error::undecided(format!("the preview is incomplete: {why}"));
+
+        let mut patterns = policy.image_rules().iter().map(ImageRule::pattern);
+        if self.repositories.is_empty()
+            && let Some(pattern) = patterns.find(|pattern| !matches!(pattern, RepositoryPattern::Exact(_)))
+        {
+            let error = fail(format!("it does not cover `{pattern}`"));
+            return Some(error.hint("name the repositories: `quorate status REPOSITORY…`"));
+        }
+
+        let mut governed =
+            report.repositories.iter().filter(|status| policy.find_image_rule(&status.repository).is_some());
+        governed.find_map(|status| {
+            let repository = &status.repository;
+            if !status.exists {
+                let hint = "check its name and the login. If it has no releases yet, name only the other repositories";
+                return Some(fail(format!("the registry has no repository `{repository}`")).hint(hint));
+            }
+
+            let tag = &find_unjudged_row(status)?.release_tags().next()?.name;
+            Some(fail(format!("neither policy approves `{repository}:{tag}`")).hint(
+                "give the preview the options of `verify`, such as `--evidence-from` and `--trusted-root`. If the release \
+                 has lost its votes, restore them, or withdraw it",
+            ))
+        })
+    }
+
     /// The options that the next command needs to reach the same verdict.
     fn format_shared_options(&self, session: &CommandSession) -> String {
         let policy = self.rules.policy.clone().or_else(files::find_default_policy);
@@ -156,8 +195,40 @@ impl StatusArgs {
     }
 }
 
-/// The error that sets the exit code. A lost approval is more severe than a failed read.
-fn find_error(report: &StatusReport) -> Option<Error> {
+/// A note for each waiver that ends soon, and may be about a release that was left out.
+fn describe_waivers_without_row(report: &StatusReport, policy: &Policy) -> Vec<String> {
+    if report.repositories.iter().all(|status| status.left_out.releases == 0) {
+        return Vec::new();
+    }
+
+    let shown: BTreeSet<_> =
+        report.rows().filter_map(|row| Some(row.ending_waiver.as_ref()?.until)).collect();
+    let ending = policy.waivers().iter().filter(|waiver| ends_soon(waiver.until, report.now));
+    ending
+        .filter(|waiver| !shown.contains(&waiver.until))
+        .map(|waiver| {
+            format!("the waiver for {} ends at {}; `--all` shows its release", waiver.statement, waiver.until)
+        })
+        .collect()
+}
+
+/// A release that both policies refuse, perhaps only because this run did not find its votes or its log entry.
+fn find_unjudged_row(status: &RepositoryStatus) -> Option<&ReleaseRow> {
+    let is_judged = |row: &ReleaseRow| {
+        row.has_approved_tag()
+            || matches!(row.change, Some(ApprovalChange::Gains(_)))
+            || matches!(row.state, ReleaseState::Disputed | ReleaseState::Withdrawn)
+            || row.promotion.is_some() && !row.tags.iter().any(RowTag::is_alarm)
+    };
+    let mut tagged = status.rows.iter().filter(|row| row.release_tags().next().is_some());
+
+    // Next to judged releases, versions from before the first vote and lasting refusals are no sign of a missing option.
+    let has_judged_release = tagged.clone().any(is_judged);
+    tagged.find(|row| !is_judged(row) && (row.state == ReleaseState::Unapproved || !has_judged_release))
+}
+
+/// The error if the new policy refuses a released image.
+fn find_lost_approvals(report: &StatusReport) -> Option<Error> {
     let mut refusals = Vec::new();
     let mut refused_releases = 0;
     for row in report.rows() {
@@ -167,24 +238,32 @@ fn find_error(report: &StatusReport) -> Option<Error> {
         }
     }
 
-    if refused_releases > 0 {
-        let error = Error::refusal(format!(
-            "the new policy refuses {}",
-            format_count(refused_releases, "released image")
-        ));
-        // The lines for the newest row also keep the earlier ones.
-        return Some(match refusals.iter().find(|refusal| !refusal.repairs.is_empty()) {
-            // A line may not apply: an unknown signer can also be a removed builder.
-            Some(refusal) if refusal.lacks_votes => error.hint(format!(
-                "check whether these releases may end. If not, get their missing votes first. {}",
-                refusal.repairs
-            )),
-            Some(refusal) => error.hint(format!("check whether these releases may end. {}", refusal.repairs)),
-            None => error.hint("check whether these releases may end. If not, get their missing votes first"),
-        });
+    if refused_releases == 0 {
+        return None;
     }
 
-    let failure = report.read_errors().next()?;
+    let error = Error::refusal(format!(
+        "the new policy refuses {}",
+        format_count(refused_releases, "released image")
+    ));
+    // The lines for the newest row also keep the earlier ones.
+    Some(match refusals.iter().find(|refusal| !refusal.repairs.is_empty()) {
+        // A line may not apply: an unknown signer can also be a removed builder.
+        Some(refusal) if refusal.lacks_votes => error.hint(format!(
+            "check whether these releases may end. If not, get their missing votes first. {}",
+            refusal.repairs
+        )),
+        Some(refusal) => error.hint(format!("check whether these releases may end. {}", refusal.repairs)),
+        None => error.hint("check whether these releases may end. If not, get their missing votes first"),
+    })
+}
+
+/// The error if a read failed. Without `--all`, a limit on pulls only shortens the report, unless it leaves no row.
+fn find_failed_read(report: &StatusReport, reads_all: bool) -> Option<Error> {
+    let cut_short = report.repositories.iter().filter(|status| reads_all || status.rows.is_empty());
+    let failure =
+        report.read_errors().chain(cut_short.filter_map(|status| status.pull_limit.as_ref())).next()?;
+
     let hint = failure.hint_text().unwrap_or("run the same command again");
     Some(Error::undecided("the status is incomplete").caused_by(failure.clone()).hint(hint))
 }

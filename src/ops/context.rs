@@ -19,8 +19,10 @@ use quorate_verify::unread_votes::UnreadVotes;
 
 use super::image_parts::{
     GatheredImage, accepted_predicate_types, find_withheld_vote_error, list_child_manifests,
-    read_manifest_and_config, verify_image_parts,
+    read_manifest_and_config, verify_bundle_signer, verify_image_parts_with,
 };
+use super::log_check::RunLogCache;
+use super::shared_checks::SharedChecks;
 use crate::clock;
 use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest, is_denied};
 
@@ -40,6 +42,8 @@ pub(crate) struct JudgingContext<'a> {
     commit_hints: Option<&'a CommitHints>,
     /// Whether every verdict stands without the votes in an unreadable repository of `names`.
     are_names_optional: bool,
+    /// Set if the run judges the same images many times.
+    shared_checks: Option<&'a SharedChecks>,
 }
 
 /// When the tags of votes are read on a registry with the referrers API. A vote has such a tag if the registry did not
@@ -94,6 +98,7 @@ impl<'a> JudgingContext<'a> {
             vote_tags,
             commit_hints: None,
             are_names_optional: false,
+            shared_checks: None,
         }
     }
 
@@ -113,6 +118,16 @@ impl<'a> JudgingContext<'a> {
         Self { are_names_optional: true, ..self }
     }
 
+    /// A context that verifies each bundle and each release log once. No other policy may use the same `checks`.
+    pub(crate) fn with_shared_checks(self, checks: &'a SharedChecks) -> Self {
+        Self { shared_checks: Some(checks), ..self }
+    }
+
+    /// The release logs of the run, if its verdicts share them.
+    pub(crate) fn shared_logs(&self) -> Option<&'a RunLogCache> {
+        self.shared_checks.map(|checks| &checks.logs)
+    }
+
     /// A context whose requests have their own deadline and memory limit.
     pub(crate) fn with_deadline(&self, deadline: Duration) -> Self {
         Self { registry: self.registry.with_deadline(deadline), ..*self }
@@ -120,7 +135,12 @@ impl<'a> JudgingContext<'a> {
 
     /// A context whose requests have their own memory limit, for one of many images.
     pub(crate) fn with_own_memory(&self) -> Self {
-        Self { registry: self.registry.with_memory_share(1), ..*self }
+        self.with_memory_share(1)
+    }
+
+    /// A context with one of `parts` equal shares of the memory limit, for work on several images at a time.
+    pub(crate) fn with_memory_share(&self, parts: usize) -> Self {
+        Self { registry: self.registry.with_memory_share(parts), ..*self }
     }
 
     /// A context that reads each repository at its own registry.
@@ -268,6 +288,14 @@ impl<'a> JudgingContext<'a> {
         }
     }
 
+    /// Whether any repository has a bundle that may be a vote on the image of one platform. Nothing is verified.
+    pub(crate) async fn has_bundles(&self, repository: &Repository, image: Digest) -> Result<bool, Error> {
+        let location = repository.into();
+        let places = self.vote_repositories(repository).into_iter().chain(self.origin_repositories(location));
+        let found = try_join_all(places.map(|place| self.collect_votes(location, place, image))).await?;
+        Ok(found.iter().any(|collected| !collected.bundles.is_empty()))
+    }
+
     /// The repositories that may have votes on an image of `repository`.
     pub(crate) fn vote_repositories<'r>(&'r self, repository: &'r Repository) -> BTreeSet<&'r Repository> {
         self.evidence_from.iter().chain([repository]).collect()
@@ -281,8 +309,12 @@ impl<'a> JudgingContext<'a> {
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> JudgedImage {
+        let verify = |bundle: &[u8]| {
+            let verify = || verify_bundle_signer(bundle, self.policy, self.trusts);
+            self.shared_checks.map_or_else(verify, |checks| checks.verify_once(bundle, verify))
+        };
         let gathered =
-            verify_image_parts(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
+            verify_image_parts_with(location.judged_as, parts, skipped.to_vec(), self.policy, verify);
         let verdict = self.decide(&gathered, expected);
         JudgedImage { gathered, verdict, unread_origin: None }
     }

@@ -12,7 +12,7 @@ use quorate_verify::attestation::BundleRejection;
 use quorate_verify::attestation::predicate::{BUILD_V1, DISSENT_V1};
 pub(crate) use quorate_verify::gathered_image::{
     AnyAttestation, GatheredImage, VerifiedBundle, list_child_manifests, verify_any_bundle,
-    verify_bundle_signer, verify_image_parts,
+    verify_bundle_signer, verify_image_parts, verify_image_parts_with,
 };
 use quorate_verify::policy::Policy;
 

@@ -26,6 +26,7 @@ pub mod push;
 pub(crate) mod rebuild;
 pub mod record;
 pub(crate) mod requirements;
+mod shared_checks;
 pub mod sign;
 pub(crate) mod status;
 pub mod verify;
@@ -34,5 +35,6 @@ pub mod withdraw;
 
 pub(crate) use answer::answer_from_error;
 pub(crate) use image_parts::fetch_required_manifest;
+pub(crate) use shared_checks::SharedChecks;
 
 pub use crate::compat::ops::root::*;

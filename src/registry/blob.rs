@@ -7,6 +7,7 @@ use super::Registry;
 use super::absence::Presence;
 use super::error::RegistryError;
 use super::host::Access;
+use super::snapshot::BlobRequest;
 use super::transport::{BodyReceiver, BodySink, FollowRedirects, RegistryRequest};
 
 impl Registry {
@@ -17,6 +18,20 @@ impl Registry {
     /// - [`RegistryError::DigestMismatch`] when the content has another digest
     /// - [`RegistryError::SizeMismatch`] when the digest is right, but not the given `size`
     pub async fn fetch_blob(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+        size: Option<u64>,
+        limit: u64,
+    ) -> Result<Option<Vec<u8>>, RegistryError> {
+        let Some(snapshot) = &self.snapshot else {
+            return self.download_blob(repository, digest, size, limit).await;
+        };
+        let blob = BlobRequest { repository: repository.clone(), digest, size, limit };
+        Box::pin(snapshot.fetch_blob(self, blob)).await
+    }
+
+    pub(super) async fn download_blob(
         &self,
         repository: &Repository,
         digest: Digest,

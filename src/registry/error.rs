@@ -132,6 +132,10 @@ pub enum RegistryError {
         /// The value of the `Retry-After` header.
         retry_after: Option<Duration>,
     },
+    /// A command that only reports has left the remaining pulls to the next release.
+    #[doc(hidden)]
+    #[error("{host} limits pulls, and the remaining pulls are reserved for a release")]
+    PullsReserved { host: String },
     /// The registry returned 408 or 5xx in every attempt.
     #[error("{asked}: the registry failed: {reply}, {attempts} attempt(s)")]
     Server {
@@ -230,7 +234,7 @@ impl RegistryError {
             Self::Unreachable { .. } | Self::NoRegistry { .. } => RegistryCode::Unreachable,
             Self::Timeout { .. } => RegistryCode::Timeout,
             Self::Denied { .. } => RegistryCode::Denied,
-            Self::Throttled { .. } => RegistryCode::Throttled,
+            Self::Throttled { .. } | Self::PullsReserved { .. } => RegistryCode::Throttled,
             Self::Server { .. } | Self::UnreadableTag { .. } => RegistryCode::ServerError,
             Self::Refused { .. } => RegistryCode::Refused,
             Self::Malformed { .. } => RegistryCode::Malformed,
@@ -266,6 +270,50 @@ impl RegistryError {
                 | Self::Throttled { .. }
                 | Self::Server { .. }
         )
+    }
+
+    /// The same error for another caller. The cause of a failed connection only keeps its text.
+    pub(super) fn duplicate(&self) -> Self {
+        match self {
+            Self::Setup(why) => Self::Setup(why.clone()),
+            Self::Unreachable { asked, attempts, tls, source } => {
+                let first: &(dyn StdError + 'static) = &**source;
+                let causes = std::iter::successors(Some(first), |&cause| cause.source());
+                let source = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ").into();
+                Self::Unreachable { asked: asked.clone(), attempts: *attempts, tls: *tls, source }
+            }
+            Self::NoRegistry { asked, server, reply } => {
+                Self::NoRegistry { asked: asked.clone(), server: server.clone(), reply: reply.clone() }
+            }
+            Self::UnreadableTag { tag } => Self::UnreadableTag { tag: tag.clone() },
+            Self::Timeout { asked, whole_run } => {
+                Self::Timeout { asked: asked.clone(), whole_run: *whole_run }
+            }
+            Self::Denied { asked, reply, lookup } => {
+                Self::Denied { asked: asked.clone(), reply: reply.clone(), lookup: lookup.clone() }
+            }
+            &Self::Throttled { ref asked, ref reply, attempts, retry_after } => {
+                Self::Throttled { asked: asked.clone(), reply: reply.clone(), attempts, retry_after }
+            }
+            Self::PullsReserved { host } => Self::PullsReserved { host: host.clone() },
+            Self::Server { asked, reply, attempts } => {
+                Self::Server { asked: asked.clone(), reply: reply.clone(), attempts: *attempts }
+            }
+            Self::Refused { asked, reply } => Self::Refused { asked: asked.clone(), reply: reply.clone() },
+            Self::Malformed { asked, why } => Self::Malformed { asked: asked.clone(), why: why.clone() },
+            Self::DigestMismatch { asked, expected, found } => {
+                Self::DigestMismatch { asked: asked.clone(), expected: *expected, found: *found }
+            }
+            Self::SizeMismatch { asked, expected, found } => {
+                Self::SizeMismatch { asked: asked.clone(), expected: *expected, found: *found }
+            }
+            Self::TooLarge { what, limit } => Self::TooLarge { what: what.clone(), limit: *limit },
+            Self::TooMany { what, limit } => Self::TooMany { what: what.clone(), limit: *limit },
+            Self::Redirect { asked, to, why } => Self::Redirect { asked: asked.clone(), to: to.clone(), why },
+            Self::Credentials { host, why, realm } => {
+                Self::Credentials { host: host.clone(), why: why.clone(), realm: realm.clone() }
+            }
+        }
     }
 
     /// Whether the registry does not implement the request.
@@ -347,6 +395,7 @@ impl RegistryError {
             }
             Self::Credentials { host, .. } => format!("docker login {host}"),
             Self::Throttled { .. } => "the registry limits the rate of requests: try again later; commands that write wait longer with a higher `--timeout`".to_owned(),
+            Self::PullsReserved { host } => format!("try again later, or get a higher limit with `docker login {host}`; downloaded manifests stay in the cache"),
             Self::Server { .. } => "try again later".to_owned(),
             Self::Setup(_) => TLS_SETUP_HINT.to_owned(),
             Self::Timeout { .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),

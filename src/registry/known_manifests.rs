@@ -2,7 +2,6 @@
 //!
 //! A known manifest is only used after a HEAD request has returned its digest. So moved tags and deletions are noticed.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use quorate_types::oci::pack::ImagePart;
@@ -11,43 +10,30 @@ use reqwest::Method;
 
 use super::manifest::FetchedManifest;
 use super::{Access, Registry, RegistryError};
+use crate::recently_used::RecentlyUsed;
 use crate::sync::lock;
 
 /// After this many bytes of other manifests were used, a manifest may be forgotten.
-const GENERATION_BYTES: usize = 16 << 20;
-/// The memory of an entry in addition to its content.
-const ENTRY_OVERHEAD_BYTES: usize = 256;
+const GENERATION_BYTES: usize = 2 << 20;
 
 /// The most recently used manifests. Clones share them.
-#[derive(Clone, Default)]
-pub(crate) struct KnownManifests(Arc<Mutex<Generations>>);
+#[derive(Clone)]
+pub(crate) struct KnownManifests(Arc<Mutex<RecentlyUsed<Digest, ImagePart>>>);
 
-#[derive(Default)]
-struct Generations {
-    current: HashMap<Digest, ImagePart>,
-    current_bytes: usize,
-    previous: HashMap<Digest, ImagePart>,
+impl Default for KnownManifests {
+    fn default() -> Self {
+        Self(Arc::new(Mutex::new(RecentlyUsed::new(GENERATION_BYTES))))
+    }
 }
 
 impl KnownManifests {
     pub(crate) fn insert(&self, manifest: ImagePart) {
-        let digest = Digest::of(&manifest.bytes);
-        let size = manifest.bytes.len() + manifest.media_type.len() + ENTRY_OVERHEAD_BYTES;
-
-        let generations = &mut *lock(&self.0);
-        generations.previous.remove(&digest);
-        if generations.current.insert(digest, manifest).is_none() {
-            generations.current_bytes += size;
-        }
-        if generations.current_bytes > GENERATION_BYTES {
-            generations.previous = std::mem::take(&mut generations.current);
-            generations.current_bytes = 0;
-        }
+        let size = manifest.bytes.len() + manifest.media_type.len();
+        lock(&self.0).insert(Digest::of(&manifest.bytes), manifest, size);
     }
 
     fn get(&self, digest: Digest) -> Option<ImagePart> {
-        let generations = lock(&self.0);
-        generations.current.get(&digest).or_else(|| generations.previous.get(&digest)).cloned()
+        lock(&self.0).get(digest)
     }
 }
 
@@ -76,7 +62,6 @@ impl Registry {
             return Ok(None);
         }
 
-        known.insert(manifest.clone());
         let host = self.host_for(&reference.repository)?;
         let endpoint = format!("manifests/{}", reference.target);
         let request_line = host

@@ -153,6 +153,9 @@ impl Registry {
         limit: u64,
         bypass_caches: bool,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
+        if let Some(snapshot) = &self.snapshot {
+            return Box::pin(snapshot.fetch_manifest(self, reference, limit)).await;
+        }
         if let Some(cached) = self.find_cached_manifest(reference, limit).await? {
             return Ok(Some(cached));
         }
@@ -184,7 +187,7 @@ impl Registry {
         };
 
         let asked_at = Instant::now();
-        let response = self.send(&host, request).await?;
+        let response = self.send_within_pull_limit(&host, request).await?;
         match response.presence {
             Presence::Found => {}
             Presence::Absent(AbsenceProof::Direct) => return Ok(None),
@@ -225,6 +228,9 @@ impl Registry {
         };
         self.remember_manifest(&fetched);
         self.cache_manifest(reference, &fetched);
+        if let Some(snapshot) = &self.snapshot {
+            snapshot.remember_manifest(&fetched);
+        }
         Ok(Some(fetched))
     }
 

@@ -7,6 +7,7 @@
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
 //! downloads, known_manifests           content that a run, or a service, downloads once
 //! mirrors                              the mirrors of a cluster, which replace registries for reads
+//! snapshot                             one read that all steps of a command share, with manifest_folder and pull_limit
 //! retention                            manifests that outlive their tags
 //!        │ RegistryRequest
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
@@ -33,12 +34,14 @@ mod known_manifests;
 mod late_content;
 mod late_tags;
 mod manifest;
+mod manifest_folder;
 mod mirrors;
 mod notes;
 mod pages;
 mod patience;
 mod payload;
 mod presence;
+mod pull_limit;
 mod push_rights;
 mod realm;
 mod referrers;
@@ -47,6 +50,7 @@ mod relay;
 mod relayed_blob;
 mod retention;
 mod run_error;
+mod snapshot;
 mod tag_list;
 pub(crate) mod tag_writer;
 mod tagged_artifacts;
@@ -79,7 +83,9 @@ use quorate_types::oci::Repository;
 pub use referrers::Referrers;
 pub(crate) use referrers_tag::referrers_tag_for;
 use reqwest::Method;
-pub(crate) use run_error::{find_retry_after, is_denied, is_registry_limit_error, is_unknown_content};
+pub(crate) use run_error::{
+    are_pulls_reserved, find_retry_after, is_denied, is_registry_limit_error, is_unknown_content,
+};
 pub use tags::UntagResult;
 use tokio::sync::Semaphore;
 pub(crate) use transport::BodySink;
@@ -132,6 +138,7 @@ pub struct Registry {
     downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
     known_manifests: Option<KnownManifests>,
     mirrors: Option<Arc<RegistryMirrors>>,
+    snapshot: Option<Arc<snapshot::RegistrySnapshot>>,
     /// Set for commands that write.
     is_patient: bool,
     notes: Option<Arc<notes::NotePrinter>>,
@@ -198,6 +205,7 @@ impl Registry {
             downloads: None,
             known_manifests: None,
             mirrors: None,
+            snapshot: None,
             is_patient: false,
             notes: None,
         }

@@ -1,5 +1,5 @@
-//! The waiting rule: a command that writes waits for a busy or late registry within its time limit, and prints why. Other
-//! clients only make a few quick retries.
+//! The waiting rule: a command that writes waits for a busy or late registry within its time limit, and prints why. A
+//! [snapshot](super::snapshot) waits for a short rate limit. Other clients only make a few quick retries.
 
 use std::time::Duration;
 
@@ -14,6 +14,9 @@ use super::manifest::FetchedManifest;
 use super::write_record::WriteRecord;
 use crate::http::retry::{self, Backoff, RetryPolicy};
 
+/// How long a snapshot waits for a rate limit. Limits on bursts usually last up to a minute.
+const MAX_SNAPSHOT_WAIT: Duration = Duration::from_secs(70);
+
 impl Registry {
     /// A client for a command that writes. It prints the reason for each wait as a [note](Self::with_notes).
     pub(crate) fn with_patience(self) -> Self {
@@ -21,7 +24,16 @@ impl Registry {
     }
 
     pub(super) fn retry_policy(&self) -> RetryPolicy {
-        if self.is_patient { RetryPolicy::patient_registry(self.time_left()) } else { RetryPolicy::REGISTRY }
+        self.max_wait().map_or(RetryPolicy::REGISTRY, RetryPolicy::patient_registry)
+    }
+
+    /// How long this client waits for a busy registry. `None` if it only makes quick retries.
+    fn max_wait(&self) -> Option<Duration> {
+        if self.snapshot.is_some() {
+            Some(self.time_left().min(MAX_SNAPSHOT_WAIT))
+        } else {
+            self.is_patient.then(|| self.time_left())
+        }
     }
 
     /// The pauses between the attempts of a write that takes several requests.
@@ -31,18 +43,13 @@ impl Registry {
 
     /// Prints that the command waits, unless the required `pause` is too long for that.
     pub(super) fn announce_busy_registry(&self, host: &RegistryHost, error: &RegistryError, pause: Duration) {
-        if pause < self.time_left() {
-            self.announce_wait(
-                &format!("{} asks for a pause ({})", host.name, error.reason()),
-                self.time_left(),
-            );
+        if let Some(limit) = self.max_wait().filter(|limit| pause < *limit) {
+            self.announce_wait(&format!("{} asks for a pause ({})", host.name, error.reason()), limit);
         }
     }
 
     pub(super) fn announce_wait(&self, reason: &str, limit: Duration) {
-        if self.is_patient
-            && let Some(notes) = self.claim_note(reason)
-        {
+        if let Some(notes) = self.claim_note(reason) {
             notes.print(&format!("{reason}; trying again for up to {} s", limit.as_secs()));
         }
     }

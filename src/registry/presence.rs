@@ -2,20 +2,26 @@
 
 use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::{Digest, Reference, Repository, media_type};
-use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
 use super::absence::{AbsenceProof, Presence};
 use super::error::RegistryError;
 use super::host::Access;
-use super::manifest::{ACCEPTED_MANIFEST_TYPES, parse_digest_header};
+use super::manifest::{ACCEPTED_MANIFEST_TYPES, RawManifest, parse_digest_header};
 use super::transport::{FollowRedirects, RegistryRequest, RegistryResponse};
 
 /// A manifest as the headers of a response describe it. The digest is not verified.
+#[derive(Clone)]
 pub(crate) struct ManifestHead {
     pub(crate) digest: Digest,
-    pub(crate) is_index: bool,
+    pub(super) media_type: String,
+}
+
+impl ManifestHead {
+    pub(crate) fn is_index(&self) -> bool {
+        media_type::is_index(&self.media_type)
+    }
 }
 
 impl Registry {
@@ -24,24 +30,31 @@ impl Registry {
         &self,
         reference: &Reference,
     ) -> Result<Option<ManifestHead>, RegistryError> {
+        match &self.snapshot {
+            Some(snapshot) => Box::pin(snapshot.fetch_manifest_head(self, reference)).await,
+            None => self.request_manifest_head(reference).await,
+        }
+    }
+
+    pub(super) async fn request_manifest_head(
+        &self,
+        reference: &Reference,
+    ) -> Result<Option<ManifestHead>, RegistryError> {
         let (response, digest) = self.send_manifest_head(reference).await?;
-        let content_type =
-            response.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        let is_index = media_type::is_index(content_type);
-        if let Some(digest) = digest
-            && (is_index || media_type::is_manifest(content_type))
+        if let Some((digest, media_type)) = digest.zip(response.content_type())
+            && (media_type::is_index(&media_type) || media_type::is_manifest(&media_type))
         {
-            return Ok(Some(ManifestHead { digest, is_index }));
+            return Ok(Some(ManifestHead { digest, media_type }));
+        }
+        if response.presence == Presence::Absent(AbsenceProof::Direct) {
+            return Ok(None);
         }
 
         let Some(fetched) = self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await? else {
             return Ok(None);
         };
-        let manifest = fetched.into_manifest()?;
-        Ok(Some(ManifestHead {
-            digest: manifest.digest,
-            is_index: media_type::is_index(&manifest.media_type),
-        }))
+        let RawManifest { digest, media_type, .. } = fetched.into_manifest()?;
+        Ok(Some(ManifestHead { digest, media_type }))
     }
 
     /// The response to a HEAD request, and the digest that it states for an existing manifest.
@@ -60,7 +73,7 @@ impl Registry {
         };
         let request_line = request.request_line(&host);
 
-        let response = self.send(&host, request).await?;
+        let response = self.send_within_pull_limit(&host, request).await?;
         let digest = match response.presence {
             Presence::Found => parse_digest_header(&response, &request_line).ok().flatten(),
             Presence::Absent(_) | Presence::Unknown => None,

@@ -33,6 +33,17 @@ impl Registry {
         repository: &Repository,
         digest: Digest,
     ) -> Result<Referrers, RegistryError> {
+        match &self.snapshot {
+            Some(snapshot) => Box::pin(snapshot.fetch_referrers(self, repository, digest)).await,
+            None => self.request_referrers(repository, digest).await,
+        }
+    }
+
+    pub(super) async fn request_referrers(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+    ) -> Result<Referrers, RegistryError> {
         let repository = &*self.locate_reads(repository);
         let host = self.host_for(repository)?;
         let path = repository.path();

@@ -28,6 +28,11 @@ pub(crate) fn is_denied(error: &Error) -> bool {
     matches!(error.find_cause(), Some(RegistryError::Denied { .. }))
 }
 
+/// Whether a read was left out to keep pulls for a release.
+pub(crate) fn are_pulls_reserved(error: &Error) -> bool {
+    matches!(error.find_cause(), Some(RegistryError::PullsReserved { .. }))
+}
+
 /// The pause that a registry requires with `Retry-After`, if its rate limit caused the error.
 pub(crate) fn find_retry_after(error: &Error) -> Option<Duration> {
     match error.find_cause()? {

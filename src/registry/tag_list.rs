@@ -44,6 +44,16 @@ impl Registry {
     /// # Errors
     /// [`RegistryError::TooMany`] after 1,000 pages or 100,000 tags.
     pub async fn list_tags(&self, repository: &Repository) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
+        match &self.snapshot {
+            Some(snapshot) => Box::pin(snapshot.list_tags(self, repository)).await,
+            None => self.request_tag_list(repository).await,
+        }
+    }
+
+    pub(super) async fn request_tag_list(
+        &self,
+        repository: &Repository,
+    ) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
         let repository = &*self.locate_reads(repository);
         let host = self.host_for(repository)?;
         let path = repository.path();

@@ -37,6 +37,11 @@ limits! {
     MAX_STATUS_RELEASES: usize = 20, "released images that `status` reads without `--all`";
     MAX_STATUS_CANDIDATES: usize = 50, "candidates that `status` reads without `--all`";
     MAX_STATUS_TAGS: usize = 5_000, "tags that `status` resolves without `--all`";
+    /// It applies if the repository has candidate tags, and more images than `MAX_STATUS_CANDIDATES` without a release tag.
+    MAX_STATUS_OTHER_IMAGES: usize = 200, "images under other tags that `status` searches for votes without `--all`";
+    MAX_MANIFEST_CACHE_BYTES: u64 = 64 << 20, "manifests in the cache of `status`";
+    /// The most manifests that `keep` lists for one release in one repository.
+    MAX_KEPT_MANIFESTS: usize = 10_000, "manifests of one release with their attachments, for `status`";
     /// The highest number of repositories in `--evidence-from`.
     MAX_EVIDENCE_REPOSITORIES: usize = 8, "repositories for `--evidence-from`";
     /// The most votes that a run reads from files.

@@ -115,6 +115,18 @@ pub fn verify_image_parts(
     policy: &Policy,
     trusts: &NamedTrusts,
 ) -> GatheredImage {
+    let verify = |bundle: &[u8]| verify_bundle_signer(bundle, policy, trusts);
+    verify_image_parts_with(repository, parts, unreadable_bundles, policy, verify)
+}
+
+/// Like [`verify_image_parts`], for a caller that remembers the results of [`verify_bundle_signer`].
+pub fn verify_image_parts_with(
+    repository: &Repository,
+    parts: &ImageParts,
+    unreadable_bundles: Vec<BundleRejection>,
+    policy: &Policy,
+    verify: impl Fn(&[u8]) -> Result<AnyAttestation, Box<BundleRejection>>,
+) -> GatheredImage {
     let root = &parts.root;
     let mut candidate =
         Candidate::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes.clone());
@@ -130,7 +142,7 @@ pub fn verify_image_parts(
     let mut evidence = ImageEvidence { rejections: unreadable_bundles, ..ImageEvidence::default() };
     let mut signed = Vec::new();
     for bytes in parts.bundles.values() {
-        match verify_bundle_signer(bytes, policy, trusts) {
+        match verify(bytes) {
             Ok(attestation) => signed.push((attestation, bytes)),
             Err(rejection) => evidence.rejections.push(*rejection),
         }

@@ -108,7 +108,8 @@ impl PromotionRun<'_> {
         options: &TagMoveOptions,
     ) -> Result<(), Error> {
         let context = &self.step_context();
-        let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+        let own_logs = RunLogCache::default();
+        let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
 
         for tagged in &mut tags.tags {
             if !stays_on_newer_release(&image.approval, &tagged.current, options) {

@@ -13,6 +13,7 @@
 //! | `tag_write` | the state of one tag, from its planned step to its report |
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
 //! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
+//! | `preview` | the steps up to the plan, for `status` |
 //! | `untag`, `wait` | the options of these names |
 
 mod blocked_image;
@@ -20,6 +21,7 @@ mod copy;
 mod current_tags;
 mod judge;
 mod newer_release;
+mod preview;
 mod request;
 mod steps;
 mod tag_write;
@@ -29,6 +31,7 @@ mod untag;
 mod version_tags;
 mod wait;
 
+pub(crate) use preview::{PromoteArguments, preview_promotion};
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_verify::attestation::NamedTrusts;
@@ -88,22 +91,9 @@ pub(crate) async fn promote_release(
     request: &PromoteRequest<'_>,
     progress: ProgressCallback<'_>,
 ) -> Result<PromoteReport, Error> {
-    let purpose = VerdictPurpose::Promote(request.tags.clone());
-    let promotion = PromotionRun {
-        request,
-        named_tags: request.classify_named_tags(policy)?,
-        expected: build_requirements(
-            policy,
-            request.destination(),
-            request.raised_quorum.as_ref(),
-            request.commit.clone(),
-            purpose,
-        )?,
-        context: JudgingContext::new(&registry.with_download_cache(), policy, trusts, &request.evidence_from)
-            .with_unlisted_votes(),
-        commit_hints: request.commit_hints(),
-        progress,
-    };
+    let context =
+        JudgingContext::new(&registry.with_download_cache(), policy, trusts, &request.evidence_from);
+    let promotion = PromotionRun::new(context, request, progress)?;
     if request.is_copy() && request.destination().host() != request.image.repository.host() {
         registry.start_login(request.destination());
     }
@@ -123,7 +113,29 @@ pub(crate) async fn promote_release(
     Ok(report)
 }
 
-impl PromotionRun<'_> {
+impl<'a> PromotionRun<'a> {
+    fn new(
+        context: JudgingContext<'a>,
+        request: &'a PromoteRequest<'a>,
+        progress: ProgressCallback<'a>,
+    ) -> Result<Self, Error> {
+        let purpose = VerdictPurpose::Promote(request.tags.clone());
+        Ok(Self {
+            request,
+            named_tags: request.classify_named_tags(context.policy)?,
+            expected: build_requirements(
+                context.policy,
+                request.destination(),
+                request.raised_quorum.as_ref(),
+                request.commit.clone(),
+                purpose,
+            )?,
+            context: context.with_unlisted_votes(),
+            commit_hints: request.commit_hints(),
+            progress,
+        })
+    }
+
     /// One attempt to promote the image.
     async fn attempt_promotion(
         &self,

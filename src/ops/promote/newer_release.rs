@@ -206,7 +206,8 @@ impl NewerReleaseSearch<'_> {
             let is_withdrawn =
                 matches!(CurrentTagTarget::from_verdict(&verdict, tag), CurrentTagTarget::Withdrawn { .. });
             // Anyone can push a tag: a release is in the logs that the policy names.
-            let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+            let own_logs = RunLogCache::default();
+            let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
             let check = check_release_logs(&source, context.policy, None, verdict).await?;
             let image = match (check.to_checked_release(context.policy), check.verdict.outcome) {
                 (Some(checked), VerdictOutcome::Met(approval)) => {

@@ -94,6 +94,13 @@ impl TagWritePlan {
     }
 }
 
+impl PlannedPromotion {
+    /// The report of a run that ends with the plan.
+    pub(super) fn into_report(self) -> PromoteReport {
+        self.0.into_report(None)
+    }
+}
+
 impl PromotionState {
     /// The report, with the state of each tag. A tag that was not written by now is reported as skipped.
     fn into_report(self, failure: Option<Error>) -> PromoteReport {

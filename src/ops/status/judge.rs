@@ -1,206 +1,286 @@
-//! The rows of one image. A release tag gets the verdict of `verify`, and a candidate tag the verdict of `promote`.
+//! The releases of one image. A release tag gets the verdict of `verify`, and another tag the verdict of `promote`.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use quorate_types::error::Error;
-use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Digest, ImageIndex, Tag};
-use quorate_verify::attestation::BundleRejection;
-use quorate_verify::policy::decision::ownership::list_version_tags_to_read;
-use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
-use quorate_verify::policy::plan::moves::CurrentTagTarget;
-use quorate_verify::policy::{DecisionInput, ReleaseExpectations, Verdict, VerdictPurpose};
+use quorate_types::oci::{Digest, ImageIndex, Repository, Tag};
+use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VoteStatus};
 
-use super::StatusRun;
-use super::keep::complete_keep_list;
-use super::tags::{ListedTag, RepositoryTags, TaggedImage};
-use crate::clock;
-use crate::ops::context::{JudgedImage, JudgingContext, needs_unlisted_votes};
-use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
+use super::tags::{ListedTag, TaggedImage};
+use super::{StatusRun, read_concurrently};
+use crate::ops::context::{JudgedImage, JudgingContext};
+use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
-use crate::registry::{RawManifest, Registry};
-use crate::report::status::{ApprovalChange, KeepList, RefusalSummary, ReleaseRow, ReleaseState, RowTag};
+use crate::ops::promote::{PromoteArguments, preview_promotion};
+use crate::report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 
-/// The result for one image.
-pub(super) struct ImageStatus {
-    /// One row for each commit that a tag names.
-    pub(super) rows: Vec<ReleaseRow>,
-    /// The position of the image under each of its release tags.
-    pub(super) tag_targets: Vec<(Tag, CurrentTagTarget)>,
+/// The releases that the tags of an image name.
+#[derive(Default)]
+pub(super) struct ImageReleases {
+    pub(super) releases: Vec<FoundRelease>,
     pub(super) platform_images: Vec<Digest>,
-    /// Why the list of kept objects is incomplete.
-    pub(super) keep_error: Option<Error>,
+    pub(super) commit_time: Option<u64>,
+    /// Whether a builder has signed anything about the image, whether it counts or not.
+    pub(super) has_votes: bool,
 }
 
-/// An image with its votes, under one policy.
-struct FetchedImage<'a> {
-    context: JudgingContext<'a>,
-    logs: &'a RunLogCache,
-    tags: &'a RepositoryTags<'a>,
-    /// The image with the votes in its own repository.
-    parts: ImageParts,
-    skipped: Vec<BundleRejection>,
-    /// The result for the digest, without a tag.
-    by_digest: JudgedImage,
+/// One commit of an index, with its tags.
+pub(super) struct FoundRelease {
+    /// The best verdict of `verify` on its release tags. Without such a tag, the verdict of `promote`.
+    pub(super) verdict: Verdict,
+    pub(super) tags: Vec<RowTag>,
+    pub(super) change: Option<ApprovalChange>,
+    /// `None` if `promote` does not approve the release.
+    pub(super) promotion: Option<Result<Promotion, Error>>,
 }
 
 impl StatusRun<'_> {
-    pub(super) async fn judge_image(
+    /// Reads the votes of the images, and judges their release tags. Of several indexes with the same images, only one is
+    /// read concurrently. The others find its votes in the snapshot afterwards.
+    pub(super) async fn verify_images<'i>(
         &self,
-        registry: &Registry,
-        tags: &RepositoryTags<'_>,
+        repository: &Repository,
+        images: &'i [TaggedImage],
+    ) -> Vec<(&'i TaggedImage, Result<ImageReleases, Error>)> {
+        let list =
+            async |image: &TaggedImage, shares| self.list_platform_images(repository, image, shares).await;
+        let mut seen = BTreeSet::new();
+        let mut first_of_their_kind = Vec::new();
+        let mut repeated = Vec::new();
+        for (image, children) in read_concurrently(images, list).await {
+            if children.is_ok_and(|children| !children.is_empty() && !seen.insert(children)) {
+                repeated.push(image);
+            } else {
+                first_of_their_kind.push(image);
+            }
+        }
+
+        let verify = async |image, shares| self.verify_image(repository, image, shares).await;
+        let mut results = read_concurrently(first_of_their_kind, verify).await;
+        for image in repeated {
+            results.push((image, Box::pin(self.verify_image(repository, image, 1)).await));
+        }
+        results
+    }
+
+    async fn list_platform_images(
+        &self,
+        repository: &Repository,
         image: &TaggedImage,
-    ) -> Result<ImageStatus, Error> {
-        let registry = &registry.with_download_cache();
-        let manifest = fetch_required_manifest(registry, &tags.repository.at_digest(image.digest)).await?;
-        let children =
-            ImageIndex::parse(manifest.bytes.clone()).map(|index| index.manifests).unwrap_or_default();
-        let platform_images: Vec<Digest> = children.iter().map(|child| child.digest).collect();
-
-        let JudgingContext { policy, trusts, evidence_from, .. } = self.context;
-        let context = JudgingContext::new(registry, policy, trusts, evidence_from);
-        let fetched = FetchedImage::fetch(context, &self.logs, tags, manifest.clone()).await?;
-
-        let mut under_new_policy = None;
-        if let Some((policy, trusts)) = self.new_policy {
-            let context = JudgingContext::new(registry, policy, trusts, evidence_from);
-            under_new_policy = Some(FetchedImage::fetch(context, &self.new_logs, tags, manifest).await?);
-        }
-
-        let mut status =
-            ImageStatus { rows: Vec::new(), tag_targets: Vec::new(), platform_images, keep_error: None };
-        for tag in &image.tags {
-            let verdict = fetched.judge_tag(tag, &status.rows).await?;
-            let change = match &under_new_policy {
-                Some(other) => compare_verdicts(&verdict, &other.judge_tag(tag, &status.rows).await?),
-                None => None,
-            };
-            status.add_tag(tag, verdict, change);
-        }
-
-        let mut keep = KeepList::default();
-        if self.lists_kept_objects {
-            keep.digests.extend(status.platform_images.iter().chain([&image.digest]));
-            status.keep_error = complete_keep_list(registry, tags, &mut keep).await.err();
-        }
-        for row in &mut status.rows {
-            row.sequence = row.sequence.or(fetched.by_digest.gathered.candidate.commit_time());
-            row.keep = keep.clone();
-        }
-        Ok(status)
-    }
-}
-
-impl ImageStatus {
-    /// Adds a tag to the row of its release. Release tags must be added before candidate tags.
-    fn add_tag(&mut self, tag: &ListedTag, verdict: Verdict, change: Option<ApprovalChange>) {
-        if tag.kind.is_some() {
-            self.tag_targets.push((tag.name.clone(), CurrentTagTarget::from_verdict(&verdict, &tag.name)));
-        }
-        let row_tag =
-            RowTag { name: tag.name.clone(), kind: tag.kind, refusal: RefusalSummary::of(&verdict) };
-
-        let Some(row) = self.rows.iter_mut().find(|row| has_release(row, &verdict)) else {
-            self.rows.push(ReleaseRow {
-                change,
-                ..ReleaseRow::new(Some(verdict.digest), Ok(verdict), vec![row_tag])
-            });
-            return;
-        };
-
-        // A wrong tag on an approved release does not change the state of the release.
-        if verdict.approval().is_some() && row.state() != ReleaseState::Released {
-            row.verdict = Ok(verdict);
-        }
-
-        let is_spent_candidate_tag = tag.kind.is_none() && row.state() == ReleaseState::Released;
-        if change.is_some()
-            && !is_spent_candidate_tag
-            && !matches!(row.change, Some(ApprovalChange::Loses(_)))
-        {
-            row.change = change;
-        }
-        row.tags.push(row_tag);
-    }
-}
-
-impl<'a> FetchedImage<'a> {
-    async fn fetch(
-        context: JudgingContext<'a>,
-        logs: &'a RunLogCache,
-        tags: &'a RepositoryTags<'a>,
-        manifest: RawManifest,
-    ) -> Result<Self, Error> {
-        let location = tags.repository.into();
-        let (parts, skipped) = context.fetch_image_parts(location, manifest).await?;
-        let expected = ReleaseExpectations::default();
-        let by_digest =
-            context.judge_parts(location, &mut parts.clone(), &skipped, BTreeMap::new(), &expected).await?;
-        Ok(Self { context, logs, tags, parts, skipped, by_digest })
+        shares: usize,
+    ) -> Result<Vec<Digest>, Error> {
+        let registry = self.context.registry.with_memory_share(shares);
+        let root = fetch_required_manifest(&registry, &repository.at_digest(image.digest)).await?;
+        let children = ImageIndex::parse(root.bytes).map(|index| index.manifests).unwrap_or_default();
+        Ok(children.iter().map(|child| child.digest).collect())
     }
 
-    /// The verdict for a tag. `rows` has the releases that the other tags of the image name.
-    async fn judge_tag(&self, tag: &ListedTag, rows: &[ReleaseRow]) -> Result<Verdict, Error> {
-        if tag.kind.is_none() {
-            return Ok(self.judge_candidate(&tag.name, rows));
+    /// Judges each release tag. An image without votes needs no plan, so it gets its other tags here too.
+    async fn verify_image(
+        &self,
+        repository: &Repository,
+        image: &TaggedImage,
+        shares: usize,
+    ) -> Result<ImageReleases, Error> {
+        let platform_images = self.list_platform_images(repository, image, shares).await?;
+        let mut found = ImageReleases { platform_images, ..ImageReleases::default() };
+
+        let (release_tags, other_tags): (Vec<_>, Vec<_>) =
+            image.tags.iter().partition(|tag| tag.kind.is_some());
+        let by_digest = release_tags.is_empty().then_some(None);
+        let mut last_verdict = None;
+        for tag in release_tags.into_iter().map(Some).chain(by_digest) {
+            let mut verdicts = Vec::new();
+            for context in self.contexts() {
+                let context = context.with_memory_share(shares);
+                let judged = verify_tag(&context, repository, image.digest, tag.map(|tag| &tag.name)).await?;
+                found.commit_time = judged.gathered.candidate.commit_time();
+                found.has_votes |= has_statements(context.policy, &judged.gathered.evidence, &judged.verdict);
+                verdicts.push(judged.verdict);
+            }
+
+            let change = compare_verdicts(&verdicts);
+            last_verdict = verdicts.into_iter().next();
+            if let Some((tag, verdict)) = tag.zip(last_verdict.as_ref()) {
+                found.add_tag(tag, verdict, change);
+            }
         }
 
-        let Self { context, logs, by_digest, .. } = self;
-        let expected = ReleaseExpectations { tag: Some(tag.name.clone()), ..ReleaseExpectations::default() };
-        let mut verdict = context.decide(&by_digest.gathered, &expected);
-
-        // The tag can name another release than the digest, whose votes are unlisted or unread.
-        if by_digest.unread_origin.is_some()
-            || needs_unlisted_votes(&verdict) && !needs_unlisted_votes(&by_digest.verdict)
-        {
-            let location = self.tags.repository.into();
-            verdict = context
-                .judge_parts(location, &mut self.parts.clone(), &self.skipped, BTreeMap::new(), &expected)
-                .await?
-                .verdict;
+        if let Some(verdict) = last_verdict.filter(|_| !found.has_votes) {
+            for tag in other_tags {
+                found.add_tag(tag, &verdict, None);
+            }
         }
-
-        let source = RegistryLogSource { context, logs };
-        Ok(Box::pin(check_release_logs(&source, context.policy, Some(&tag.name), verdict)).await?.verdict)
+        Ok(found)
     }
 
-    fn judge_candidate(&self, tag: &Tag, rows: &[ReleaseRow]) -> Verdict {
-        let policy = self.context.policy;
-        let GatheredImage { candidate, evidence, .. } = &self.by_digest.gathered;
+    /// Adds the releases that the other tags of an image name, and the plan of `promote` for each release.
+    pub(super) async fn plan_promotions(
+        &self,
+        repository: &Repository,
+        image: &TaggedImage,
+        mut found: ImageReleases,
+    ) -> Result<ImageReleases, Error> {
+        if !found.has_votes {
+            return Ok(found);
+        }
 
-        let mut candidate = candidate.clone();
-        let version_tags = list_version_tags_to_read(policy, &candidate, evidence);
-        let existing = version_tags.iter().filter_map(|tag| self.tags.digests.get_key_value(tag));
-        candidate.set_version_tags(existing.map(|(tag, digest)| (tag.clone(), [*digest].into())).collect());
+        for tag in image.tags.iter().filter(|tag| tag.kind.is_none()) {
+            let arguments = PromoteArguments::new(repository.at_tag(tag.name.clone()));
+            let report = preview_promotion(&self.context.with_own_memory(), &arguments).await?;
 
+            let mut verdicts = vec![report.verdict.clone()];
+            if let Some(context) = &self.new_context {
+                verdicts.push(preview_promotion(&context.with_own_memory(), &arguments).await?.verdict);
+            }
+
+            let mut verdict = report.verdict.clone();
+            if verdict.group.is_none() && !found.releases.is_empty() {
+                // The votes of an earlier release can be too old for a promotion. Its candidate does not wait for new ones.
+                let checked = self.verify_candidate(repository, image.digest, &tag.name).await?;
+                if found.releases.iter().any(|release| release.covers(&checked)) {
+                    verdict = checked;
+                }
+            }
+
+            let promotion = self.describe_promotion(arguments, report).await;
+            if let Some(release) = found.add_tag(tag, &verdict, compare_verdicts(&verdicts)) {
+                release.offer_promotion(promotion);
+            }
+        }
+
+        for release in &mut found.releases {
+            if let Some(arguments) = release.name_without_candidate_tag() {
+                let report = preview_promotion(&self.context.with_own_memory(), &arguments).await?;
+                release.offer_promotion(self.describe_promotion(arguments, report).await);
+            }
+        }
+        Ok(found)
+    }
+
+    /// The verdict of a check on the release that a candidate tag names.
+    async fn verify_candidate(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+        tag: &Tag,
+    ) -> Result<Verdict, Error> {
         let hints = CommitHints { source_tag: Some(tag.clone()), ..CommitHints::default() };
-        let expected = &ReleaseExpectations {
-            purpose: VerdictPurpose::Promote(Vec::new()),
-            ..ReleaseExpectations::default()
-        };
-        let input = DecisionInput { policy, candidate: &candidate, evidence, now: clock::now(), expected };
-        let verdict = decide_promotion(&input, &hints);
-        if verdict.group.is_some() {
-            return verdict;
-        }
-
-        // The votes of an earlier release can be too old for a promotion. Its candidate does not wait for new ones.
-        let checked =
-            decide_promotion(&DecisionInput { expected: &ReleaseExpectations::default(), ..input }, &hints);
-        if rows.iter().any(|row| has_release(row, &checked)) { checked } else { verdict }
+        let context = self.context.with_own_memory().with_commit_hints(&hints);
+        Ok(verify_tag(&context, repository, digest, None).await?.verdict)
     }
 }
 
-/// Whether a row covers the release of a verdict. A higher version of the commit, as after a pre-release, has its own row.
-fn has_release(row: &ReleaseRow, verdict: &Verdict) -> bool {
-    row.commit() == verdict.group.as_ref().map(|group| &group.commit)
-        && row.version() >= verdict.version.as_ref()
+/// The result of `verify` for an image under a release tag. Without a tag, the release logs are not checked.
+async fn verify_tag(
+    context: &JudgingContext<'_>,
+    repository: &Repository,
+    digest: Digest,
+    tag: Option<&Tag>,
+) -> Result<JudgedImage, Error> {
+    let root = fetch_required_manifest(&context.registry, &repository.at_digest(digest)).await?;
+    let expected = ReleaseExpectations { tag: tag.cloned(), ..ReleaseExpectations::default() };
+    let judged = Box::pin(context.fetch_and_judge(repository.into(), root, &expected)).await?;
+    if tag.is_none() {
+        return Ok(judged);
+    }
+
+    let own_logs = RunLogCache::default();
+    let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+    let check = Box::pin(check_release_logs(&source, context.policy, tag, judged.verdict)).await?;
+    Ok(JudgedImage { verdict: check.verdict, ..judged })
 }
 
-fn compare_verdicts(current: &Verdict, new: &Verdict) -> Option<ApprovalChange> {
+fn has_statements(policy: &Policy, evidence: &ImageEvidence, verdict: &Verdict) -> bool {
+    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
+    verdict.group.is_some()
+        || cells.any(|cell| cell.status != VoteStatus::Missing)
+        || evidence.attestations.iter().any(|vote| policy.find_builder(vote.signer()).is_some())
+}
+
+/// The difference between the verdicts of the policy and of the new policy, if there are two.
+fn compare_verdicts(verdicts: &[Verdict]) -> Option<ApprovalChange> {
+    let [current, new] = verdicts else { return None };
     match (RefusalSummary::of(current), RefusalSummary::of(new)) {
         (None, Some(refusal)) => Some(ApprovalChange::Loses(refusal)),
         (Some(refusal), None) => Some(ApprovalChange::Gains(refusal)),
         _ => None,
+    }
+}
+
+impl ImageReleases {
+    /// Adds a tag to the release of its verdict, and returns this release. Release tags must be added first.
+    fn add_tag(
+        &mut self,
+        tag: &ListedTag,
+        verdict: &Verdict,
+        change: Option<ApprovalChange>,
+    ) -> Option<&mut FoundRelease> {
+        if !self.releases.iter().any(|release| release.covers(verdict)) {
+            let verdict = verdict.clone();
+            self.releases.push(FoundRelease { verdict, tags: Vec::new(), change: None, promotion: None });
+        }
+        let release = self.releases.iter_mut().find(|release| release.covers(verdict))?;
+
+        // A wrong tag on an approved release does not change the state of the release.
+        let is_of_same_command = tag.kind.is_some() || release.tags.iter().all(|tag| tag.kind.is_none());
+        if is_of_same_command && verdict.approval().is_some() && release.verdict.approval().is_none() {
+            release.verdict = verdict.clone();
+        }
+
+        let is_spent_candidate_tag =
+            tag.kind.is_none() && release.tags.iter().any(RowTag::is_approved_release_tag);
+        if change.is_some()
+            && !is_spent_candidate_tag
+            && !matches!(release.change, Some(ApprovalChange::Loses(_)))
+        {
+            release.change = change;
+        }
+
+        release.tags.push(RowTag::new(tag.name.clone(), tag.kind, RefusalSummary::of(verdict)));
+        Some(release)
+    }
+
+    /// A failed read that has prevented a plan.
+    pub(super) fn find_plan_error(&self) -> Option<Error> {
+        self.releases.iter().find_map(|release| release.promotion.as_ref()?.as_ref().err().cloned())
+    }
+}
+
+impl FoundRelease {
+    /// Whether a verdict is about this release. A higher version of the commit, as after a pre-release, is another one.
+    fn covers(&self, verdict: &Verdict) -> bool {
+        let [own, other] =
+            [&self.verdict, verdict].map(|verdict| verdict.group.as_ref().map(|group| &group.commit));
+        own == other && self.verdict.version >= verdict.version
+    }
+
+    /// Of the plans for several candidate tags, the first one that advances the release counts.
+    fn offer_promotion(&mut self, promotion: Option<Result<Promotion, Error>>) {
+        let rank = |promotion: &Option<Result<Promotion, Error>>| {
+            promotion.as_ref().map(|plan| plan.as_ref().is_ok_and(|plan| plan.command.is_some()))
+        };
+        if rank(&promotion) > rank(&self.promotion) {
+            self.promotion = promotion;
+        }
+    }
+
+    /// The arguments that name this release to `promote`, if it only has release tags. A mutable tag could move meanwhile.
+    fn name_without_candidate_tag(&self) -> Option<PromoteArguments> {
+        if self.tags.iter().any(|tag| tag.kind.is_none()) {
+            return None;
+        }
+
+        let Verdict { repository, digest, group, .. } = &self.verdict;
+        let is_lasting = |tag: &&RowTag| tag.kind == Some(TagKind::Immutable) && tag.refusal.is_none();
+        let image = match self.tags.iter().find(is_lasting) {
+            Some(tag) => repository.at_tag(tag.name.clone()),
+            None => repository.at_digest(*digest),
+        };
+        Some(PromoteArguments {
+            commit: Some(group.as_ref()?.commit.clone()),
+            ..PromoteArguments::new(image)
+        })
     }
 }

@@ -1,50 +1,301 @@
-//! The manifests and tags that a clean-up must keep for a release.
+//! The manifests and tags that a clean-up must keep.
+//!
+//! A release needs its index, the images in it, and all their attachments, to any depth. It also needs the votes in the
+//! other repositories that its verdict reads, and the release logs.
 
-use futures_util::future::{try_join, try_join_all};
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::{try_join_all, try_join3};
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use quorate_types::error::Error;
-use quorate_types::oci::{Descriptor, Digest, Repository, Tag};
+use quorate_types::limits::MAX_KEPT_MANIFESTS;
+use quorate_types::oci::{Digest, Repository, Tag, TagOrDigest};
+use quorate_verify::anchor::release::ReleaseRecord;
+use serde::Deserialize;
 
 use super::tags::RepositoryTags;
-use crate::registry::{Referrers, Registry, RegistryError, referrers_tag_for};
-use crate::report::status::KeepList;
+use super::{ReadRepository, StatusRun, read_concurrently};
+use crate::ops::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, RunLogCache};
+use crate::registry::{Referrers, Registry, referrers_tag_for};
+use crate::report::status::{KeepList, ReleaseRow, RepositoryStatus, RowTag};
 
-/// Adds the votes and other attachments of the manifests in `keep`, and all their tags.
-pub(super) async fn complete_keep_list(
+/// The most manifests of one release whose attachments are listed at a time.
+const MAX_CONCURRENT_MANIFESTS: usize = 8;
+
+/// An index of any tool. Unlike a judged index, it may have unknown fields.
+#[derive(Deserialize)]
+struct RawIndex {
+    manifests: Option<Vec<RawIndexEntry>>,
+}
+
+#[derive(Deserialize)]
+struct RawIndexEntry {
+    digest: Digest,
+}
+
+/// Images by the digest of their index, each with the digests of its platforms.
+type Images = BTreeMap<Digest, Vec<Digest>>;
+
+impl StatusRun<'_> {
+    /// Fills `keep` in each row, and adds rows for the images that no row covers.
+    pub(super) async fn list_kept_objects(&self, repositories: &mut [ReadRepository<'_>]) {
+        let images: Vec<(Repository, Images)> = repositories
+            .iter()
+            .map(|read| (read.status.repository.clone(), list_images(&read.status)))
+            .collect();
+
+        for ReadRepository { status, tags } in repositories.iter_mut() {
+            self.fill_rows(status, tags).await;
+            if !status.has_all_images() {
+                continue;
+            }
+
+            let related = images.iter().filter(|(other, _)| self.are_related(tags.repository, other));
+            let mut further: Images = related.flat_map(|(_, images)| images.clone()).collect();
+            for digest in tags.by_digest.keys().chain(&self.list_logged_images(status).await) {
+                further.entry(*digest).or_default();
+            }
+            add_uncovered_images(&self.context.registry, status, tags, further).await;
+        }
+
+        self.find_keep_gaps(repositories).await;
+    }
+
+    /// Whether the verdicts on one of the repositories read the votes in the other one.
+    fn are_related(&self, one: &Repository, other: &Repository) -> bool {
+        self.find_vote_repositories(one).contains(other) || self.find_vote_repositories(other).contains(one)
+    }
+
+    async fn fill_rows(&self, status: &mut RepositoryStatus, tags: &RepositoryTags<'_>) {
+        let registry = &self.context.registry;
+        let images = Vec::from_iter(list_images(status));
+        let mut lists = BTreeMap::new();
+
+        let logs = self.find_release_logs(tags.repository).await.unwrap_or_else(|error| {
+            status.add_keep_gap("a release log", &error);
+            KeepList::default()
+        });
+        let is_complete = logs.is_complete && tags.left_out == 0 && tags.unreadable.is_empty();
+
+        for ((digest, _), found) in find_in_repository(registry, tags, &images).await {
+            match found {
+                Ok(mut keep) => {
+                    keep.extend(&logs);
+                    lists.insert(*digest, KeepList { is_complete, ..keep });
+                }
+                Err(error) => status.error = status.error.take().or(Some(error)),
+            }
+        }
+
+        // A verdict can stand without a repository of `names`, so a failure is only a gap.
+        for other in self.find_vote_repositories(tags.repository) {
+            let read = async {
+                let listed = registry.list_tags(other).await?.unwrap_or_default();
+                let tags = RepositoryTags { listed, ..RepositoryTags::empty(other) };
+                for ((digest, _), found) in find_in_repository(registry, &tags, &images).await {
+                    if let Some(keep) = lists.get_mut(digest) {
+                        keep.extend(&found?);
+                    }
+                }
+                Ok::<_, Error>(())
+            };
+            if let Err(error) = read.await {
+                status.add_keep_gap(&format!("`{other}`"), &error);
+                for keep in lists.values_mut() {
+                    keep.is_complete = false;
+                }
+            }
+        }
+
+        for row in status.rows.iter_mut().filter(|row| row.error.is_none()) {
+            row.keep = row.digest.and_then(|digest| lists.get(&digest)).cloned().unwrap_or_default();
+        }
+    }
+
+    /// The release logs that the repository has, or that its releases need.
+    async fn find_release_logs(&self, repository: &Repository) -> Result<KeepList, Error> {
+        let mut keep = KeepList { is_complete: true, ..KeepList::default() };
+        for policy in self.contexts().map(|context| context.policy) {
+            let stored = policy.release_logs().iter().filter(|log| log.reference().repository == *repository);
+            for log in stored.chain(policy.release_logs_for(repository)) {
+                for reference in [log.reference(), log.pending_reference()] {
+                    let Some(head) = self.context.registry.fetch_manifest_head(reference).await? else {
+                        continue;
+                    };
+                    keep.digests.insert(head.digest);
+                    if let TagOrDigest::Tag(tag) = &reference.target {
+                        keep.tags.insert(tag.clone());
+                    }
+                }
+            }
+        }
+        Ok(keep)
+    }
+
+    /// The releases of the repository in its release logs. The earlier ones may have no tag.
+    async fn list_logged_images(&self, status: &mut RepositoryStatus) -> Vec<Digest> {
+        let context = &self.context;
+        let own_logs = RunLogCache::default();
+        let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+
+        let mut images = Vec::new();
+        for rule in context.policy.release_logs_for(&status.repository) {
+            match source.fetch_log(rule, false).await {
+                Ok(log) => {
+                    let own =
+                        log.releases().iter().filter(|release| release.is_tagged_in(&status.repository));
+                    images.extend(own.map(ReleaseRecord::index_digest));
+                }
+                Err(ReleaseLogProblem::Unavailable(error)) => status.add_keep_gap("a release log", &error),
+                Err(ReleaseLogProblem::Refused(_)) => {}
+            }
+        }
+        images
+    }
+}
+
+fn list_images(status: &RepositoryStatus) -> Images {
+    let read = status.rows.iter().filter(|row| row.error.is_none());
+    read.filter_map(|row| Some((row.digest?, row.platform_images.clone()))).collect()
+}
+
+/// Adds a row for each image of which the repository has something that no row lists. An example is the dissent about
+/// a copied release whose candidate tag has moved on.
+async fn add_uncovered_images(
+    registry: &Registry,
+    status: &mut RepositoryStatus,
+    tags: &RepositoryTags<'_>,
+    mut images: Images,
+) {
+    for (index, platform_images) in list_images(status) {
+        for digest in platform_images.iter().chain([&index]) {
+            images.remove(digest);
+        }
+    }
+    let mut covered = KeepList::default();
+    for row in &status.rows {
+        covered.extend(&row.keep);
+    }
+
+    // An index without a tag comes first, because it can cover the tags of its platforms.
+    let mut images = Vec::from_iter(images);
+    images.sort_by_key(|(digest, _)| tags.by_digest.contains_key(digest));
+    for ((digest, _), found) in find_in_repository(registry, tags, &images).await {
+        match found {
+            Ok(keep) if keep.digests.is_subset(&covered.digests) && keep.tags.is_subset(&covered.tags) => {}
+            Ok(keep) => {
+                covered.extend(&keep);
+                let own_tags = tags.by_digest.get(digest).into_iter().flatten();
+                status.rows.push(ReleaseRow {
+                    digest: Some(*digest),
+                    tags: own_tags.map(|tag| RowTag::new(tag.name.clone(), None, None)).collect(),
+                    keep: KeepList { is_complete: true, ..keep },
+                    ..ReleaseRow::default()
+                });
+            }
+            Err(error) => status.error = status.error.take().or(Some(error)),
+        }
+    }
+}
+
+/// The manifests and tags that one repository has of each image.
+async fn find_in_repository<'i>(
     registry: &Registry,
     tags: &RepositoryTags<'_>,
-    keep: &mut KeepList,
-) -> Result<(), Error> {
-    let subjects = keep.digests.clone();
-    let attachment_tags: Vec<&Tag> =
-        subjects.iter().flat_map(|subject| list_attachment_tags(tags, *subject)).collect();
+    images: &'i [(Digest, Vec<Digest>)],
+) -> Vec<(&'i (Digest, Vec<Digest>), Result<KeepList, Error>)> {
+    let find = async |(index, platform_images): &(Digest, Vec<Digest>), shares| {
+        let roots = platform_images.iter().chain([index]).copied().collect();
+        find_with_dependents(&registry.with_memory_share(shares), tags, roots).await
+    };
+    read_concurrently(images, find).await
+}
 
-    let referrers = subjects.iter().map(|subject| list_referrers(registry, tags.repository, *subject));
-    let tagged = attachment_tags
-        .iter()
-        .map(async |&tag| registry.fetch_manifest_head(&tags.repository.at_tag(tag.clone())).await);
-    let (referrers, tagged) = try_join(try_join_all(referrers), try_join_all(tagged)).await?;
-    keep.digests.extend(referrers.iter().flatten().map(|referrer| referrer.digest));
-    keep.digests.extend(tagged.iter().flatten().map(|manifest| manifest.digest));
+/// The manifests among `roots` that exist, and all manifests that they contain or that are attached to them.
+async fn find_with_dependents(
+    registry: &Registry,
+    tags: &RepositoryTags<'_>,
+    roots: BTreeSet<Digest>,
+) -> Result<KeepList, Error> {
+    let mut keep = KeepList::default();
+    let mut seen = roots.clone();
+    let mut next = Vec::from_iter(roots);
 
-    let other_tags = keep.digests.iter().filter_map(|digest| tags.by_digest.get(digest)).flatten();
-    keep.tags = other_tags.map(|tag| &tag.name).chain(attachment_tags).cloned().collect();
-    keep.is_complete = tags.left_out == 0 && tags.unreadable.is_empty();
-    Ok(())
+    while !next.is_empty() {
+        let reads = next.into_iter().map(|digest| async move {
+            Ok::<_, Error>((digest, Box::pin(list_dependents(registry, tags, digest)).await?))
+        });
+        let mut reads = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_MANIFESTS);
+
+        next = Vec::new();
+        while let Some((digest, (exists, dependents))) = reads.try_next().await? {
+            keep.digests.extend(exists.then_some(digest));
+            keep.tags.extend(list_attachment_tags(tags, digest).cloned());
+            keep.tags.extend(tags.by_digest.get(&digest).into_iter().flatten().map(|tag| tag.name.clone()));
+            next.extend(dependents.into_iter().filter(|dependent| seen.insert(*dependent)));
+
+            if seen.len() > MAX_KEPT_MANIFESTS {
+                let image = tags.repository.at_digest(digest);
+                return Err(Error::undecided(format!(
+                    "`{image}` leads to more than {MAX_KEPT_MANIFESTS} manifests"
+                ))
+                .hint("a client may be flooding the repository"));
+            }
+        }
+    }
+    Ok(keep)
+}
+
+/// Whether a manifest exists, and its children and attachments. An absent manifest can still have attachments.
+async fn list_dependents(
+    registry: &Registry,
+    tags: &RepositoryTags<'_>,
+    digest: Digest,
+) -> Result<(bool, Vec<Digest>), Error> {
+    let repository = tags.repository;
+    let referrers = async {
+        Ok(match registry.fetch_referrers(repository, digest).await? {
+            Referrers::Listed(listed) => listed,
+            Referrers::Unsupported => Vec::new(),
+        })
+    };
+    // One of these tags names the list of referrers, which is an index.
+    let tagged = list_attachment_tags(tags, digest).map(async |tag| {
+        Ok::<_, Error>(registry.fetch_manifest_head(&repository.at_tag(tag.clone())).await?)
+    });
+    let (children, referrers, tagged) =
+        try_join3(list_children(registry, repository, digest), referrers, try_join_all(tagged)).await?;
+
+    let exists = children.is_some();
+    let attached =
+        referrers.iter().map(|entry| entry.digest).chain(tagged.iter().flatten().map(|head| head.digest));
+    Ok((exists, children.into_iter().flatten().chain(attached).collect()))
+}
+
+/// The entries of an index. Other manifests have none. `None` if the manifest does not exist.
+async fn list_children(
+    registry: &Registry,
+    repository: &Repository,
+    digest: Digest,
+) -> Result<Option<Vec<Digest>>, Error> {
+    let reference = repository.at_digest(digest);
+    let Some(head) = registry.fetch_manifest_head(&reference).await? else { return Ok(None) };
+    if !head.is_index() {
+        return Ok(Some(Vec::new()));
+    }
+
+    let Some(bytes) = registry.fetch_tagged_artifact(&reference).await? else { return Ok(None) };
+    let index: RawIndex = serde_json::from_slice(&bytes).map_err(|error| {
+        Error::undecided(format!("the images in the index `{reference}` cannot be listed"))
+            .caused_by(error)
+            .hint("delete this index if it is not needed")
+    })?;
+    Ok(Some(index.manifests.into_iter().flatten().map(|entry| entry.digest).collect()))
 }
 
 /// The tags that begin with `sha256-<hex>`: votes, the list of referrers, and cosign's signatures.
-fn list_attachment_tags<'a>(tags: &'a RepositoryTags<'_>, subject: Digest) -> Vec<&'a Tag> {
-    let Some(prefix) = referrers_tag_for(subject) else { return Vec::new() };
-    tags.listed.range(prefix.clone()..).take_while(|tag| tag.as_str().starts_with(prefix.as_str())).collect()
-}
-
-async fn list_referrers(
-    registry: &Registry,
-    repository: &Repository,
-    subject: Digest,
-) -> Result<Vec<Descriptor>, RegistryError> {
-    match registry.fetch_referrers(repository, subject).await? {
-        Referrers::Listed(listed) => Ok(listed),
-        Referrers::Unsupported => registry.fetch_referrers_tag(repository, subject).await,
-    }
+fn list_attachment_tags<'a>(tags: &'a RepositoryTags<'_>, subject: Digest) -> impl Iterator<Item = &'a Tag> {
+    referrers_tag_for(subject).into_iter().flat_map(|prefix| {
+        tags.listed.range(prefix.clone()..).take_while(move |tag| tag.as_str().starts_with(prefix.as_str()))
+    })
 }

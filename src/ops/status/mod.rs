@@ -1,131 +1,178 @@
 //! `status`: the state of each release and candidate of a repository. It only reads.
+//!
+//! All steps read through one snapshot of the registry. So they can run the code of `verify` and `promote` for each tag
+//! without further requests.
+//!
+//! | file | job |
+//! |---|---|
+//! | `tags` | lists and resolves the tags |
+//! | `selection` | chooses the images to read |
+//! | `judge`, `plan` | the verdicts of `verify` and the plans of `promote` for one image |
+//! | `state` | the row of one release |
+//! | `overview` | the order of the rows, and the images that are no releases |
+//! | `next_step` | the next command, and the remedies for unapproved tags |
+//! | `keep`, `keep_gaps` | the lists for a clean-up, and why they may be incomplete |
 
 mod judge;
 mod keep;
+mod keep_gaps;
 mod next_step;
+mod overview;
+mod plan;
+mod selection;
+mod state;
 mod tags;
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Repository};
-use quorate_verify::attestation::NamedTrusts;
-use quorate_verify::policy::Policy;
+use quorate_types::oci::Repository;
+use quorate_verify::policy::ImageRule;
 
-use self::judge::ImageStatus;
-pub(crate) use self::next_step::suggest_next_step;
-use self::tags::{ListedTag, RepositoryTags, TaggedImage};
+use self::selection::ImageSelection;
+pub(crate) use self::state::ends_soon;
+use self::tags::{RepositoryTags, TaggedImage};
 use super::context::JudgingContext;
-use super::log_check::RunLogCache;
 use crate::progress;
-use crate::report::status::{LeftOut, ReleaseRow, RepositoryStatus, RowTag};
+use crate::registry::{are_pulls_reserved, is_registry_limit_error};
+use crate::report::status::RepositoryStatus;
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.
 const MAX_CONCURRENT_IMAGES: usize = 32;
+/// If pulls are scarce, fewer images are read at a time, so that the first ones are complete.
+const EXPECTED_PULLS_PER_IMAGE: usize = 16;
 
 /// The settings of a run of `status`.
 pub(crate) struct StatusRun<'a> {
     pub(crate) context: JudgingContext<'a>,
-    /// The policy whose effect is previewed.
-    pub(crate) new_policy: Option<(&'a Policy, &'a NamedTrusts)>,
+    /// The context with the policy whose effect is previewed.
+    pub(crate) new_context: Option<JudgingContext<'a>>,
     pub(crate) reads_all: bool,
     /// Whether to list the manifests and tags that a clean-up must keep. This needs further requests.
     pub(crate) lists_kept_objects: bool,
-    /// The release logs of the policy.
-    pub(crate) logs: RunLogCache,
-    /// The release logs of the new policy, which can require other witnesses.
-    pub(crate) new_logs: RunLogCache,
+    /// The options that a suggested command needs to reach the same verdict, each after a space.
+    pub(crate) shared_options: String,
+    /// Whether the environment gives `promote` the keys of the release logs.
+    pub(crate) has_log_keys: bool,
 }
 
-impl StatusRun<'_> {
-    pub(crate) async fn read_repository(&self, repository: &Repository) -> RepositoryStatus {
-        let mut status = RepositoryStatus {
-            repository: repository.clone(),
-            exists: true,
-            rows: Vec::new(),
-            left_out: LeftOut::default(),
-            error: None,
-        };
-        let tags = match self.read_tags(repository).await {
-            Ok(Some(tags)) => tags,
-            Ok(None) => return RepositoryStatus { exists: false, ..status },
-            Err(error) => return RepositoryStatus { error: Some(error), ..status },
-        };
+/// The rows of a repository, and the tags that they were made from.
+struct ReadRepository<'a> {
+    status: RepositoryStatus,
+    tags: RepositoryTags<'a>,
+}
 
-        let (selected, left_out) = tags.select_images(self.reads_all);
-        status.left_out = left_out;
-
-        let mut targets = BTreeMap::new();
-        let mut platform_images = BTreeSet::new();
-        for (image, result) in self.judge_images(&tags, &selected).await {
-            match result {
-                Ok(judged) => {
-                    status.rows.extend(judged.rows);
-                    status.error = status.error.or(judged.keep_error);
-                    targets.extend(judged.tag_targets);
-                    platform_images.extend(judged.platform_images);
-                }
-                Err(error) => status.rows.push(unreadable_row(Some(image.digest), &image.tags, error)),
-            }
-        }
-        for (tag, error) in &tags.unreadable {
-            status.rows.push(unreadable_row(None, std::slice::from_ref(tag), error.clone()));
-        }
-
-        // The image of one platform is no candidate of its own, whatever its tag is.
-        status.rows.retain(|row| {
-            row.release_tags().next().is_some()
-                || row.digest.is_none_or(|digest| !platform_images.contains(&digest))
-        });
-
-        for rows in status.rows.chunk_by_mut(|one, next| one.digest == next.digest) {
-            // If releases share an index, `latest` can name a new version before its promotion.
-            let is_shared = rows.len() > 1;
-            for row in rows
-                .iter_mut()
-                .filter(|row| row.candidate_tag().is_some() && (is_shared || !row.has_approved_tag()))
-            {
-                next_step::predict_promotion(row, &tags, &targets);
-            }
-        }
-
-        // The newest row comes first. Without a time, a candidate is most likely new.
-        status.rows.sort_by_cached_key(|row| {
-            Reverse((row.sequence.unwrap_or(u64::MAX), row.version().cloned(), row.digest))
-        });
-        status
-    }
-
-    /// Judges many images at a time. An image that exceeds its share of the memory is judged again on its own.
-    async fn judge_images<'i>(
+impl<'a> StatusRun<'a> {
+    pub(crate) async fn read_repositories(
         &self,
-        tags: &RepositoryTags<'_>,
-        images: &'i [TaggedImage],
-    ) -> Vec<(&'i TaggedImage, Result<ImageStatus, Error>)> {
-        let registry = &self.context.registry;
-        let work: Vec<_> = images.iter().map(|image| (image, progress::JUDGING.add_work(1))).collect();
-        let attempts = work.into_iter().map(|(image, work)| async move {
-            let share = registry.with_memory_share(MAX_CONCURRENT_IMAGES.min(images.len()));
-            let result = Box::pin(self.judge_image(&share, tags, image)).await;
-            drop(work);
-            (image, result, share.is_over_memory_limit())
-        });
-        let attempts: Vec<_> = stream::iter(attempts).buffer_unordered(MAX_CONCURRENT_IMAGES).collect().await;
-
-        let mut results = Vec::new();
-        for (image, mut result, needs_more_memory) in attempts {
-            if needs_more_memory {
-                result = Box::pin(self.judge_image(&registry.with_memory_share(1), tags, image)).await;
-            }
-            results.push((image, result));
+        repositories: &BTreeSet<&Repository>,
+    ) -> Vec<RepositoryStatus> {
+        let mut read = Vec::new();
+        for repository in repositories {
+            read.push(Box::pin(self.read_repository(repository)).await);
         }
-        results
+
+        if self.lists_kept_objects {
+            Box::pin(self.list_kept_objects(&mut read)).await;
+        }
+        read.into_iter().map(|repository| repository.status).collect()
+    }
+
+    async fn read_repository<'r>(&self, repository: &'r Repository) -> ReadRepository<'r> {
+        let mut status = RepositoryStatus::new(repository.clone());
+        let (tags, ()) = join(self.read_tags(repository), self.list_vote_repositories(repository)).await;
+        let tags = match tags {
+            Ok(Some(tags)) => tags,
+            unlisted => {
+                status.exists = unlisted.is_err();
+                status.error = unlisted.err();
+                return ReadRepository { status, tags: RepositoryTags::empty(repository) };
+            }
+        };
+
+        let ImageSelection { images, undecided } = tags.select_images(self.reads_all, &mut status.left_out);
+        self.add_rows(&mut status, &images).await;
+        let candidates = self.find_newest_candidates(&tags, undecided, &mut status.left_out).await;
+        self.add_rows(&mut status, &candidates).await;
+        for (tag, error) in &tags.unreadable {
+            status.rows.push(state::to_unreadable_row(None, std::slice::from_ref(tag), error.clone()));
+        }
+
+        overview::arrange_rows(&mut status, self.reads_all);
+        status.remedies = self.list_remedies(&status);
+        ReadRepository { status, tags }
+    }
+
+    /// Judges the images in this order, several at a time.
+    async fn add_rows(&self, status: &mut RepositoryStatus, mut images: &[TaggedImage]) {
+        let repository = &status.repository.clone();
+        let mut work: Vec<_> = images.iter().map(|_| progress::JUDGING.add_work(1)).collect();
+
+        while !images.is_empty() {
+            let spare_pulls = self.context.registry.count_spare_pulls(repository).unwrap_or(usize::MAX);
+            let count = (spare_pulls / EXPECTED_PULLS_PER_IMAGE).clamp(1, MAX_CONCURRENT_IMAGES);
+            let (batch, rest) = images.split_at(count.min(images.len()));
+            images = rest;
+
+            for (image, verified) in self.verify_images(repository, batch).await {
+                // The plans need no further requests, so one runs at a time, with all the memory.
+                let planned = async { Box::pin(self.plan_promotions(repository, image, verified?)).await };
+                match planned.await {
+                    Ok(judged) => {
+                        status.error = status.error.take().or(judged.find_plan_error());
+                        status.rows.extend(judged.into_rows(self.context.policy));
+                    }
+                    Err(error) if are_pulls_reserved(&error) => {
+                        status.left_out.count_image(image.has_release_tag());
+                        status.pull_limit = Some(error);
+                    }
+                    Err(error) => {
+                        status.rows.push(state::to_unreadable_row(Some(image.digest), &image.tags, error));
+                    }
+                }
+                work.pop();
+            }
+        }
+    }
+
+    /// The option with which `promote` adds a release to the release logs, if a command needs it.
+    fn format_log_key_option(&self, repository: &Repository) -> &'static str {
+        let has_logs = !self.context.policy.release_logs_for(repository).is_empty();
+        if has_logs && !self.has_log_keys { " --anchor KEY_FILE" } else { "" }
+    }
+
+    /// The context of the policy, and of the new policy.
+    fn contexts(&self) -> impl Iterator<Item = &JudgingContext<'a>> {
+        std::iter::once(&self.context).chain(&self.new_context)
+    }
+
+    /// The other repositories in which the verdicts on the images of `repository` read votes.
+    fn find_vote_repositories(&self, repository: &Repository) -> BTreeSet<&'a Repository> {
+        let rules = self.contexts().flat_map(|context| context.policy.rules_for_repository(repository));
+        let names = rules.flat_map(ImageRule::accepted_names);
+        names.chain(self.context.evidence_from).filter(|other| *other != repository).collect()
     }
 }
 
-fn unreadable_row(digest: Option<Digest>, tags: &[ListedTag], error: Error) -> ReleaseRow {
-    let tags = tags.iter().map(|tag| RowTag { name: tag.name.clone(), kind: tag.kind, refusal: None });
-    ReleaseRow::new(digest, Err(error), tags.collect())
+/// Reads many items at a time. `read` gets the number of shares into which it must divide the memory limit. An item that
+/// exceeds its share is read again on its own.
+async fn read_concurrently<'i, T: 'i, R>(
+    items: impl IntoIterator<Item = &'i T>,
+    read: impl AsyncFn(&'i T, usize) -> Result<R, Error>,
+) -> Vec<(&'i T, Result<R, Error>)> {
+    let items = Vec::from_iter(items);
+    let shares = items.len().min(MAX_CONCURRENT_IMAGES);
+    let attempts = items.iter().map(|item| Box::pin(read(item, shares)));
+    let attempts: Vec<_> = stream::iter(attempts).buffered(MAX_CONCURRENT_IMAGES).collect().await;
+
+    let mut results = Vec::new();
+    for (&item, mut result) in items.iter().zip(attempts) {
+        if shares > 1 && result.as_ref().is_err_and(is_registry_limit_error) {
+            result = Box::pin(read(item, 1)).await;
+        }
+        results.push((item, result));
+    }
+    results
 }

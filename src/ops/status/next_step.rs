@@ -1,119 +1,156 @@
-//! What a promotion of a candidate would do, and the command that a release engineer runs next.
-
-use std::collections::BTreeMap;
+//! The command that a release engineer runs next, and the remedies that only a person can choose.
 
 use quorate_types::oci::Tag;
-use quorate_types::reason::Reason;
-use quorate_verify::policy::plan::moves::{
-    CurrentTagTarget, ExpectedTagTarget, MoveAllowances, TagMove, plan_tag_move,
-};
-use quorate_verify::policy::{Approval, Refusal, TagKind};
+use quorate_verify::policy::TagKind;
 
-use super::tags::RepositoryTags;
-use crate::report::status::{PromotionEffect, ReleaseRow, ReleaseState, RepositoryStatus};
+use super::StatusRun;
+use super::overview::{find_first_voted_version, is_from_before};
+use crate::report::promote::TagAction;
+use crate::report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
+use crate::report::style::quote_for_shell;
 
-/// Applies the tag rules to an approved candidate. `targets` has the release tags whose images were read.
-pub(super) fn predict_promotion(
-    row: &mut ReleaseRow,
-    tags: &RepositoryTags<'_>,
-    targets: &BTreeMap<Tag, CurrentTagTarget>,
-) {
-    let Ok(verdict) = &row.verdict else { return };
-    let Some(approval) = verdict.approval() else { return };
-
-    let mut effect = PromotionEffect::Nothing;
-    for tag in approval.release_tags() {
-        let Some(kind) = approval.permitted_tag_kind(&tag) else { continue };
-        let target = match tags.digests.get(&tag) {
-            None => CurrentTagTarget::Absent,
-            Some(&digest) if digest == approval.digest() => CurrentTagTarget::Same,
-            Some(&digest) => targets.get(&tag).cloned().unwrap_or(CurrentTagTarget::Other { digest }),
-        };
-
-        match plan_tag_move(approval, &tag, kind, &target, ExpectedTagTarget::Any, &MoveAllowances::default())
-        {
-            Err((reason @ Reason::TagImmutable, detail)) if !row.has_approved_tag() => {
-                row.verdict = Ok(verdict.clone().with_refusal(Refusal { reason, detail }));
-                return;
-            }
-            Ok(TagMove::Create) if kind == TagKind::Immutable => effect = PromotionEffect::CreatesVersionTag,
-            // Only `promote` finds out whether a tag may leave an unapproved image.
-            Ok(TagMove::Create | TagMove::Replace) | Err((Reason::TagUnverified, _)) => {
-                // A new version tag outranks a move.
-                effect = effect.max(PromotionEffect::MovesTags);
-            }
-            Ok(_) | Err(_) => {}
+impl StatusRun<'_> {
+    /// The most urgent command for these repositories.
+    pub(crate) fn suggest_next_step(&self, repositories: &[RepositoryStatus]) -> Option<String> {
+        let mut plans = repositories.iter().flat_map(|status| &status.rows).flat_map(|row| &row.promotion);
+        if let Some(command) = plans.find_map(|promotion| promotion.command.clone()) {
+            return Some(command);
         }
+
+        let command = repositories.iter().find_map(|status| self.follow_open_candidate(status));
+        Some(command.or_else(|| repositories.iter().find_map(explain_refused_tag))? + &self.shared_options)
     }
-    row.promotion = Some(effect);
-}
 
-/// The most urgent command for these repositories, without the options for the policy.
-pub(crate) fn suggest_next_step(repositories: &[RepositoryStatus]) -> Option<String> {
-    let steps = [promote_ready_candidate, examine_unapproved_tag, follow_open_candidate];
-    steps.into_iter().find_map(|step| repositories.iter().find_map(step))
-}
-
-fn promote_ready_candidate(status: &RepositoryStatus) -> Option<String> {
-    let row = status
-        .rows
-        .iter()
-        .find(|row| row.state() == ReleaseState::Ready && row.promotion != Some(PromotionEffect::Nothing))?;
-    Some(format!("quorate promote {}:{}", status.repository, row.candidate_tag()?))
-}
-
-fn examine_unapproved_tag(status: &RepositoryStatus) -> Option<String> {
-    for row in &status.rows {
-        for tag in row.release_tags().filter(|tag| tag.refusal.is_some()) {
-            if row.state() != ReleaseState::Withdrawn {
-                return Some(format_verify_command(status, row, &tag.name));
-            }
-            if tag.kind != Some(TagKind::Immutable)
-                && let Some(release) = find_successor(status, &tag.name)
-            {
-                return Some(format!(
-                    "quorate promote {}@{} --tag {}",
-                    status.repository,
-                    release.digest(),
-                    tag.name
-                ));
-            }
-        }
-    }
-    None
-}
-
-/// The newest valid release that a tag accepts.
-fn find_successor<'a>(status: &'a RepositoryStatus, tag: &Tag) -> Option<&'a Approval> {
-    let released = status.rows.iter().filter(|row| row.state() == ReleaseState::Released);
-    let approvals = released.filter_map(|row| row.verdict.as_ref().ok()?.approval());
-    approvals
-        .filter(|approval| approval.release_order_for(tag).is_some())
-        .max_by_key(|approval| approval.release_order_for(tag))
-}
-
-/// The command for a candidate that is newer than all releases.
-fn follow_open_candidate(status: &RepositoryStatus) -> Option<String> {
-    let mut newest = status.rows.iter().take_while(|row| row.state() != ReleaseState::Released);
-    newest.find_map(|row| {
-        let tag = row.candidate_tag()?;
-        match row.state() {
-            ReleaseState::Disputed => Some(format_verify_command(status, row, tag)),
-            ReleaseState::Waiting if row.commit().is_some() => {
-                Some(format!("quorate promote {}:{tag} --wait 1h", status.repository))
+    /// The command for a candidate that is newer than all releases.
+    fn follow_open_candidate(&self, status: &RepositoryStatus) -> Option<String> {
+        let mut newest = status.rows.iter().take_while(|row| row.state != ReleaseState::Released);
+        newest.find_map(|row| match row.state {
+            ReleaseState::Disputed => Some(format_verify_command(status, row, row.candidate_tag()?)),
+            ReleaseState::Waiting if row.commit.is_some() && row.can_reach_quorum => {
+                Some(format_wait_command(status, row)? + self.format_log_key_option(&status.repository))
             }
             _ => None,
-        }
+        })
+    }
+}
+
+fn format_wait_command(status: &RepositoryStatus, row: &ReleaseRow) -> Option<String> {
+    let (Some(promotion), Some(environment)) = (&row.promotion, &row.environment) else {
+        return Some(format!("quorate promote {}:{} --wait 1h", status.repository, row.candidate_tag()?));
+    };
+
+    // Without the option, the quorum of the lower environment would end the wait.
+    Some(format!(
+        "quorate promote {} --environment {} --wait 1h",
+        promotion.image,
+        quote_for_shell(environment)
+    ))
+}
+
+/// The command that explains why a release tag is refused. It would have nothing to add about missing votes.
+fn explain_refused_tag(status: &RepositoryStatus) -> Option<String> {
+    let mut rows =
+        status.rows.iter().filter(|row| !matches!(row.state, ReleaseState::Withdrawn | ReleaseState::Other));
+    rows.find_map(|row| {
+        let tag = row
+            .release_tags()
+            .find(|tag| tag.refusal.as_ref().is_some_and(|refusal| !refusal.lacks_votes))?;
+        Some(format_verify_command(status, row, &tag.name))
     })
 }
 
 fn format_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag: &Tag) -> String {
     let command = format!("quorate verify {}:{tag}", status.repository);
-    match (row.state(), row.commit()) {
+    match (row.state, &row.commit) {
         // Another commit of the image may be approved.
         (ReleaseState::Disputed, Some(commit)) => {
             format!("{command} --explain-split --expect-commit {commit}")
         }
         _ => command,
+    }
+}
+
+impl StatusRun<'_> {
+    /// The remedies for release tags that `verify` refuses, and that the next command cannot restore.
+    pub(super) fn list_remedies(&self, status: &RepositoryStatus) -> Vec<Remedy> {
+        let mut remedies = Vec::new();
+        let mut without_their_votes = Vec::new();
+        let first_version = find_first_voted_version(&status.rows);
+
+        for row in status.rows.iter().filter(|row| row.state != ReleaseState::Other) {
+            let mut unexplained = Vec::new();
+            for tag in row.tags.iter().filter(|tag| tag.is_alarm()) {
+                let is_immutable = tag.kind == Some(TagKind::Immutable);
+                let plans: Vec<_> = list_plans_for_tag(status, &tag.name).collect();
+
+                if is_immutable
+                    && let Some(promotion) = plans.first().filter(|_| row.state != ReleaseState::Withdrawn)
+                {
+                    remedies.push(restore_immutable_tag(&tag.name, promotion));
+                } else if !plans.iter().any(|plan| plan.command.is_some() && plan.rollback_command.is_none())
+                {
+                    let rollback = plans.iter().find_map(|plan| plan.rollback_command.clone());
+                    remedies.extend(rollback.map(|command| move_tag_back(&tag.name, command)));
+                    unexplained.push((is_immutable, &tag.name));
+                }
+            }
+
+            let was_released = |(is_immutable, tag): &(bool, &Tag)| {
+                row.has_votes
+                    || *is_immutable && (row.candidate_tag().is_some() || !is_from_before(tag, first_version))
+            };
+            if row.state == ReleaseState::Unapproved {
+                without_their_votes
+                    .extend(unexplained.into_iter().filter(was_released).max().map(|(_, tag)| tag));
+            }
+        }
+
+        remedies.extend(self.restore_votes(status, &without_their_votes));
+        remedies
+    }
+
+    fn restore_votes(&self, status: &RepositoryStatus, tags: &[&Tag]) -> Option<Remedy> {
+        let [first, others @ ..] = tags else { return None };
+        let subject = match others.len() {
+            0 => format!("`{first}` has"),
+            count => format!("`{first}` and {count} more have"),
+        };
+
+        Some(Remedy {
+            detail: format!(
+                "{subject} lost votes, or the policy no longer counts them. Have the missing builders run \
+                 `quorate rebuild --since any`, or restore the votes from an offline bundle"
+            ),
+            command: format!(
+                "quorate attest {}:{first} --bundle FILE{}",
+                status.repository, self.shared_options
+            ),
+        })
+    }
+}
+
+/// The plans that would give a tag to their release, if nothing blocked it. The newest release comes first.
+fn list_plans_for_tag<'s>(status: &'s RepositoryStatus, tag: &'s Tag) -> impl Iterator<Item = &'s Promotion> {
+    let plans = status.rows.iter().flat_map(|row| &row.promotion);
+    plans.filter(move |promotion| {
+        let planned = promotion.tags.iter().find(|planned| planned.name == *tag);
+        planned.is_some_and(|planned| matches!(planned.action, TagAction::Moved | TagAction::Refused))
+    })
+}
+
+fn restore_immutable_tag(tag: &Tag, promotion: &Promotion) -> Remedy {
+    Remedy {
+        detail: format!(
+            "another image is approved for `{tag}`, but `promote` never moves an immutable tag. If the tag was moved by \
+             hand, move it back"
+        ),
+        command: format!("crane tag {} {tag}", promotion.image),
+    }
+}
+
+fn move_tag_back(tag: &Tag, command: String) -> Remedy {
+    Remedy {
+        detail: format!("if `{tag}` was moved by hand, move it back to the newest approved release"),
+        command,
     }
 }

@@ -1,20 +1,20 @@
-//! Resolves the tags of a repository, and selects the images that `status` reads.
+//! Lists and resolves the tags of a repository.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
 use quorate_types::error::Error;
-use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_RELEASES, MAX_STATUS_TAGS};
+use quorate_types::limits::MAX_STATUS_TAGS;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
 use super::StatusRun;
+use crate::ops::context::ORIGIN_TIMEOUT;
 use crate::progress;
-use crate::registry::ManifestHead;
 use crate::registry::tag_writer::is_attachment_tag;
-use crate::report::status::LeftOut;
 
 const MAX_CONCURRENT_TAGS: usize = 128;
 
@@ -23,7 +23,7 @@ pub(super) struct RepositoryTags<'a> {
     pub(super) repository: &'a Repository,
     /// All tags, including those of votes.
     pub(super) listed: BTreeSet<Tag>,
-    pub(super) digests: BTreeMap<Tag, Digest>,
+    /// The tags of each image, by their priority.
     pub(super) by_digest: BTreeMap<Digest, Vec<ListedTag>>,
     pub(super) unreadable: Vec<(ListedTag, Error)>,
     /// The number of tags beyond the limit.
@@ -36,23 +36,41 @@ pub(super) struct ListedTag {
     /// The rule of a release tag. `None` for other tags.
     pub(super) kind: Option<TagKind>,
     /// Whether the tag is for the image of one platform, such as `git-5f1c2d9-amd64`.
-    is_of_platform: bool,
+    pub(super) is_of_platform: bool,
 }
 
-/// An image with its release tags and candidate tags.
+/// An image with its tags. Release tags come first.
 pub(super) struct TaggedImage {
     pub(super) digest: Digest,
     pub(super) tags: Vec<ListedTag>,
 }
 
-/// Sorts tags by how likely they name a recent image. Earlier fields take precedence.
+/// Sorts tags by how likely they name a recent release. Earlier fields take precedence.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct TagPriority {
+#[allow(clippy::struct_excessive_bools, reason = "each one is a key for sorting")]
+pub(super) struct TagPriority {
     is_of_index: bool,
     is_release_tag: bool,
     /// Whether it is a tag such as `latest`.
     follows_releases: bool,
+    is_candidate_tag: bool,
+    has_usual_version: bool,
     version: Option<ReleaseVersion>,
+}
+
+/// Whether a tag has the form of the manual and the ready workflows, such as `git-5f1c2d9`.
+pub(super) fn is_candidate_tag(tag: &Tag) -> bool {
+    tag.as_str().starts_with("git-")
+}
+
+/// The version in the name of a tag, such as `1.4.2` in `web-1.4.2`.
+pub(super) fn find_version_in_tag(tag: &Tag) -> Option<ReleaseVersion> {
+    ReleaseVersion::from_tag(tag).or_else(|| Some(ReleaseVersion::find_in_name(tag.as_str())?.1))
+}
+
+/// Whether a version is neither a build number nor the date of a nightly build.
+pub(super) fn is_usual_version(version: &ReleaseVersion) -> bool {
+    !version.is_single_number() && !version.is_dashed_date()
 }
 
 impl ListedTag {
@@ -66,14 +84,38 @@ impl ListedTag {
         }
     }
 
-    fn priority(&self) -> TagPriority {
-        let version = ReleaseVersion::from_tag(&self.name)
-            .or_else(|| Some(ReleaseVersion::find_in_name(self.name.as_str())?.1));
+    /// Whether it is a release tag such as `latest`, which moves and has no version.
+    pub(super) fn follows_releases(&self) -> bool {
+        self.kind.is_some_and(|kind| kind != TagKind::Immutable) && find_version_in_tag(&self.name).is_none()
+    }
+
+    pub(super) fn priority(&self) -> TagPriority {
+        let version = find_version_in_tag(&self.name);
         TagPriority {
             is_of_index: !self.is_of_platform,
             is_release_tag: self.kind.is_some(),
-            follows_releases: version.is_none() && self.kind.is_some_and(|kind| kind != TagKind::Immutable),
+            follows_releases: self.follows_releases(),
+            is_candidate_tag: is_candidate_tag(&self.name),
+            has_usual_version: version.as_ref().is_some_and(is_usual_version),
             version,
+        }
+    }
+}
+
+impl TaggedImage {
+    pub(super) fn has_release_tag(&self) -> bool {
+        self.tags.iter().any(|tag| tag.kind.is_some())
+    }
+}
+
+impl<'a> RepositoryTags<'a> {
+    pub(super) fn empty(repository: &'a Repository) -> Self {
+        Self {
+            repository,
+            listed: BTreeSet::new(),
+            by_digest: BTreeMap::new(),
+            unreadable: Vec::new(),
+            left_out: 0,
         }
     }
 }
@@ -88,12 +130,9 @@ impl StatusRun<'_> {
         let registry = &self.context.registry;
         let Some(listed) = registry.list_tags(repository).await? else { return Ok(None) };
 
-        let mut rules = self.context.policy.rules_for_repository(repository);
-        if rules.is_empty()
-            && let Some((policy, _)) = self.new_policy
-        {
-            rules = policy.rules_for_repository(repository);
-        }
+        let mut rules_by_policy =
+            self.contexts().map(|context| context.policy.rules_for_repository(repository));
+        let rules = rules_by_policy.find(|rules| !rules.is_empty()).unwrap_or_default();
         let mut wanted: Vec<_> = listed
             .iter()
             .filter(|tag| !is_attachment_tag(tag))
@@ -104,7 +143,8 @@ impl StatusRun<'_> {
         }
 
         wanted.sort_by_cached_key(|tag| Reverse(tag.priority()));
-        let left_out = if self.reads_all { 0 } else { remove_beyond(&mut wanted, MAX_STATUS_TAGS) };
+        let left_out = if self.reads_all { 0 } else { wanted.len().saturating_sub(MAX_STATUS_TAGS) };
+        wanted.truncate(wanted.len() - left_out);
 
         let work: Vec<_> = wanted.into_iter().map(|tag| (tag, progress::RESOLVING.add_work(1))).collect();
         let reads = work.into_iter().map(|(tag, work)| async move {
@@ -114,62 +154,34 @@ impl StatusRun<'_> {
         });
         let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_TAGS);
 
-        let mut tags = RepositoryTags {
-            repository,
-            listed,
-            digests: BTreeMap::new(),
-            by_digest: BTreeMap::new(),
-            unreadable: Vec::new(),
-            left_out,
-        };
+        let mut tags = RepositoryTags { listed, left_out, ..RepositoryTags::empty(repository) };
         while let Some((mut tag, found)) = reads.next().await {
             match found {
-                Ok(Some(ManifestHead { digest, is_index })) => {
+                Ok(Some(head)) => {
                     // A policy can have release tags such as `1.4.2-arm64` for an index of one platform.
-                    if is_index && tag.kind.is_some() {
+                    if head.is_index() && tag.kind.is_some() {
                         tag.is_of_platform = false;
                     }
-                    tags.digests.insert(tag.name.clone(), digest);
-                    tags.by_digest.entry(digest).or_default().push(tag);
+                    tags.by_digest.entry(head.digest).or_default().push(tag);
                 }
                 // The tag was removed after it was listed.
                 Ok(None) => {}
                 Err(error) => tags.unreadable.push((tag, error.into())),
             }
         }
+
+        for of_image in tags.by_digest.values_mut() {
+            of_image.sort_by_cached_key(|tag| Reverse(tag.priority()));
+        }
         Ok(Some(tags))
     }
-}
 
-impl RepositoryTags<'_> {
-    /// The images to read: all, or the highest versions and the candidates without a release tag.
-    pub(super) fn select_images(&self, reads_all: bool) -> (Vec<TaggedImage>, LeftOut) {
-        let mut images = Vec::new();
-        for (&digest, tags) in &self.by_digest {
-            let tags: Vec<_> = tags.iter().filter(|tag| !tag.is_of_platform).cloned().collect();
-            if !tags.is_empty() {
-                images.push(TaggedImage { digest, tags });
-            }
-        }
-        if reads_all {
-            return (images, LeftOut::default());
-        }
-
-        images.sort_by_cached_key(|image| Reverse(image.tags.iter().map(ListedTag::priority).max()));
-        let (mut releases, mut candidates): (Vec<_>, Vec<_>) =
-            images.into_iter().partition(|image| image.tags.iter().any(|tag| tag.kind.is_some()));
-        let left_out = LeftOut {
-            releases: remove_beyond(&mut releases, MAX_STATUS_RELEASES),
-            candidates: remove_beyond(&mut candidates, MAX_STATUS_CANDIDATES),
-            tags: self.left_out,
-        };
-
-        releases.append(&mut candidates);
-        (releases, left_out)
+    /// Adds the lists of tags in the other repositories with votes to the snapshot. An unlisted tag of a vote then needs no
+    /// request. A failure only costs these requests.
+    pub(super) async fn list_vote_repositories(&self, repository: &Repository) {
+        let registry = &self.context.registry;
+        let lists =
+            self.find_vote_repositories(repository).into_iter().map(|other| registry.list_tags(other));
+        let _ = tokio::time::timeout(ORIGIN_TIMEOUT, join_all(lists)).await;
     }
-}
-
-/// Keeps the first items, and returns the number of the others.
-fn remove_beyond<T>(items: &mut Vec<T>, limit: usize) -> usize {
-    items.drain(limit.min(items.len())..).count()
 }

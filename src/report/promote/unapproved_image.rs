@@ -118,6 +118,11 @@ impl PromoteReport {
 }
 
 impl TagReport {
+    /// Whether the tag named an unapproved image whose votes or version tag show that it is a release.
+    pub(crate) fn named_former_release(&self) -> bool {
+        self.unapproved_before.as_ref().is_some_and(|image| image.release_name.is_some())
+    }
+
     fn is_blocked_by_unapproved_image(&self) -> bool {
         matches!(self.refusal, Some((Reason::TagUnverified, _)))
     }

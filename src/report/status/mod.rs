@@ -2,21 +2,19 @@
 
 pub(super) mod json;
 mod render;
-
-use std::collections::BTreeSet;
+mod row;
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_types::reason::Reason;
-use quorate_verify::attestation::CommitHash;
-use quorate_verify::policy::model::version::ReleaseVersion;
-use quorate_verify::policy::{TagKind, Verdict, VerdictOutcome};
+use quorate_types::oci::{Digest, Repository};
 use serde_json::Value;
 
+pub(crate) use self::row::{
+    ApprovalChange, EndingWaiver, KeepList, PlannedTag, Promotion, RefusalSummary, ReleaseRow, ReleaseState,
+    RowTag,
+};
 use super::RenderReport;
 use super::style::TextStyle;
-use super::verdict::{describe_refusal, describe_repairs};
 
 /// The media type of `status`'s JSON document.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.status.v1+json";
@@ -37,80 +35,30 @@ pub(crate) struct RepositoryStatus {
     /// The newest row comes first.
     pub(crate) rows: Vec<ReleaseRow>,
     pub(crate) left_out: LeftOut,
+    /// Set if images were left out to keep pulls for a release.
+    pub(crate) pull_limit: Option<Error>,
     /// A failed read that belongs to no row, such as the list of tags.
     pub(crate) error: Option<Error>,
+    pub(crate) remedies: Vec<Remedy>,
+    /// Why the lists in `keep` are incomplete, in addition to images that were not read.
+    pub(crate) keep_gaps: Vec<String>,
 }
 
-/// The numbers of images and tags that were not read without `--all`.
+/// The numbers of images and tags that have no row.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct LeftOut {
     pub(crate) releases: usize,
     pub(crate) candidates: usize,
+    /// Tags that were not resolved.
     pub(crate) tags: usize,
+    /// Tags that are neither release tags nor candidate tags.
+    pub(crate) other_tags: usize,
 }
 
-/// One release or candidate: one commit of one index.
-pub(crate) struct ReleaseRow {
-    /// `None` if the tag could not be resolved.
-    pub(crate) digest: Option<Digest>,
-    pub(crate) verdict: Result<Verdict, Error>,
-    /// The sequence of the votes, or else the commit time in the index.
-    pub(crate) sequence: Option<u64>,
-    pub(crate) tags: Vec<RowTag>,
-    /// What a promotion of the approved candidate would do, if the row may still need one.
-    pub(crate) promotion: Option<PromotionEffect>,
-    pub(crate) change: Option<ApprovalChange>,
-    pub(crate) keep: KeepList,
-}
-
-pub(crate) struct RowTag {
-    pub(crate) name: Tag,
-    /// The rule of a release tag. `None` for a candidate tag.
-    pub(crate) kind: Option<TagKind>,
-    /// Why the image is not approved under this tag.
-    pub(crate) refusal: Option<RefusalSummary>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum PromotionEffect {
-    Nothing,
-    MovesTags,
-    CreatesVersionTag,
-}
-
-/// Why a verdict is no approval.
-#[derive(Clone)]
-pub(crate) struct RefusalSummary {
-    pub(crate) reason: Option<Reason>,
+/// A command that is only right under a condition that `status` cannot check.
+pub(crate) struct Remedy {
     pub(crate) detail: String,
-    pub(crate) lacks_votes: bool,
-    /// The lines of a policy that may remove the cause, with their explanation.
-    pub(crate) repairs: String,
-}
-
-/// The effect of a new policy on a row, with the refusal of the policy that does not approve it.
-pub(crate) enum ApprovalChange {
-    Loses(RefusalSummary),
-    Gains(RefusalSummary),
-}
-
-/// The manifests and tags that a release needs.
-#[derive(Clone, Default)]
-pub(crate) struct KeepList {
-    pub(crate) digests: BTreeSet<Digest>,
-    pub(crate) tags: BTreeSet<Tag>,
-    pub(crate) is_complete: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReleaseState {
-    Released,
-    Ready,
-    Waiting,
-    Disputed,
-    Withdrawn,
-    Refused,
-    Unreadable,
+    pub(crate) command: String,
 }
 
 impl StatusReport {
@@ -120,96 +68,63 @@ impl StatusReport {
 
     pub(crate) fn read_errors(&self) -> impl Iterator<Item = &Error> {
         let of_repositories = self.repositories.iter().filter_map(|status| status.error.as_ref());
-        of_repositories.chain(self.rows().filter_map(|row| row.verdict.as_ref().err()))
+        of_repositories.chain(self.rows().filter_map(|row| row.error.as_ref()))
     }
 }
 
-impl ReleaseRow {
-    pub(crate) fn new(digest: Option<Digest>, verdict: Result<Verdict, Error>, tags: Vec<RowTag>) -> Self {
-        let group = verdict.as_ref().ok().and_then(|verdict| verdict.group.as_ref());
-        let sequence = group.map(|group| group.sequence);
-        Self { digest, verdict, sequence, tags, promotion: None, change: None, keep: KeepList::default() }
-    }
-
-    pub(crate) fn state(&self) -> ReleaseState {
-        let Ok(verdict) = &self.verdict else { return ReleaseState::Unreadable };
-
-        match verdict.outcome {
-            VerdictOutcome::Met(_) if self.promotion == Some(PromotionEffect::CreatesVersionTag) => {
-                ReleaseState::Ready
-            }
-            VerdictOutcome::Met(_) if self.has_approved_tag() => ReleaseState::Released,
-            VerdictOutcome::Met(_) => ReleaseState::Ready,
-            VerdictOutcome::Short => ReleaseState::Waiting,
-            VerdictOutcome::Dissent | VerdictOutcome::Equivocation => ReleaseState::Disputed,
-            VerdictOutcome::Refused if verdict.is_withdrawal_disputed => ReleaseState::Disputed,
-            VerdictOutcome::Refused if verdict.is_withdrawn() => ReleaseState::Withdrawn,
-            VerdictOutcome::Refused => ReleaseState::Refused,
+impl RepositoryStatus {
+    pub(crate) fn new(repository: Repository) -> Self {
+        Self {
+            repository,
+            exists: true,
+            rows: Vec::new(),
+            left_out: LeftOut::default(),
+            pull_limit: None,
+            error: None,
+            remedies: Vec::new(),
+            keep_gaps: Vec::new(),
         }
     }
 
-    pub(crate) fn version(&self) -> Option<&ReleaseVersion> {
-        self.verdict.as_ref().ok()?.version.as_ref()
+    /// Whether each tagged image was read.
+    pub(crate) fn has_all_images(&self) -> bool {
+        self.list_unread_parts().is_empty()
     }
 
-    pub(crate) fn commit(&self) -> Option<&CommitHash> {
-        Some(&self.verdict.as_ref().ok()?.group.as_ref()?.commit)
+    /// Whether a clean-up can rely on the lists in `keep`.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.has_all_images() && self.keep_gaps.is_empty() && self.rows.iter().all(|row| row.keep.is_complete)
     }
 
-    pub(crate) fn release_tags(&self) -> impl Iterator<Item = &RowTag> {
-        self.tags.iter().filter(|tag| tag.kind.is_some())
-    }
-
-    pub(crate) fn has_approved_tag(&self) -> bool {
-        self.verdict.is_ok() && self.release_tags().any(|tag| tag.refusal.is_none())
-    }
-
-    pub(crate) fn candidate_tag(&self) -> Option<&Tag> {
-        self.tags.iter().find(|tag| tag.kind.is_none()).map(|tag| &tag.name)
-    }
-
-    /// The reason for the state, if the state needs one.
-    fn detail(&self) -> Option<String> {
-        match &self.verdict {
-            Err(error) => Some(error.to_string_with_causes()),
-            Ok(_)
-                if self.state() == ReleaseState::Ready
-                    && self.promotion == Some(PromotionEffect::Nothing) =>
-            {
-                Some("no tag of the policy would move to it".to_owned())
-            }
-            Ok(verdict) => RefusalSummary::of(verdict).map(|refusal| refusal.detail),
+    pub(crate) fn add_keep_gap(&mut self, unreadable: &str, error: &Error) {
+        let gap = format!("{unreadable} cannot be read: {}", error.to_string_with_causes());
+        if !self.keep_gaps.contains(&gap) {
+            self.keep_gaps.push(gap);
         }
+    }
+
+    /// The reasons why images are missing.
+    fn list_unread_parts(&self) -> Vec<String> {
+        let mut reasons = Vec::new();
+        if !self.exists {
+            reasons.push("the registry has no such repository, or hides it from this login".to_owned());
+        }
+        if self.left_out != LeftOut::default() && self.pull_limit.is_none() {
+            reasons.push("images were left out: add `--all`".to_owned());
+        }
+
+        let failure = self.error.as_ref().or_else(|| self.rows.iter().find_map(|row| row.error.as_ref()));
+        reasons.extend(self.pull_limit.iter().chain(failure).map(Error::to_string_with_causes));
+        reasons
     }
 }
 
-impl RefusalSummary {
-    pub(crate) fn of(verdict: &Verdict) -> Option<Self> {
-        if verdict.approval().is_some() {
-            return None;
-        }
-
-        let of_image = verdict.refusals.iter().map(|refusal| refusal.reason);
-        let of_votes = verdict.platforms.iter().flat_map(|row| &row.cells).filter_map(|cell| cell.reason);
-        Some(Self {
-            reason: of_image.chain(of_votes).next(),
-            detail: describe_refusal(verdict),
-            lacks_votes: matches!(verdict.outcome, VerdictOutcome::Short),
-            repairs: describe_repairs(verdict),
-        })
-    }
-}
-
-impl ReleaseState {
-    fn code(self) -> &'static str {
-        match self {
-            Self::Released => "released",
-            Self::Ready => "ready",
-            Self::Waiting => "waiting",
-            Self::Disputed => "disputed",
-            Self::Withdrawn => "withdrawn",
-            Self::Refused => "refused",
-            Self::Unreadable => "unreadable",
+impl LeftOut {
+    pub(crate) fn count_image(&mut self, has_release_tag: bool) {
+        if has_release_tag {
+            self.releases += 1;
+        } else {
+            self.candidates += 1;
         }
     }
 }

@@ -2,12 +2,16 @@
 
 use std::fmt::Write as _;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use quorate_types::text::to_printable_line;
 
-use super::{ApprovalChange, LeftOut, ReleaseRow, ReleaseState, RepositoryStatus, StatusReport};
+use super::{
+    ApprovalChange, EndingWaiver, LeftOut, Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus,
+    StatusReport,
+};
 use crate::report::document::{ReportTable, TableCell};
 use crate::report::markdown::{escape_markdown, render_markdown_table};
+use crate::report::promote::TagAction;
 use crate::report::style::{
     ResultTone, TextStyle, format_count, join_with_conjunction, push_wrapped_line, sequence_as_time,
     shorten_digests, text_columns, wrap_command,
@@ -33,6 +37,12 @@ pub(super) fn render_status_text(report: &StatusReport, style: TextStyle) -> Str
             push_wrapped_line(&mut text, "", 2, &to_printable_line(&line));
         }
         sections.push(text);
+
+        for Remedy { detail, command } in list_remedies(report, status) {
+            let mut text = String::new();
+            push_wrapped_line(&mut text, "", 2, &format!("{}:", to_printable_line(detail)));
+            sections.push(format!("{text}{}\n", wrap_command(&to_printable_line(command))));
+        }
     }
 
     if let Some(command) = &report.next_command {
@@ -56,6 +66,9 @@ pub(super) fn render_status_markdown(report: &StatusReport) -> String {
 
         for line in describe_repository(report, status) {
             let _ = writeln!(text, "\n{}", escape_markdown(&line));
+        }
+        for Remedy { detail, command } in list_remedies(report, status) {
+            let _ = writeln!(text, "\n{}:\n\n    {}", escape_markdown(detail), to_printable_line(command));
         }
     }
 
@@ -102,33 +115,42 @@ fn push_table(text: &mut String, rows: &[RowText], style: TextStyle) {
 
 /// The rows to show. The preview of a new policy leaves out the rows that are known not to change.
 fn describe_rows(report: &StatusReport, status: &RepositoryStatus) -> Vec<RowText> {
-    let shown = status
-        .rows
-        .iter()
-        .filter(|row| report.new_policy.is_none() || row.change.is_some() || row.verdict.is_err());
-    shown.map(|row| RowText { cells: list_cells(row, report.now), remarks: list_remarks(row) }).collect()
+    let is_shown = |row: &&ReleaseRow| match report.new_policy {
+        Some(_) => {
+            row.change.is_some() || matches!(row.state, ReleaseState::Unreadable | ReleaseState::Unapproved)
+        }
+        None => row.state != ReleaseState::Other,
+    };
+    let describe =
+        |row| RowText { cells: list_cells(row, report.now), remarks: list_remarks(row, report.now) };
+    status.rows.iter().filter(is_shown).map(describe).collect()
+}
+
+fn list_remedies<'s>(report: &StatusReport, status: &'s RepositoryStatus) -> &'s [Remedy] {
+    if report.new_policy.is_some() { &[] } else { &status.remedies }
 }
 
 fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
-    let platforms = row.verdict.iter().flat_map(|verdict| &verdict.platforms);
     let weakest_platform =
-        platforms.filter(|platform| platform.digest.is_some()).min_by_key(|platform| platform.have);
+        row.votes.iter().filter(|platform| platform.digest.is_some()).min_by_key(|platform| platform.have);
     let [version, commit, age, votes] = [
-        row.version().map(ToString::to_string),
-        row.commit().map(|commit| format!("{:.7}", commit.as_str())),
-        row.sequence.and_then(sequence_as_time).map(|time| format_age(time, now)),
+        row.version.as_ref().map(ToString::to_string),
+        row.commit.as_ref().map(|commit| format!("{:.7}", commit.as_str())),
+        row.sequence.and_then(sequence_as_time).map(|time| format_duration(now.duration_since(time))),
         weakest_platform.map(format_vote_count),
     ]
     .map(|text| TableCell::plain(text.as_deref().unwrap_or(UNKNOWN)));
 
-    let state = row.state();
-    let (label, tone) = match state {
-        ReleaseState::Ready => ("ready to promote", ResultTone::Good),
-        ReleaseState::Released => (state.code(), ResultTone::Good),
-        ReleaseState::Waiting | ReleaseState::Unreadable => (state.code(), ResultTone::Pending),
-        ReleaseState::Disputed | ReleaseState::Withdrawn | ReleaseState::Refused => {
-            (state.code(), ResultTone::Bad)
-        }
+    let state = row.state;
+    let label = if state == ReleaseState::Ready { "ready to promote" } else { state.code() };
+    let tone = match state {
+        ReleaseState::Ready | ReleaseState::Released => Some(ResultTone::Good),
+        ReleaseState::Waiting | ReleaseState::Unreadable => Some(ResultTone::Pending),
+        ReleaseState::Unapproved
+        | ReleaseState::Disputed
+        | ReleaseState::Withdrawn
+        | ReleaseState::Refused => Some(ResultTone::Bad),
+        ReleaseState::Superseded | ReleaseState::Other => None,
     };
 
     // The candidate tag of a release has served its purpose.
@@ -140,12 +162,12 @@ fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
         commit,
         age,
         votes,
-        TableCell { mark: Some(tone), ..TableCell::plain(label) },
+        TableCell { mark: tone, ..TableCell::plain(label) },
         TableCell::plain(tags.join(", ")),
     ]
 }
 
-fn list_remarks(row: &ReleaseRow) -> Vec<String> {
+fn list_remarks(row: &ReleaseRow, now: Timestamp) -> Vec<String> {
     match &row.change {
         Some(ApprovalChange::Loses(refusal)) => {
             return vec![format!("✗ loses its approval: {}", refusal.detail)];
@@ -156,8 +178,8 @@ fn list_remarks(row: &ReleaseRow) -> Vec<String> {
         None => {}
     }
 
-    let mut remarks = Vec::from_iter(row.detail());
-    for tag in row.release_tags() {
+    let mut remarks = Vec::from_iter(row.detail().filter(|_| row.state != ReleaseState::Superseded));
+    for tag in row.tags.iter().filter(|tag| tag.is_alarm()) {
         let Some(refusal) = &tag.refusal else { continue };
         let mark = format!("✗ `{}` names an unapproved image", tag.name);
         remarks.push(if remarks.contains(&refusal.detail) {
@@ -166,11 +188,46 @@ fn list_remarks(row: &ReleaseRow) -> Vec<String> {
             format!("{mark}: {}", refusal.detail)
         });
     }
+
+    remarks.extend(row.promotion.as_ref().and_then(|promotion| describe_plan(row, promotion)));
+    if let Some(EndingWaiver { builder, until }) = &row.ending_waiver {
+        let time_left = format_duration(until.duration_since(now));
+        remarks.push(format!(
+            "the waiver for a statement of {builder} ends in {time_left}; it then counts again"
+        ));
+    }
     remarks
+}
+
+/// The tags that a release lacks, or the tag that blocks it.
+fn describe_plan(row: &ReleaseRow, promotion: &Promotion) -> Option<String> {
+    let list_tags = |actions: &[TagAction]| {
+        let tags = promotion.tags.iter().filter(|tag| actions.contains(&tag.action));
+        join_with_conjunction(&tags.map(|tag| format!("`{}`", tag.name)).collect::<Vec<_>>(), "and")
+    };
+    let has_action = |action| promotion.tags.iter().any(|tag| tag.is_immutable && tag.action == action);
+
+    match row.state {
+        ReleaseState::Ready
+            if has_action(TagAction::Unchanged) && !list_tags(&[TagAction::Moved]).is_empty() =>
+        {
+            Some(format!(
+                "✗ lacks {}, although it is the newest release. To make a rollback last, withdraw this release",
+                list_tags(&[TagAction::Created, TagAction::Moved])
+            ))
+        }
+        ReleaseState::Ready => Some(format!("lacks {}", list_tags(&[TagAction::Created, TagAction::Moved]))),
+        ReleaseState::Released if promotion.command.is_some() || has_action(TagAction::Refused) => {
+            Some(format!("lacks {}", list_tags(&[TagAction::Created, TagAction::Moved, TagAction::Refused])))
+        }
+        _ => None,
+    }
 }
 
 /// The sentences below the table of a repository.
 fn describe_repository(report: &StatusReport, status: &RepositoryStatus) -> Vec<String> {
+    let releases = status.rows.iter().filter(|row| row.state != ReleaseState::Other);
+
     let mut lines = Vec::new();
     if let Some(error) = &status.error {
         lines.push(format!("✗ unreadable: {}", error.to_string_with_causes()));
@@ -179,36 +236,61 @@ fn describe_repository(report: &StatusReport, status: &RepositoryStatus) -> Vec<
             "the registry has no such repository; if it has releases, check its name and the login"
                 .to_owned(),
         );
-    } else if status.rows.is_empty() {
+    } else if releases.clone().next().is_none() && status.pull_limit.is_none() {
         lines.push("no releases and no candidates".to_owned());
     } else if report.new_policy.is_some() {
         let changed = status.rows.iter().filter(|row| row.change.is_some()).count();
-        let compared = status.rows.iter().filter(|row| row.verdict.is_ok()).count();
+        let compared = releases.filter(|row| row.error.is_none()).count();
         lines.push(format!(
             "the new policy changes the result for {changed} of {}",
             format_count(compared, "release")
         ));
     }
 
-    let LeftOut { releases, candidates, tags } = status.left_out;
+    lines.extend(describe_other_images(status));
+    lines.extend(describe_left_out(status));
+    lines
+}
+
+/// One line for the images of other jobs, and for the versions from before the first vote.
+fn describe_other_images(status: &RepositoryStatus) -> Option<String> {
+    let others = status.rows.iter().filter(|row| row.state == ReleaseState::Other);
+    let (versions, of_other_jobs): (Vec<_>, Vec<_>) =
+        others.partition(|row| row.release_tags().next().is_some());
+    let tag_count =
+        status.left_out.other_tags + of_other_jobs.iter().map(|row| row.tags.len()).sum::<usize>();
+
+    let mut parts = Vec::new();
+    if tag_count > 0 {
+        parts.push(format_count(tag_count, "other tag"));
+    }
+    if !versions.is_empty() {
+        parts.push(format!("{} without votes", format_count(versions.len(), "version")));
+    }
+    (!parts.is_empty()).then(|| format!("not shown: {}", parts.join(", ")))
+}
+
+fn describe_left_out(status: &RepositoryStatus) -> Option<String> {
+    let LeftOut { releases, candidates, tags, .. } = status.left_out;
     let counts = [(releases, "older release"), (candidates, "candidate"), (tags, "tag")];
     let left_out: Vec<String> = counts
         .into_iter()
         .filter(|(count, _)| *count > 0)
         .map(|(count, noun)| format_count(count, noun))
         .collect();
-    if !left_out.is_empty() {
-        lines
-            .push(format!("left out: {}; `--all` shows everything", join_with_conjunction(&left_out, "and")));
-    }
 
-    lines
+    let advice = match status.pull_limit {
+        Some(_) => {
+            format!("{} limits pulls, and the rest is reserved for a release", status.repository.host())
+        }
+        None => "`--all` shows everything".to_owned(),
+    };
+    (!left_out.is_empty()).then(|| format!("left out: {}; {advice}", join_with_conjunction(&left_out, "and")))
 }
 
-fn format_age(time: Timestamp, now: Timestamp) -> String {
-    let age = now.duration_since(time);
-    match age.as_hours() {
-        ..2 => format!("{} min", age.as_mins().max(0)),
+fn format_duration(duration: SignedDuration) -> String {
+    match duration.as_hours() {
+        ..2 => format!("{} min", duration.as_mins().max(0)),
         hours @ 2..48 => format!("{hours} h"),
         hours => format!("{} d", hours / 24),
     }

@@ -147,10 +147,19 @@ pub enum Action {
         checker: Checker,
         tag: String,
     },
+    Status(AfterStatus),
     EditPolicy(PolicyEdit),
     EditRegistry(RegistryEdit),
     /// The mirror becomes the origin, and both rules list both repositories in `names`.
     MoveRegistry,
+}
+
+/// What a user does with the report of `status`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum AfterStatus {
+    RunNextCommand,
+    /// Delete everything that `keep` does not list, in each repository that is `complete`.
+    CleanUp,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -3,7 +3,7 @@
 use super::{Feature, Generator};
 use crate::histories::faults::{Failure, Fault, LASTING, Requests, Signal, Trigger};
 use crate::histories::model::TagRules;
-use crate::histories::steps::{Action, Build, PushMethod, Tool};
+use crate::histories::steps::{Action, AfterStatus, Build, PushMethod, Tool};
 
 impl Generator {
     /// How often this history uses a feature: never, sometimes or often.
@@ -55,6 +55,7 @@ impl Generator {
             Action::Vote { tool: Tool::Quorate, .. } => (20, &[All, Votes, Writes]),
             Action::Promote(_) => (8, &[All, TagLists, TagLists, TagReads, Votes, Writes, Writes]),
             Action::Check { .. } => (12, &[All, Votes, Origin]),
+            Action::Status(AfterStatus::CleanUp) => (12, &[All, TagLists, TagReads, Votes, Origin]),
             _ => return None,
         };
         if !self.uses(Feature::Faults, percent) {
@@ -69,7 +70,7 @@ impl Generator {
         let signal = Fault::Signal { trigger, signal: self.random.pick(&[Signal::INT, Signal::KILL]) };
         let late_tags = Fault::LateTags { reads: self.random.pick(&[1, 6]) };
         Some(match action {
-            Action::Check { .. } => failure,
+            Action::Check { .. } | Action::Status(_) => failure,
             Action::Vote { .. } => self.random.pick(&[failure, signal, late_tags, Fault::LateListing]),
             _ => self.random.pick(&[failure, failure, failure, failure, signal, signal, late_tags]),
         })

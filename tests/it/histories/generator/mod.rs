@@ -13,8 +13,8 @@ use super::git::{Commit, GitRef, Version};
 use super::model::TagRules;
 use super::random::Random;
 use super::steps::{
-    Action, BUILDERS, Build, Checker, ConcurrentEvent, History, PLATFORMS, PromoteOption, Promotion,
-    PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
+    Action, AfterStatus, BUILDERS, Build, Checker, ConcurrentEvent, History, PLATFORMS, PromoteOption,
+    Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
 
 /// Builds get these versions in random order, so many are hotfixes for an older line.
@@ -94,6 +94,7 @@ pub fn generate_history(seed: u64) -> History {
         steps: Vec::new(),
     };
     generator.add_builds();
+    generator.add_status_steps();
     History { setup, steps: generator.steps }
 }
 
@@ -141,6 +142,21 @@ impl Generator {
         }
         if self.uses(Feature::Reruns, 10) {
             self.push_again_beside_twin();
+        }
+    }
+
+    /// Runs `status` after a random step, and twice at the end.
+    fn add_status_steps(&mut self) {
+        let uses = [AfterStatus::RunNextCommand, AfterStatus::CleanUp];
+        let build = self.pick_build();
+        let position = 1 + self.random.draw_below(self.steps.len());
+        let later = self.steps.split_off(position);
+        let after = self.random.pick(&[uses[0], uses[0], uses[1]]);
+        self.add(build, Action::Status(after));
+
+        self.steps.extend(later);
+        for after in uses {
+            self.add(build, Action::Status(after));
         }
     }
 

@@ -7,6 +7,7 @@ mod edit;
 mod moves;
 mod other_tool;
 mod promote;
+mod status;
 mod wait;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,6 +131,7 @@ impl<'a> Player<'a> {
             Action::Promote(promotion) => self.promote(step, promotion),
             Action::Check { checker, place, tag } => self.check(*checker, *place, tag, step.fault),
             Action::CheckPinned { checker, tag } => self.check_pinned(*checker, step.build, tag),
+            Action::Status(after) => self.status(step, *after),
             Action::EditPolicy(edit) => self.edit_policy(step.build, *edit),
             Action::EditRegistry(edit) => self.edit_registry(step.build, edit),
             Action::MoveRegistry => self.move_registry(),

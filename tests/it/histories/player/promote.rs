@@ -122,7 +122,7 @@ impl Player<'_> {
         Attempt { outcome, after }
     }
 
-    fn check_writes(&mut self, request: &Request<'_>, outcome: &Outcome) {
+    pub(super) fn check_writes(&mut self, request: &Request<'_>, outcome: &Outcome) {
         for (index, write) in outcome.tag_writes.iter().enumerate() {
             let model = self.reader.read_model(&write.store_before, &self.policy, self.project.addresses);
             self.record_violation(check_tag_write(&model, request, write, &outcome.tag_writes[..index]));

@@ -18,6 +18,7 @@ pub mod check;
 pub mod disputes;
 pub mod promote;
 pub mod recovery;
+pub mod status;
 pub mod tag_writes;
 pub mod untag;
 pub mod wait;
@@ -61,6 +62,12 @@ pub enum Promise {
     RepeatChangesNothing,
     /// `--dry-run` stores nothing, and predicts the exit code and the tags.
     DryRunPredicts,
+    /// `status` stores nothing, marks the tags that `verify` refuses, and shows the plan of `promote`.
+    StatusAgrees,
+    /// The `promote` command of `status` succeeds, and writes a tag (invariant 36).
+    NextCommandAdvances,
+    /// A clean-up by a complete list of `status` changes no verdict (invariant 37).
+    CleanUpLosesNothing,
 }
 
 #[derive(Debug, PartialEq)]

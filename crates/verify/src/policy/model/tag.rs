@@ -200,7 +200,8 @@ impl BuildFilter {
     }
 
     /// Whether the tag takes some git tags. Otherwise it follows branches, and versions mean nothing to it.
-    pub(crate) fn accepts_git_tags(&self) -> bool {
+    #[doc(hidden)]
+    pub fn accepts_git_tags(&self) -> bool {
         let git_tags = Glob::new("refs/tags/*");
         self.refs.is_empty() || self.refs.iter().any(|pattern| pattern.overlaps(&git_tags))
     }

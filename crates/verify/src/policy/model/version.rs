@@ -131,7 +131,9 @@ impl ReleaseVersion {
         semver::Version::parse(&self.text).is_ok()
     }
 
-    pub(crate) fn is_dashed_date(&self) -> bool {
+    /// Whether it is a date such as `2026-01-05`.
+    #[doc(hidden)]
+    pub fn is_dashed_date(&self) -> bool {
         self.spelling == Spelling::DashedDate
     }
 
@@ -176,7 +178,8 @@ impl ReleaseVersion {
     }
 
     /// Whether it is a single number, like a build number.
-    pub(crate) fn is_single_number(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_single_number(&self) -> bool {
         self.numbers.len() == 1 && !self.is_prerelease()
     }
 

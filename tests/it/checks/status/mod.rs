@@ -1,11 +1,19 @@
 //! `status`, and the version in the reports of other commands.
 
-use quorate_bed::{Fault, RegistryOptions, image};
+mod clean_up;
+mod cost;
+mod next_command;
+mod other_tags;
+
+use quorate_bed::{Fault, client, image};
 use quorate_support::{AMD64, ProgramOutput, Release, TestEnv};
 use serde_json::{Value, json};
 
 use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
+
+const INDEX: &str = "application/vnd.oci.image.index.v1+json";
+const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
 fn run_status(env: &TestEnv, code: i32, more: &[&str]) -> Value {
     env.quorate(&[&["status", "-o", "json"], more].concat()).exits(code).json()
@@ -42,6 +50,41 @@ fn start_with_quorum_of_two() -> TestEnv {
 fn run_next_command(env: &TestEnv) -> ProgramOutput {
     let report = run_status(env, 0, &[]);
     env.quorate(&report["next"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>())
+}
+
+/// The index of another job, or of an attacker.
+fn push_index_without_votes(env: &TestEnv, tag: &str) {
+    let image = env.push("other-amd64", "amd64", tag);
+    let platform = json!({"os": "linux", "architecture": "amd64"});
+    let child = json!({"mediaType": MANIFEST, "digest": image.manifest_digest, "size": image.manifest.len(), "platform": platform});
+    put_json(env, tag, &json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": [child]}));
+}
+
+/// Pushes a manifest under a tag, or with an empty tag by its digest. Returns its descriptor.
+fn put_json(env: &TestEnv, tag: &str, manifest: &Value) -> Value {
+    let (bytes, kind) = (manifest.to_string().into_bytes(), manifest["mediaType"].as_str().unwrap());
+    let digest = image::digest(&bytes);
+    let target = if tag.is_empty() { &digest } else { tag };
+    assert_eq!(client::put_manifest(&env.host(), "acme/app", target, kind, &bytes).unwrap(), 201);
+    json!({"mediaType": kind, "digest": digest, "size": bytes.len()})
+}
+
+/// The digests of the votes for the image of a candidate.
+fn list_votes(env: &TestEnv, release: &Release) -> Vec<String> {
+    let path = format!("/v2/acme/app/referrers/{}", release.images[0].manifest_digest);
+    let list: Value = serde_json::from_slice(&client::get(&env.host(), &path, None).unwrap().body).unwrap();
+    list["manifests"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|vote| vote["digest"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+fn dissent(env: &TestEnv, release: &Release, version: &str, sequence: &str) {
+    let (commit, git_ref) = (&image::digest(sequence.as_bytes())[7..47], format!("refs/tags/v{version}"));
+    let options = ["--record-dissent", "--commit", commit, "--sequence", sequence, "--ref", &git_ref];
+    env.attest_as(&release.reference, "basement", AMD64.1, &image::digest(b"other"), &options).exits(0);
 }
 
 fn withdraw(env: &TestEnv, release: &Release) {
@@ -99,7 +142,7 @@ fn the_marked_tags_are_those_that_verify_refuses() {
     move_tag_by_hand(&env, &waiting.digest, "latest", "");
 
     let report = run_status(&env, 0, &[]);
-    assert_eq!(list_states(&report), json!([["1.1.0", "waiting"], ["1.0.0", "released"]]));
+    assert_eq!(list_states(&report), json!([["1.1.0", "unapproved"], ["1.0.0", "released"]]));
     for (row, tag) in list_rows(&report).iter().zip(["latest", "9.0.0"]) {
         assert_eq!(row["unapprovedTags"], json!([tag]));
         env.quorate(&["verify", &env.reference(tag)]).exits(1);
@@ -125,7 +168,9 @@ fn a_superseded_build_is_not_suggested() {
     for sequence in ["10", "20"] {
         promote(&env, &voted_build(&env, "refs/heads/main", sequence), &[]).exits(0);
     }
-    assert_eq!(run_status(&env, 0, &[])["next"], Value::Null);
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(list_states(&report), json!([[null, "released"], [null, "superseded"]]));
+    assert_eq!(report["next"], Value::Null);
 }
 
 #[test]
@@ -146,6 +191,13 @@ fn old_releases_are_left_out_except_for_a_new_policy() {
     assert!(env.bed.registry.requests().iter().all(|request| !request.path.contains(&candidates[0].digest)));
     assert_eq!(run_status(&env, 0, &["--all"])["complete"], true);
 
+    let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
+    let until = jiff::Timestamp::from_second(jiff::Timestamp::now().as_second() + 86_400).unwrap();
+    let waiver =
+        format!("[[waive]]\nstatement = \"{}\"\nreason = \"x\"\nuntil = {until}", image::digest(b"old"));
+    env.write("waiver.toml", format!("{policy}\n{waiver}\n"));
+    env.quorate(&["status", "--policy", "waiver.toml"]).exits(0).notes("`--all` shows its release");
+
     std::fs::copy(env.path("quorate.toml"), env.path("old.toml")).unwrap();
     withdraw(&env, &candidates[0]);
     for (code, approval, old, new) in
@@ -158,6 +210,35 @@ fn old_releases_are_left_out_except_for_a_new_policy() {
         assert_eq!(changed[0]["change"]["approval"], approval);
         assert_eq!(changed[0]["change"]["reason"], "withdrawn");
     }
+}
+
+#[test]
+fn a_preview_that_cannot_judge_a_release_does_not_pass() {
+    let env = start_with_quorum_of_two();
+    let preview = |code, more: &[&str]| {
+        env.quorate(&[&["status", "--new-policy", "quorate.toml"], more].concat()).exits(code)
+    };
+    release(&env, "1.0.0", "10");
+    push_index_without_votes(&env, "0.9.0");
+    preview(0, &[]);
+
+    // The second vote of the next release is in the builder's own repository.
+    let votes = format!("{}/acme/votes", env.host());
+    let second = voted_build(&env, "refs/tags/v1.1.0", "20");
+    let commit = &image::digest(b"20")[7..47];
+    let stated = ["--sequence", "20", "--commit", commit, "--ref", "refs/tags/v1.1.0", "--attach-to", &votes];
+    env.attest(&second, "garnix", AMD64.1, &stated).exits(0);
+    promote(&env, &second, &["--evidence-from", &votes]).exits(0);
+    preview(3, &[]).fails_with("neither policy approves");
+    preview(0, &["--evidence-from", &votes]);
+
+    let rule = format!(
+        "[[image]]\nrepository = \"{}/team/*\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n",
+        env.host()
+    );
+    edit_policy(&env, "[[builder]]", &format!("{rule}\n[[builder]]"));
+    preview(3, &["--evidence-from", &votes]).notes("does not cover");
+    preview(0, &["--evidence-from", &votes, &env.repository()]);
 }
 
 #[test]
@@ -176,28 +257,6 @@ fn a_failed_read_is_shown_and_is_no_success() {
 
     env.bed.registry.add_fault(Fault::status(403).path("tags/list"));
     assert_eq!(run_status(&env, 3, &["--new-policy", "quorate.toml"])["complete"], false);
-}
-
-#[test]
-fn the_kept_objects_cover_everything_that_a_release_wrote() {
-    for referrers in [true, false] {
-        let env = TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() });
-        let release = env.approved_release("git-1", "1");
-        promote(&env, &release, &["--tag", "1.0.0"]).exits(0);
-        env.quorate(&["pack", &release.reference, "--attach"]).exits(0);
-
-        let report = run_status(&env, 0, &[]);
-        let keep = &list_rows(&report)[0]["keep"];
-        let has = |list: &str, name: &str| keep[list].as_array().unwrap().contains(&json!(name));
-        let writes = env.bed.registry.writes();
-        let names: Vec<_> =
-            writes.iter().filter_map(|write| Some(write.path.split_once("/manifests/")?.1)).collect();
-        assert!(names.len() > 8);
-        for name in names {
-            assert!(has("digests", &env.tag_digest(name).unwrap()), "{name}: {keep}");
-            assert!(name.starts_with("sha256:") || has("tags", name), "{name}: {keep}");
-        }
-    }
 }
 
 #[test]

@@ -1,0 +1,91 @@
+//! The plan of a promotion, for `status`. It runs the steps of `promote` up to the first write.
+
+use std::time::Duration;
+
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_verify::attestation::CommitHash;
+
+use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
+use crate::files::journal::Journal;
+use crate::interrupt::Interrupt;
+use crate::ops::context::JudgingContext;
+use crate::ops::image_parts::fetch_required_manifest;
+use crate::report::promote::PromoteReport;
+
+/// The arguments of `promote` that `status` can suggest.
+#[derive(Clone)]
+pub(crate) struct PromoteArguments {
+    pub(crate) image: Reference,
+    pub(crate) commit: Option<CommitHash>,
+    pub(crate) tags: Vec<Tag>,
+    pub(crate) adopt: Vec<Digest>,
+}
+
+impl PromoteArguments {
+    pub(crate) fn new(image: Reference) -> Self {
+        Self { image, commit: None, tags: Vec::new(), adopt: Vec::new() }
+    }
+
+    /// The command, without the options for the policy and the votes.
+    pub(crate) fn format_command(&self) -> String {
+        let adopt = self.adopt.iter().copied().collect();
+        self.to_dry_run(&Interrupt::default()).format_command(&self.tags, &adopt)
+    }
+
+    fn to_dry_run<'a>(&self, interrupt: &'a Interrupt) -> PromoteRequest<'a> {
+        PromoteRequest {
+            image: self.image.clone(),
+            pinned_tag: None,
+            evidence_from: Vec::new(),
+            to: None,
+            no_attachments: false,
+            tags: self.tags.clone(),
+            raised_quorum: None,
+            commit: self.commit.clone(),
+            checked_out_commit: None,
+            expect_old: [].into(),
+            allow_rollback: false,
+            adopt: self.adopt.clone(),
+            wait: None,
+            step_timeout: Duration::ZERO,
+            copy_timeout: Duration::ZERO,
+            record_signer: None,
+            log_keys: None,
+            journal: None,
+            untag: Vec::new(),
+            dry_run: true,
+            interrupt,
+        }
+    }
+}
+
+/// The verdict and the planned tags of `promote` with these arguments. If a tag cannot be read, the report is unfinished.
+///
+/// # Errors
+/// If there is no verdict.
+pub(crate) async fn preview_promotion(
+    context: &JudgingContext<'_>,
+    arguments: &PromoteArguments,
+) -> Result<PromoteReport, Error> {
+    let interrupt = Interrupt::default();
+    let request =
+        PromoteRequest { step_timeout: context.registry.time_left(), ..arguments.to_dry_run(&interrupt) };
+    let promotion = PromotionRun::new(context.clone(), &request, &|_| {})?;
+    let image = fetch_required_manifest(&context.registry, &request.image).await?;
+
+    let journal = &mut Journal::default();
+    let steps = async {
+        let (judged, named_tags) = promotion.judge_release(&image, journal).await?;
+        match Box::pin(promotion.read_tags(&judged.image, named_tags)).await {
+            Ok(tags) => Ok(promotion.plan_tag_writes(judged, tags, journal)?.into_report()),
+            Err(error) => Ok(PromoteReport { unfinished: Some(error), ..judged.report }),
+        }
+    };
+
+    match Box::pin(steps).await {
+        Ok(report) => Ok(report),
+        Err(PromotionEarlyEnd::Reported(report)) => Ok(*report),
+        Err(PromotionEarlyEnd::Undecided(error)) => Err(error),
+    }
+}

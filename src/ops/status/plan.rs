@@ -1,0 +1,148 @@
+//! The plan of `promote` for a release, and the command that advances it. A command is only suggested if its own dry run
+//! writes a tag.
+
+use quorate_types::error::Error;
+use quorate_types::reason::Reason;
+use quorate_verify::anchor::release::ReleaseRecord;
+use quorate_verify::policy::{Refusal, TagKind, Verdict};
+
+use super::StatusRun;
+use crate::ops::log_check::{
+    RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, RunLogCache, collect_repository_names,
+};
+use crate::ops::promote::{PromoteArguments, preview_promotion};
+use crate::report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
+use crate::report::status::{PlannedTag, Promotion};
+
+/// What the release logs of the policy mean for a promotion.
+enum LogState {
+    /// No log lacks the release.
+    Logged,
+    /// `promote` needs the key of a log to add the release.
+    Unlogged,
+    /// A log is invalid, or has another result of the same build.
+    Refused(Refusal),
+}
+
+impl StatusRun<'_> {
+    /// The result of a dry run with these arguments. `None` if it does not approve the release.
+    pub(super) async fn describe_promotion(
+        &self,
+        arguments: PromoteArguments,
+        report: PromoteReport,
+    ) -> Option<Result<Promotion, Error>> {
+        let approval = report.verdict.approval()?;
+        if let Some(error) = &report.unfinished {
+            return Some(Err(error.clone()));
+        }
+
+        let (log_key_option, log_refusal) = match self.read_log_state(&report.verdict).await {
+            Ok(LogState::Logged) => ("", None),
+            Ok(LogState::Unlogged) => (self.format_log_key_option(approval.repository()), None),
+            Ok(LogState::Refused(refusal)) => ("", Some(refusal)),
+            Err(error) => return Some(Err(error)),
+        };
+
+        let to_planned_tag = |tag: &TagReport| PlannedTag {
+            name: tag.tag.clone(),
+            is_immutable: approval.permitted_tag_kind(&tag.tag) == Some(TagKind::Immutable),
+            action: tag.action,
+            refusal: tag.refusal.clone(),
+        };
+        let mut promotion = Promotion {
+            image: arguments.image.clone(),
+            tags: report.tags.iter().map(to_planned_tag).collect(),
+            is_refused: report.outcome() == PromotionOutcome::Refused || log_refusal.is_some(),
+            log_refusal,
+            command: None,
+            rollback_command: None,
+        };
+
+        if promotion.log_refusal.is_some() {
+            return Some(Ok(promotion));
+        }
+
+        if report.outcome() == PromotionOutcome::Moved {
+            promotion.command = Some(arguments.format_command());
+        } else if promotion.find_blocking_tag().is_some_and(|tag| !tag.is_immutable) {
+            Box::pin(self.find_way_past_blocking_tags(arguments, &report, &mut promotion)).await;
+        }
+
+        for command in promotion.command.iter_mut().chain(&mut promotion.rollback_command) {
+            *command = format!("{command}{log_key_option}{}", self.shared_options);
+        }
+        Some(Ok(promotion))
+    }
+
+    /// `promote` checks the release logs after its plan, when it adds the release to them.
+    async fn read_log_state(&self, verdict: &Verdict) -> Result<LogState, Error> {
+        let context = &self.context;
+        let own_logs = RunLogCache::default();
+        let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+
+        let mut state = LogState::Logged;
+        for rule in context.policy.release_logs_for(&verdict.repository) {
+            let log = match source.fetch_log(rule, false).await {
+                Ok(log) => log,
+                // The first promotion creates the log.
+                Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, .. })) => {
+                    state = LogState::Unlogged;
+                    continue;
+                }
+                Err(ReleaseLogProblem::Refused(refusal)) => return Ok(LogState::Refused(refusal)),
+                Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
+            };
+
+            let agreement = context.policy.agreement(&verdict.repository);
+            let record = ReleaseRecord::from_verdict(verdict);
+            if let Some(other) = record.and_then(|record| log.find_contradiction(&record, agreement)) {
+                let detail =
+                    format!("the log `{}` has another result of the same build as entry {other}", rule.key());
+                return Ok(LogState::Refused(Refusal { reason: Reason::AnchorContradiction, detail }));
+            }
+            if log.find_index(verdict.digest, &collect_repository_names(context.policy, verdict)).is_none() {
+                state = LogState::Unlogged;
+            }
+        }
+        Ok(state)
+    }
+
+    /// Tries to adopt the unapproved images under the blocking tags, and then to leave these tags out.
+    async fn find_way_past_blocking_tags(
+        &self,
+        arguments: PromoteArguments,
+        report: &PromoteReport,
+        promotion: &mut Promotion,
+    ) {
+        let is_unverified = |tag: &&TagReport| matches!(tag.refusal, Some((Reason::TagUnverified, _)));
+        let unverified: Vec<_> = report.tags.iter().filter(is_unverified).collect();
+        if !unverified.is_empty() {
+            let adopt = unverified.iter().filter_map(|tag| tag.before).collect();
+            let command = self.try_command(&PromoteArguments { adopt, ..arguments.clone() }).await;
+
+            // `promote` writes version tags first, and adopts no image with a higher one. So it has not moved the tag.
+            let has_version_tag =
+                promotion.tags.iter().any(|tag| tag.is_immutable && tag.action == TagAction::Unchanged);
+            let was_moved_by_hand = |tag: &&TagReport| {
+                !tag.named_former_release() || has_version_tag && tag.before_version.is_some()
+            };
+            if unverified.iter().all(was_moved_by_hand) {
+                promotion.command = command;
+            } else {
+                promotion.rollback_command = command;
+            }
+        }
+
+        if promotion.command.is_none() && promotion.wants_to_write() {
+            let tags =
+                report.tags.iter().filter(|tag| tag.points_to_release()).map(|tag| tag.tag.clone()).collect();
+            promotion.command = self.try_command(&PromoteArguments { tags, ..arguments }).await;
+        }
+    }
+
+    /// The command with these arguments, if it would write a tag.
+    async fn try_command(&self, arguments: &PromoteArguments) -> Option<String> {
+        let report = preview_promotion(&self.context.with_own_memory(), arguments).await.ok()?;
+        (report.outcome() == PromotionOutcome::Moved).then(|| arguments.format_command())
+    }
+}

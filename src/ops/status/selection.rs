@@ -1,0 +1,178 @@
+//! Chooses the images that `status` reads without `--all`: the highest versions, and the newest candidates.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use futures_util::future::try_join_all;
+use quorate_types::error::Error;
+use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES, MAX_STATUS_RELEASES};
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::oci::{Repository, Tag};
+use quorate_verify::policy::Candidate;
+
+use super::tags::{
+    ListedTag, RepositoryTags, TaggedImage, find_version_in_tag, is_candidate_tag, is_usual_version,
+};
+use super::{StatusRun, read_concurrently};
+use crate::ops::image_parts::{fetch_required_manifest, list_child_manifests};
+use crate::report::status::LeftOut;
+
+pub(super) struct ImageSelection {
+    /// The images to judge. The most important ones come first, because pulls can run out.
+    pub(super) images: Vec<TaggedImage>,
+    /// Images without a release tag, which are too many to judge them all.
+    pub(super) undecided: Vec<TaggedImage>,
+}
+
+/// What the index and the lists of votes show about an image without a release tag.
+enum ImageProbe {
+    /// A candidate with the time of its commit.
+    Dated(u64),
+    /// A candidate whose time is only in its votes.
+    Undated,
+    WithoutVotes,
+}
+
+impl RepositoryTags<'_> {
+    pub(super) fn select_images(&self, reads_all: bool, left_out: &mut LeftOut) -> ImageSelection {
+        let mut images = Vec::new();
+        for (&digest, tags) in &self.by_digest {
+            let tags: Vec<_> = tags.iter().filter(|tag| !tag.is_of_platform).cloned().collect();
+            if !tags.is_empty() {
+                images.push(TaggedImage { digest, tags });
+            }
+        }
+        images.sort_by_cached_key(|image| Reverse(image.tags.first().map(ListedTag::priority)));
+
+        let prefixes = self.list_candidate_prefixes();
+        let (mut releases, unreleased): (Vec<_>, Vec<_>) =
+            images.into_iter().partition(TaggedImage::has_release_tag);
+        let (mut candidates, mut others): (Vec<_>, Vec<_>) = unreleased
+            .into_iter()
+            .partition(|image| image.tags.iter().any(|tag| prefixes.contains(first_word(&tag.name))));
+
+        let mut undecided = Vec::new();
+        if !reads_all {
+            let older = releases.split_off(releases.len().min(MAX_STATUS_RELEASES));
+            let (with_candidate, older): (Vec<_>, Vec<_>) = older.into_iter().partition(has_untagged_version);
+            releases.extend(with_candidate);
+            left_out.releases = older.len();
+            left_out.tags = self.left_out;
+
+            if candidates.len() + others.len() > MAX_STATUS_CANDIDATES {
+                // Without a known form of candidate tags, any tag may be one.
+                if self.by_digest.values().flatten().any(|tag| prefixes.contains(first_word(&tag.name))) {
+                    let unread = others.split_off(others.len().min(MAX_STATUS_OTHER_IMAGES));
+                    left_out.other_tags = unread.iter().map(|image| image.tags.len()).sum();
+                }
+                if candidates.len() > MAX_STATUS_CANDIDATES {
+                    undecided.append(&mut candidates);
+                }
+                undecided.append(&mut others);
+            }
+        }
+
+        let (mut images, releases): (Vec<_>, Vec<_>) =
+            releases.into_iter().partition(|image| image.tags.iter().any(ListedTag::follows_releases));
+        images.extend(candidates.into_iter().chain(releases).chain(others));
+        ImageSelection { images, undecided }
+    }
+
+    /// The first words of candidate tags: `git`, and those of the other tags that released images have.
+    fn list_candidate_prefixes(&self) -> BTreeSet<&str> {
+        let released = self.by_digest.values().filter(|tags| tags.iter().any(|tag| tag.kind.is_some()));
+        let spent = released.flatten().filter(|tag| tag.kind.is_none());
+        spent.map(|tag| first_word(&tag.name)).chain(["git"]).collect()
+    }
+}
+
+/// The text before the first `-`. It is empty for a tag such as `5f1c2d9`.
+fn first_word(tag: &Tag) -> &str {
+    tag.as_str().split_once('-').map_or("", |(word, _)| word)
+}
+
+/// Whether a released index is also the candidate of another version, as after a change of only documents.
+fn has_untagged_version(image: &TaggedImage) -> bool {
+    let list_versions = |is_selected: fn(&ListedTag) -> bool| -> BTreeSet<_> {
+        let tags = image.tags.iter().filter(|tag| is_selected(tag));
+        tags.filter_map(|tag| find_version_in_tag(&tag.name)).filter(is_usual_version).collect()
+    };
+
+    let of_candidates = list_versions(|tag| is_candidate_tag(&tag.name) && tag.name.as_str().contains('.'));
+    !of_candidates.is_subset(&list_versions(|tag| tag.kind.is_some()))
+}
+
+impl StatusRun<'_> {
+    /// The images that can be among the newest candidates, newest first.
+    pub(super) async fn find_newest_candidates(
+        &self,
+        tags: &RepositoryTags<'_>,
+        mut images: Vec<TaggedImage>,
+        left_out: &mut LeftOut,
+    ) -> Vec<TaggedImage> {
+        let repository = tags.repository;
+        if let Some(spare_pulls) = self.context.registry.count_spare_pulls(repository) {
+            // The other half is for the candidates that the search finds.
+            let unread = images.split_off(images.len().min(spare_pulls / 2));
+            for image in &unread {
+                count_unread_image(image, left_out);
+            }
+        }
+
+        let probe = async |image, shares| self.probe_image(repository, image, shares).await;
+        let probes: Vec<_> =
+            read_concurrently(&images, probe).await.into_iter().map(|(_, probe)| probe).collect();
+
+        let mut dated = Vec::new();
+        let mut undated = Vec::new();
+        for (image, probe) in images.into_iter().zip(probes) {
+            match probe {
+                Ok(ImageProbe::Dated(time)) => dated.push((time, image)),
+                // The row of an unreadable image shows the error.
+                Ok(ImageProbe::Undated) | Err(_) => undated.push(image),
+                Ok(ImageProbe::WithoutVotes) => count_unread_image(&image, left_out),
+            }
+        }
+
+        dated.sort_by_key(|(time, _)| Reverse(*time));
+        left_out.candidates += dated.len().saturating_sub(MAX_STATUS_CANDIDATES);
+        dated.into_iter().take(MAX_STATUS_CANDIDATES).map(|(_, image)| image).chain(undated).collect()
+    }
+
+    async fn probe_image(
+        &self,
+        repository: &Repository,
+        image: &TaggedImage,
+        shares: usize,
+    ) -> Result<ImageProbe, Error> {
+        let context = self.context.with_memory_share(shares).with_unlisted_votes();
+        let root = fetch_required_manifest(&context.registry, &repository.at_digest(image.digest)).await?;
+        let parts = ImageParts::from_root(&root.media_type, root.bytes.clone());
+        let time =
+            Candidate::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes).commit_time();
+        if let Some(time) = time.filter(|_| has_candidate_tag(image)) {
+            return Ok(ImageProbe::Dated(time));
+        }
+
+        let children = list_child_manifests(&parts, context.policy, repository);
+        let searches = children.iter().map(|child| context.has_bundles(repository, child.digest));
+        let has_bundles = try_join_all(searches).await?.contains(&true);
+        Ok(if has_bundles {
+            time.map_or(ImageProbe::Undated, ImageProbe::Dated)
+        } else {
+            ImageProbe::WithoutVotes
+        })
+    }
+}
+
+fn has_candidate_tag(image: &TaggedImage) -> bool {
+    image.tags.iter().any(|tag| is_candidate_tag(&tag.name))
+}
+
+fn count_unread_image(image: &TaggedImage, left_out: &mut LeftOut) {
+    if has_candidate_tag(image) {
+        left_out.candidates += 1;
+    } else {
+        left_out.other_tags += image.tags.len();
+    }
+}

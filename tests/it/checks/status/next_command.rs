@@ -1,0 +1,145 @@
+//! The plan of `promote` in each row, and the commands that advance or restore a release.
+
+use quorate_bed::{Fault, image};
+use quorate_support::{AMD64, TestEnv};
+use serde_json::{Value, json};
+
+use super::{
+    approve, dissent, list_rows, list_states, list_votes, push_index_without_votes, release,
+    run_next_command, run_status, start_with_quorum_of_two,
+};
+use crate::promotion::former_release::edit_policy;
+use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
+
+/// The text of the report in one line.
+fn read_text(env: &TestEnv) -> String {
+    env.quorate(&["status"]).exits(0).stdout.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_next_command_restores_a_moved_tag() {
+    let env = start_with_quorum_of_two();
+    let older = release(&env, "1.0.0", "10");
+    let newest = release(&env, "1.1.0", "20");
+    let waiting = voted_build(&env, "refs/tags/v1.2.0", "30");
+    push_index_without_votes(&env, "malware");
+
+    for (image, alarm) in [
+        ("malware", "✗ `latest` names an unapproved image"),
+        (&waiting.digest, "✗ `latest` names an unapproved image"),
+        (&older.digest, "✗ lacks `latest`"),
+    ] {
+        move_tag_by_hand(&env, image, "latest", "");
+        let text = read_text(&env);
+        assert!(text.contains(alarm) && !text.contains("lost votes"), "{text}");
+
+        run_next_command(&env).exits(0);
+        assert_eq!(env.tag_digest("latest").as_ref(), Some(&newest.digest));
+        assert!(!read_text(&env).contains('✗'));
+    }
+}
+
+#[test]
+fn a_moved_version_tag_is_no_version_from_before() {
+    let env = start_with_quorum_of_two();
+    let first = release(&env, "1.0.0", "10");
+    release(&env, "1.1.0", "20");
+    push_index_without_votes(&env, "1.0.0");
+
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(
+        list_states(&report),
+        json!([["1.1.0", "released"], ["1.0.0", "refused"], [null, "unapproved"]])
+    );
+    assert_eq!(
+        report["repositories"][0]["remedies"][0]["command"],
+        format!("crane tag {} 1.0.0", first.reference)
+    );
+}
+
+#[test]
+fn a_fix_gets_past_a_disputed_release_and_leaves_it_its_tags() {
+    let env = start_with_quorum_of_two();
+    let disputed = release(&env, "1.5.0", "10");
+    dissent(&env, &disputed, "1.5.0", "10");
+    let fix = approve(&env, "1.4.3", "20");
+
+    let row = list_rows(&run_status(&env, 0, &[]))[0].clone();
+    assert_eq!((&row["state"], &row["reason"]), (&json!("refused"), &json!("tag-unverified")));
+    assert_eq!(row["promotion"]["createsVersionTag"], false);
+
+    run_next_command(&env).exits(0);
+    assert_eq!(env.tag_digest("1.4.3"), Some(fix.digest));
+    assert_eq!(env.tag_digest("latest"), Some(disputed.digest));
+}
+
+#[test]
+fn a_release_is_followed_through_its_environments() {
+    let env = start_env(
+        "tag = [{ name = \"staging\", rule = \"forward\", environment = \"staging\" }, \
+         { name = \"{version}\", rule = \"immutable\", environment = \"production\" }]",
+    );
+    edit_policy(&env, "quorum = 1", "environments = { staging = 1, production = 2 }");
+    let build = voted_build(&env, "refs/tags/v1.0.0", "10");
+    run_next_command(&env).exits(0);
+
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(list_states(&report), json!([["1.0.0", "waiting"]]));
+    assert!(!read_text(&env).contains('✗'));
+    let wait: Vec<&str> = report["next"].as_str().unwrap().split(' ').skip(1).collect();
+    assert!(wait.ends_with(&["--environment", "production", "--wait", "1h"]), "{wait:?}");
+
+    vote(&env, &build, "garnix", "refs/tags/v1.0.0", "10");
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(list_states(&report), json!([["1.0.0", "ready"]]));
+    assert_eq!(list_rows(&report)[0]["promotion"]["createsVersionTag"], true);
+    env.quorate(&wait).exits(0);
+    assert_eq!(list_states(&run_status(&env, 0, &[])), json!([["1.0.0", "released"]]));
+}
+
+#[test]
+fn a_rollback_creates_no_version_tag() {
+    let env = start_with_quorum_of_two();
+    let first = release(&env, "1.0.0", "10");
+    release(&env, "1.1.0", "20");
+    promote(&env, &first, &["--tag", "latest", "--allow-rollback"]).exits(0);
+
+    assert_eq!(list_rows(&run_status(&env, 0, &[]))[0]["promotion"]["createsVersionTag"], false);
+    assert!(read_text(&env).contains("To make a rollback last, withdraw this release"));
+}
+
+#[test]
+fn a_lost_vote_is_named_although_its_manifest_is_in_the_cache() {
+    let env = start_with_quorum_of_two();
+    let first = release(&env, "1.0.0", "10");
+    release(&env, "1.1.0", "20");
+    assert!(!read_text(&env).contains("lost votes"));
+
+    env.bed.registry.add_fault(Fault::manifest_unknown().path(&list_votes(&env, &first)[0]));
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(list_states(&report), json!([["1.1.0", "released"], ["1.0.0", "unapproved"]]));
+    assert_eq!(report["next"], Value::Null);
+    assert!(read_text(&env).contains("`1.0.0` has lost votes"));
+}
+
+#[test]
+fn a_waiver_is_named_before_it_ends() {
+    let env = start_with_quorum_of_two();
+    let release = release(&env, "1.0.0", "10");
+    let options = ["--record-dissent", "--commit", &image::digest(b"10")[7..47], "--sequence", "10"];
+    env.attest_as(&release.reference, "basement", AMD64.1, &image::digest(b"other"), &options).exits(0);
+    let verdict = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
+    let statement = &verdict["platforms"][0]["cells"][2]["statements"][0];
+
+    let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
+    for (hours, is_named) in [(5, true), (24 * 30, false)] {
+        let until = jiff::Timestamp::from_second(jiff::Timestamp::now().as_second() + hours * 3600).unwrap();
+        env.write(
+            "quorate.toml",
+            format!("{policy}\n[[waive]]\nstatement = {statement}\nreason = \"x\"\nuntil = {until}\n"),
+        );
+
+        assert_eq!(read_text(&env).contains("the waiver for a statement of basement ends in"), is_named);
+        assert_eq!(list_rows(&run_status(&env, 0, &[]))[0]["waiverEnds"].is_string(), is_named);
+    }
+}

@@ -1,0 +1,64 @@
+//! A repository that other jobs use too, and that had releases before the first vote.
+
+use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES};
+use serde_json::{Value, json};
+
+use super::{
+    list_rows, list_states, push_index_without_votes, release, run_status, start_with_quorum_of_two,
+};
+use crate::promotion::latest_tag::{move_tag_by_hand, voted_build};
+
+#[test]
+fn other_tags_and_earlier_versions_share_one_line() {
+    let env = start_with_quorum_of_two();
+    for tag in ["0.8.0", "0.9.0", "0.9.0-arm64v8", "20260105", "pr-7", "nightly"] {
+        push_index_without_votes(&env, tag);
+    }
+    release(&env, "1.0.0", "10");
+
+    let text = env.quorate(&["status"]).exits(0).stdout;
+    assert_eq!(
+        text.lines().skip(3).collect::<Vec<_>>(),
+        ["not shown: 2 other tags, 4 versions without votes"]
+    );
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(list_rows(&report).iter().filter(|row| row["state"] == "other").count(), 6);
+    assert_eq!((&report["complete"], &report["next"]), (&json!(true), &Value::Null));
+
+    push_index_without_votes(&env, "1.0.1");
+    assert!(env.quorate(&["status"]).exits(0).stdout.contains("✗ `1.0.1` names an unapproved image"));
+}
+
+#[test]
+fn the_waiting_release_is_shown_among_many_other_tags() {
+    let env = start_with_quorum_of_two();
+    release(&env, "1.0.0", "10");
+    voted_build(&env, "refs/tags/v1.1.0", "20");
+    push_index_without_votes(&env, "pr-0");
+    let count = MAX_STATUS_OTHER_IMAGES + 20;
+    for number in 1..count {
+        move_tag_by_hand(&env, "pr-0", &format!("pr-{number}"), &number.to_string());
+    }
+
+    env.bed.registry.clear_requests();
+    let text = env.quorate(&["status"]).exits(0).stdout;
+    assert!(text.lines().nth(2).unwrap().starts_with("1.1.0"), "{text}");
+    assert!(text.contains(&format!("not shown: {count} other tags\n")), "{text}");
+    assert!(env.bed.registry.requests().len() < count + MAX_STATUS_OTHER_IMAGES + 50);
+    assert_eq!(run_status(&env, 0, &[])["complete"], false);
+}
+
+#[test]
+fn candidates_are_chosen_by_their_time_and_not_by_their_tag() {
+    let env = start_with_quorum_of_two();
+    let old = voted_build(&env, "refs/heads/main", "10");
+    for number in 0..MAX_STATUS_CANDIDATES + 5 {
+        move_tag_by_hand(&env, &old.digest, &format!("git-build{}", 900 + number), &number.to_string());
+    }
+    voted_build(&env, "refs/tags/v1.1.0", "20");
+
+    let report = run_status(&env, 0, &[]);
+    assert_eq!(list_states(&report)[0], json!(["1.1.0", "waiting"]));
+    assert_eq!(list_rows(&report).len(), MAX_STATUS_CANDIDATES);
+    assert_eq!(report["repositories"][0]["leftOut"]["candidates"], 7);
+}

@@ -1,0 +1,135 @@
+//! `status`, its next command, and a clean-up by its lists.
+
+use serde_json::Value;
+
+use super::{Player, split_arguments};
+use crate::histories::git::Commit;
+use crate::histories::model::Model;
+use crate::histories::promises::promote::Request;
+use crate::histories::promises::status::{self, RepositoryReport};
+use crate::histories::steps::{AfterStatus, ConcurrentEvent, PromoteOption, Promotion, RepositoryRole, Step};
+
+impl Player<'_> {
+    pub(super) fn status(&mut self, step: &Step, after: AfterStatus) {
+        let before = self.read_model();
+        let outcome = self.run(&split_arguments("status --all --output json", &[]), step.fault);
+        let unchanged = self.read_model();
+        self.record_violation(status::check_only_reads(&before, &unchanged, &outcome));
+        let Ok(report) = serde_json::from_str::<Value>(&outcome.stdout) else { return };
+
+        let mut repositories = Vec::new();
+        for place in RepositoryRole::ALL {
+            let mut entries = report["repositories"].as_array().into_iter().flatten();
+            let entry = entries.find(|entry| entry["repository"] == self.project.repository(place));
+            repositories.extend(entry.map(|entry| RepositoryReport { place, entry }));
+        }
+
+        // A list that is called complete must also be so after a fault.
+        if after == AfterStatus::CleanUp {
+            return self.clean_up(&before, &repositories);
+        }
+        if outcome.fault.is_some() {
+            return;
+        }
+
+        for repository in &repositories {
+            self.record_violation(status::check_tags(&before, repository));
+            self.compare_plans(repository);
+        }
+        if let Some(command) = report["next"].as_str() {
+            self.run_next_command(&before, command);
+        }
+    }
+
+    fn compare_plans(&mut self, repository: &RepositoryReport<'_>) {
+        for row in repository.list_rows().filter(|row| row["commit"].is_string()) {
+            // A row without a plan claims that `promote` has nothing to do for its candidate tag.
+            let candidate = row["tags"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter_map(Value::as_str)
+                .find(|tag| tag.starts_with("git-"));
+            let image = match (row["promotion"]["image"].as_str(), candidate) {
+                (Some(image), _) => image.to_owned(),
+                (None, Some(tag)) if row["state"] == "waiting" => {
+                    self.project.reference(repository.place, tag)
+                }
+                _ => continue,
+            };
+
+            let mut line = format!("promote {image} --dry-run --output json");
+            if !image.contains(":git-") {
+                line = format!("{line} --expect-commit {}", row["commit"].as_str().unwrap());
+            }
+            if self.policy.setup.has_release_log {
+                line.push_str(" --anchor releases.key");
+            }
+            let dry_run = self.run(&split_arguments(&line, &[]), None);
+            self.record_violation(status::check_plan(row, &dry_run));
+        }
+    }
+
+    /// Runs the next command as it is printed, unless it waits for votes or only explains a refusal.
+    fn run_next_command(&mut self, before: &Model, command: &str) {
+        let command = command.replace("KEY_FILE", "releases.key");
+        let arguments = split_arguments(command.strip_prefix("quorate ").unwrap(), &[]);
+        if arguments[0] != "promote" || arguments.iter().any(|word| word == "--wait") {
+            return;
+        }
+
+        let outcome = self.run(&arguments, None);
+        self.record_violation(status::check_advance(&command, &outcome));
+
+        let (promotion, commit) = self.parse_promotion(&arguments);
+        let adopted = list_values(&arguments, "--adopt").cloned().collect();
+        if promotion.target == RepositoryRole::Origin {
+            self.check_writes(&Request { adopted, ..Request::new(&promotion, commit, before) }, &outcome);
+        }
+    }
+
+    /// The promotion of a command, and the commit that its `--expect-commit` or its candidate tag names.
+    fn parse_promotion(&self, arguments: &[String]) -> (Promotion, Commit) {
+        let (target, source) = (RepositoryRole::ALL.into_iter())
+            .find_map(|place| Some((place, arguments[1].strip_prefix(&self.project.repository(place))?)))
+            .unwrap();
+        let hash = list_values(arguments, "--expect-commit").next();
+        let commit = (0..10).map(Commit).find(|commit| Some(&commit.hash()) == hash);
+        let of_candidate = (0..10).map(Commit).find(|commit| commit.candidate_tag() == source[1..]);
+
+        let promotion = Promotion {
+            source: source[1..].to_owned(),
+            target,
+            tags: list_values(arguments, "--tag").cloned().collect(),
+            options: commit.map(|_| PromoteOption::ExpectCommit).into_iter().collect(),
+            meanwhile: ConcurrentEvent::Nothing,
+        };
+        (promotion, commit.or(of_candidate).unwrap_or(Commit(0)))
+    }
+
+    /// Deletes all that a complete repository does not list in `keep`.
+    fn clean_up(&mut self, before: &Model, repositories: &[RepositoryReport<'_>]) {
+        for report in repositories.iter().filter(|report| report.entry["complete"] == true) {
+            let stored = before.repository(report.place);
+            let (digests, tags) = (report.list_kept("digests"), report.list_kept("tags"));
+            self.log(&format!("by hand: delete all in {:?} that `keep` does not list", report.place));
+
+            let repository = self.store.repository_mut(report.place.path());
+            for digest in stored.manifests.keys().filter(|digest| !digests.contains(digest.as_str())) {
+                repository.delete_manifest(digest);
+            }
+            for tag in stored.tags.keys().filter(|tag| !tags.contains(tag.as_str())) {
+                repository.delete_tag(tag);
+            }
+        }
+
+        let after = self.read_model();
+        self.record_violation(status::check_clean_up(before, &after));
+        self.forget_incomplete_releases(&after);
+    }
+}
+
+/// The values of an option that may be repeated.
+fn list_values<'a>(arguments: &'a [String], option: &'a str) -> impl Iterator<Item = &'a String> {
+    arguments.windows(2).filter(move |pair| pair[0] == option).map(|pair| &pair[1])
+}
