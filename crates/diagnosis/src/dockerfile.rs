@@ -214,7 +214,7 @@ fn remove_quotes(word: &str) -> String {
         match (character, quote) {
             ('\\', None) => text.extend(characters.next()),
             ('\\', Some('"')) => {
-                text.push(characters.next_if(|next| "\"$\\".contains(*next)).unwrap_or('\\'))
+                text.push(characters.next_if(|next| "\"$\\".contains(*next)).unwrap_or('\\'));
             }
             ('"' | '\'', None) => quote = Some(character),
             (_, Some(open)) if character == open => quote = None,
