@@ -178,8 +178,9 @@ codes! {
                 fix: "make the index with `quorate assemble` and without this image, or add the platform to `optional`";
             PlatformTwice = "platform-twice",
                 meaning: "The index has two images for one platform.",
-                cause: "two spellings of one platform, such as `arm64` and `arm64/v8`",
-                fix: "assemble with only one of them";
+                cause: "BuildKit's provenance, which is listed as `unknown/unknown`, or two spellings of one platform",
+                fix: "run `quorate assemble NEW_TAG IMAGE`, which leaves out provenance, or assemble with \
+                    only one of the images";
             ChildAbsent = "child-absent",
                 meaning: "The registry lacks a manifest or configuration that the index names.",
                 cause: "a clean-up job, or an incomplete copy",
