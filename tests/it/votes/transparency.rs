@@ -2,8 +2,9 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorate::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use quorate_support::{COMMIT, ProgramOutput, Release, TestEnv, run_git};
-use serde_json::json;
+use serde_json::{Value, json};
 
 const ALL_SERVICES: &[&str] = &["QUORATE_TRUSTED_ROOT", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"];
 
@@ -130,4 +131,41 @@ fn init_writes_the_choice_into_the_policy_and_the_jobs() {
         assert!(expected.iter().all(|text| shown.contains(text)), "{shown}");
         assert_eq!(shown.contains("only-public-source"), option.is_empty(), "{shown}");
     }
+}
+
+fn parse_trusted_root(
+    edit: impl FnOnce(&mut Value),
+    transparency: TransparencyRequirement,
+) -> Result<SigstoreTrust, String> {
+    quorate::init().unwrap();
+    let mut root: Value =
+        serde_json::from_slice(include_bytes!("../../../fuzz/data/trusted_root.json")).unwrap();
+    edit(&mut root);
+    SigstoreTrust::new(root.to_string().as_bytes(), transparency).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_trust_that_requires_timestamps_needs_an_authority() {
+    assert!(parse_trusted_root(|_| {}, TransparencyRequirement::Timestamp).is_ok());
+    let error = parse_trusted_root(
+        |root| root["timestampAuthorities"] = json!([]),
+        TransparencyRequirement::Timestamp,
+    );
+    assert!(error.unwrap_err().contains("timestamp authority"));
+}
+
+#[test]
+fn the_monitor_refuses_a_checkpoint_that_names_another_log() {
+    let log = quorate_bed::RekorV2::start();
+    let verify_as = |url: &str| {
+        let mut entry = quorate_bed::trusted_root(&[&log], &[])["tlogs"][0].take();
+        entry["baseUrl"] = url.into();
+        let trust =
+            parse_trusted_root(|root| root["tlogs"] = json!([entry]), TransparencyRequirement::default());
+        let trusts: NamedTrusts = [("default".to_owned(), trust.unwrap())].into_iter().collect();
+        trusts.monitored_logs().0[0].verify_checkpoint(&log.checkpoint()).map(drop)
+    };
+
+    assert_eq!(verify_as(&format!("https://{}", log.origin())), Ok(()));
+    assert!(verify_as("https://other.test").unwrap_err().contains("its origin is"));
 }

@@ -248,4 +248,14 @@ mod tests {
         assert_eq!(ElfMachine::from_elf_header(&elf_program("amd64")[..19]), None);
         assert_eq!(ElfMachine::from_elf_header(b"#!/bin/sh"), None);
     }
+
+    #[test]
+    fn an_extended_header_has_a_limit() {
+        let scan_with_header = |bytes: usize| {
+            let tar = [tar_entry("global", b'g', 0, &vec![0; bytes]), vec![0; 2 * TAR_BLOCK_BYTES]].concat();
+            scan_machines(&tar, tar.len())
+        };
+        assert_eq!(scan_with_header(1 << 20), Ok(Vec::new()));
+        assert!(scan_with_header((1 << 20) + 1).unwrap_err().to_string().contains("too large"));
+    }
 }

@@ -400,25 +400,9 @@ impl From<Refusal> for ReleaseLogProblem {
 
 #[cfg(test)]
 mod tests {
-    use data_encoding::BASE64;
-
     use super::*;
     use crate::policy::ReleaseExpectations;
-    use crate::policy::tests::samples::{SampleImage, sample_policy, sample_time};
-
-    /// A verifier key (C2SP signed-note) of this name.
-    fn format_verifier_key(name: &str, key_type: u8) -> String {
-        // The base point of Ed25519 is a valid public key.
-        let key = [&[key_type, 0x58][..], &[0x66; 31]].concat();
-        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).to_hex();
-        format!("{name}+{}+{}", &hash[..8], BASE64.encode(&key))
-    }
-
-    fn policy_with_log(tag_rules: &str) -> Policy {
-        let (log, witness) = (format_verifier_key("ghcr.io/acme/app", 1), format_verifier_key("one.test", 4));
-        let log = format!("log {log}\nwitness one {witness} http://127.0.0.1:9/\nquorum one\n");
-        sample_policy(&format!("quorum = 2\n{tag_rules}\n[[anchor]]\nlog = \"log\"\nmax_age = \"7d\""), &log)
-    }
+    use crate::policy::tests::samples::{SampleImage, SampleLog, sample_time};
 
     fn log_with_releases(policy: &Policy, releases: &[(&str, &str)]) -> ReleaseLog {
         let mut log = ReleaseLog::default();
@@ -435,7 +419,7 @@ mod tests {
 
     #[test]
     fn a_mutable_tag_must_name_the_newest_release_that_it_accepts() {
-        let policy = policy_with_log(
+        let policy = SampleLog::new("owner").policy(
             r#"tag = [{ name = "latest", rule = "newest" }, { name = "{major}.{minor}", rule = "newest" }]"#,
         );
         let (v142, v150, v143) = ("1 v1.4.2 v1.4.2", "2 v1.5.0 v1.5.0", "4 v1.4.3 v1.4.3");
@@ -470,7 +454,7 @@ mod tests {
 
     #[test]
     fn a_version_tag_that_no_vote_confirms_must_not_belong_to_another_entry() {
-        let policy = policy_with_log(r#"tag = [{ name = "v*", rule = "immutable" }]"#);
+        let policy = SampleLog::new("owner").policy(r#"tag = [{ name = "v*", rule = "immutable" }]"#);
         let log = log_with_releases(&policy, &[("tagged", "1 v1.0.0 v1.0.0"), ("other", "2 v1.1.0 v1.1.0")]);
         let verdict = SampleImage::new("tagged", &["1 v1.0.0 v1.0.0", "3 main main"])
             .verdict(&policy, &ReleaseExpectations::default());

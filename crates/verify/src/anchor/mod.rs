@@ -12,6 +12,8 @@ pub mod check;
 #[cfg(feature = "anchor-evm")]
 pub mod contract;
 pub mod log;
+#[cfg(test)]
+mod log_tests;
 pub mod release;
 pub mod vote;
 

@@ -116,6 +116,7 @@ impl RawBundle {
 
         let inner: sigstore_types::Bundle =
             serde_json::from_value(value).map_err(|e| malformed(e.to_string()))?;
+        // A defence: `check_structure` has required an envelope, but the typed parser could read the document differently.
         let SignatureContent::DsseEnvelope(envelope) = &inner.content else {
             return Err((Reason::BundleContent, "there must be a DSSE envelope".to_owned()));
         };

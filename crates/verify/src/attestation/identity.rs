@@ -247,3 +247,22 @@ fn check_text_length(text: &str) -> Result<String, String> {
     }
     Ok(text.to_owned())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_neither_empty_nor_too_long() {
+        for (length, is_accepted) in
+            [(0, false), (1, true), (MAX_TEXT_BYTES, true), (MAX_TEXT_BYTES + 1, false)]
+        {
+            let address = "a".repeat(length).try_into().unwrap();
+            let name = parse_single_name(Some(&SubjectAltName(vec![GeneralName::Rfc822Name(address)])));
+            assert_eq!(
+                name.err().map(|(reason, _)| reason),
+                (!is_accepted).then_some(Reason::CertificateMalformed)
+            );
+        }
+    }
+}

@@ -76,3 +76,15 @@ impl CryptoProvider for RingProvider {
         Err(Error::UnsupportedAlgorithm(format!("{} over a digest is not supported", scheme.name())))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_scheme_that_ring_lacks_is_unsupported_and_not_invalid() {
+        let verify = |scheme| RING.verify_raw(scheme, b"key", b"data", b"signature");
+        assert!(matches!(verify(SigningScheme::MlDsa65), Err(Error::UnsupportedAlgorithm(_))));
+        assert!(matches!(verify(SigningScheme::EcdsaP256Sha256), Err(Error::Verification(_))));
+    }
+}

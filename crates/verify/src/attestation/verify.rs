@@ -601,7 +601,7 @@ fn verify_log_entry<'a>(
     // Logs with one key differ in their names, or in the time in which the key is valid.
     let mut first_error = None;
     for log in trust.logs_with_id(&entry.log_id).filter(|log| log.is_possible_origin(origin, is_v2)) {
-        match verify_entry_in_log(log, check, entry) {
+        match verify_entry_in_log(log, check, entry, proof) {
             Ok(times) => return Ok((times, log)),
             Err(why) => first_error = first_error.or(Some(why)),
         }
@@ -618,13 +618,11 @@ fn verify_entry_in_log(
     log: &TrustedLog,
     check: LogEntryCheck<'_>,
     entry: &TransparencyLogEntry,
+    proof: &sigstore_types::InclusionProof,
 ) -> Result<Vec<Timestamp>, RejectionReason> {
     let LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times } = check;
     let kind = entry.kind_version;
     let is_v2 = kind == KindVersion::HashedRekordV002;
-    let Some(proof) = &entry.inclusion_proof else {
-        return Err((Reason::LogProof, "the entry has no inclusion proof".to_owned()));
-    };
     let checkpoint = proof.checkpoint.checkpoint();
 
     // Verifiers differ in which of these values they use, so all must agree. Exception: in Rekor v1, the
@@ -663,6 +661,7 @@ fn verify_entry_in_log(
         return Err((Reason::LogEntry, "the entry has both a key and a certificate".to_owned()));
     }
 
+    // A defence against a later `sigstore-verify` that succeeds without this check.
     if !result.tlog_verified() {
         return Err((Reason::LogProof, "the log entry was not verified".to_owned()));
     }
@@ -749,6 +748,7 @@ fn run_verifier(
             }
 
             let result = run(&policy)?;
+            // Two defences against a later `sigstore-verify` that succeeds without these checks.
             if !result.certificate_verified() {
                 return Err((Reason::CertificateUntrusted, "the certificate was not verified".to_owned()));
             }

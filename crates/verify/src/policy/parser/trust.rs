@@ -75,9 +75,10 @@ impl RawTrust {
                 // Each operator needs a log of its own, so the larger number counts. The default is one log.
                 let logs = self.logs.max(self.operators).unwrap_or(NonZeroUsize::MIN);
                 if logs.get() > MAX_LOGS {
+                    let field = if self.logs == Some(logs) { "logs" } else { "operators" };
                     return Err(table_error(
                         table,
-                        format!("logs: a bundle has at most {MAX_LOGS} log entries"),
+                        format!("{field}: a bundle has at most {MAX_LOGS} log entries"),
                     ));
                 }
                 let witnesses =
@@ -115,9 +116,6 @@ fn parse_log_operators(
         }
         (Some(wanted), _) => wanted.get(),
     };
-    if required_count > MAX_LOGS {
-        return Err(table_error(table, format!("operators: a bundle has at most {MAX_LOGS} log entries")));
-    }
 
     let operator_by_log = operator_by_log.unwrap_or_default();
     for (log, operator) in &operator_by_log {

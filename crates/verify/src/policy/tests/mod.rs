@@ -3,6 +3,7 @@
 mod one_builder;
 mod promotions;
 mod props;
+mod refusals;
 pub(crate) mod samples;
 mod second_model;
 mod small_world;

@@ -1,17 +1,21 @@
 //! Policies and releases for tests, from short descriptions.
 
+use data_encoding::BASE64;
 use jiff::Timestamp;
 use quorate_types::oci::index::CREATED_ANNOTATION;
 use quorate_types::oci::{Digest, media_type};
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use super::vectors::{
     SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
     sample_nar_hash,
 };
+use crate::anchor::ReleaseLog;
 use crate::attestation::{
-    Attestation, BuildContent, BuildPredicate, BuildRemarks, Statement, StatementClaim,
+    Attestation, BuildContent, BuildPredicate, BuildRemarks, LogKey, PublicKey, Statement, StatementClaim,
 };
 use crate::policy::{Candidate, DecisionInput, ImageEvidence, Policy, ReleaseExpectations};
+use crate::tlog::SignedCheckpoint;
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
 const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
@@ -29,6 +33,65 @@ pub(crate) fn sample_policy(lines: &str, other_file: &str) -> Policy {
             .into_bytes())
     };
     Policy::parse(&format!("version = 1\n{image}{lines}\n{}", builders.concat()), read).unwrap()
+}
+
+/// The keys of a release log and of its only witness.
+pub(crate) struct SampleLog {
+    log: Ed25519KeyPair,
+    witness: Ed25519KeyPair,
+}
+
+impl SampleLog {
+    const WITNESS: &str = "one.test";
+
+    /// Each `owner` has another key for the same name, and the same witness.
+    pub(crate) fn new(owner: &str) -> Self {
+        let derive =
+            |name: &str| Ed25519KeyPair::from_seed_unchecked(Digest::of(name.as_bytes()).as_bytes()).unwrap();
+        Self { log: derive(owner), witness: derive(Self::WITNESS) }
+    }
+
+    pub(crate) fn key(&self) -> LogKey {
+        LogKey::new(REPOSITORY, &PublicKey::from_ed25519(self.log.public_key().as_ref()).unwrap()).unwrap()
+    }
+
+    /// The key of the witness with its type, and its hash (C2SP `signed-note`).
+    fn witness_key(&self) -> (Vec<u8>, Digest) {
+        let key = [&[4], self.witness.public_key().as_ref()].concat();
+        let hash = Digest::of(&[Self::WITNESS.as_bytes(), b"\n", &key].concat());
+        (key, hash)
+    }
+
+    /// The file that a policy names in `[[anchor]]`.
+    pub(crate) fn policy_file(&self) -> String {
+        let (key, hash) = self.witness_key();
+        let witness = format!("{}+{}+{}", Self::WITNESS, &hash.to_hex()[..8], BASE64.encode(&key));
+        format!(
+            "log {}\nwitness one {witness} http://127.0.0.1:9/\nquorum one\n",
+            self.key().to_verifier_key()
+        )
+    }
+
+    /// A policy that requires this log. `lines` complete its `[[image]]`.
+    pub(crate) fn policy(&self, lines: &str) -> Policy {
+        sample_policy(
+            &format!("quorum = 2\n{lines}\n[[anchor]]\nlog = \"log\"\nmax_age = \"7d\""),
+            &self.policy_file(),
+        )
+    }
+
+    /// A checkpoint for the whole log, with a cosignature (C2SP `tlog-cosignature`).
+    pub(crate) fn sign(&self, log: &ReleaseLog) -> SignedCheckpoint {
+        let body = log.checkpoint_body(&self.key());
+        let note = self.key().format_signed_note(&body, self.log.sign(body.as_bytes()).as_ref());
+
+        let time = sample_time().as_second();
+        let cosignature = self.witness.sign(format!("cosignature/v1\ntime {time}\n{body}").as_bytes());
+        let line =
+            [&self.witness_key().1.as_bytes()[..4], &time.to_be_bytes(), cosignature.as_ref()].concat();
+        SignedCheckpoint::parse(&format!("{note}\u{2014} {} {}\n", Self::WITNESS, BASE64.encode(&line)))
+            .unwrap()
+    }
 }
 
 /// An image with votes.

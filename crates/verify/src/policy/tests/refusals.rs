@@ -1,0 +1,197 @@
+//! Refusals that need no more than a policy and its votes. Each has a twin that is accepted.
+
+use std::fmt::Write as _;
+
+use quorate_types::oci::Tag;
+use quorate_types::reason::Reason;
+
+use super::samples::{SampleImage, SampleLog, sample_policy, sample_time};
+use super::vectors::{sample_commit, sample_key};
+use crate::attestation::Attestation;
+use crate::policy::rebuild::{RebuildAction, RefToRebuild, plan_rebuild_actions};
+use crate::policy::{Policy, ReleaseExpectations};
+
+const IMAGE: &str =
+    "version = 1\n[[image]]\nrepository = \"ghcr.io/acme/app\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
+const LOG_ANCHOR: &str = "[[anchor]]\nlog = \"log\"\nmax_age = \"7d\"\n";
+const CONTRACT_ANCHOR: &str = r#"[[anchor]]
+kind = "contract"
+address = "0x5FbDB2315678afecb367f032d93F642f64180aa3"
+chain = 8453
+quorum = 2
+rpc = ["https://one.example"]
+max_age = "1h"
+"#;
+
+/// Parses [`IMAGE`] with further lines, and this many builders. `log` is the content of the file `log`.
+fn parse_policy(lines: &str, builders: usize, log: &str) -> Result<Policy, String> {
+    let mut text = format!("{IMAGE}{lines}\n");
+    for n in 0..builders {
+        let domains = format!("operator = \"{n}\"\njurisdiction = \"{n}\"\ninfrastructure = \"{n}\"");
+        writeln!(text, "[[builder]]\nname = \"b{n}\"\nkey = \"{n}.pub\"\n{domains}").unwrap();
+    }
+
+    let read =
+        |path: &str| Ok(if path == "log" { log.to_owned() } else { sample_key(path).to_pem() }.into_bytes());
+    Policy::parse(&text, read).map_err(|error| error.to_string())
+}
+
+#[track_caller]
+fn assert_refused(result: Result<Policy, String>, message: &str) {
+    let error = result.err().unwrap_or_default();
+    assert!(error.contains(message), "{error:?} lacks {message:?}");
+}
+
+#[test]
+fn one_changed_value_makes_a_policy_invalid() {
+    let log = SampleLog::new("owner").policy_file();
+    let withdrawal =
+        format!("withdrawn = [{{ reason = \"CVE\", configs = [\"sha256:{}\"] }}]", "0".repeat(64));
+
+    for (valid, invalid, message) in [
+        (LOG_ANCHOR.to_owned(), LOG_ANCHOR.repeat(2), "is listed twice"),
+        (
+            CONTRACT_ANCHOR.to_owned(),
+            format!("agree = \"image\"\n{CONTRACT_ANCHOR}"),
+            "votes for one narHash",
+        ),
+        (withdrawal, r#"withdrawn = [{ reason = "CVE", configs = [] }]"#.to_owned(), "`configs` is empty"),
+        (
+            r#"tag = [{ name = "next", rule = "newest", prereleases = true }]"#.to_owned(),
+            r#"tag = [{ name = "next", rule = "forward", prereleases = true }]"#.to_owned(),
+            "prereleases: only allowed",
+        ),
+        (
+            "[trust.default]\nlogs = 8".to_owned(),
+            "[trust.default]\nlogs = 9".to_owned(),
+            "logs: a bundle has at most",
+        ),
+        (
+            "[trust.default]\noperators = 8".to_owned(),
+            "[trust.default]\noperators = 9".to_owned(),
+            "operators: a bundle has at most",
+        ),
+        (
+            "[trust.default]\nlog_operators = { a = \"A\" }\noperators = 1".to_owned(),
+            "[trust.default]\nlog_operators = { a = \"A\" }".to_owned(),
+            "has no effect without `operators`",
+        ),
+    ] {
+        assert_eq!(parse_policy(&valid, 2, &log).err(), None, "{valid}");
+        assert_refused(parse_policy(&invalid, 2, &log), message);
+    }
+}
+
+#[test]
+fn the_file_of_a_release_log_has_one_log_and_witnesses() {
+    let log = SampleLog::new("owner").policy_file();
+    assert_eq!(parse_policy(LOG_ANCHOR, 2, &log).err(), None);
+
+    for (file, message) in [
+        (format!("log {}\n{log}", SampleLog::new("stranger").key().to_verifier_key()), "has several logs"),
+        (log.replace("quorum one", "quorum none"), "`quorum none` is not allowed"),
+        (log.replace("http://", "ftp://"), "is not an `https://` URL"),
+    ] {
+        assert_refused(parse_policy(LOG_ANCHOR, 2, &file), message);
+    }
+}
+
+#[test]
+fn several_domains_limit_the_number_of_builders() {
+    let several = r#"distinct_by = ["jurisdiction", "infrastructure"]"#;
+    assert_eq!(parse_policy(several, 16, "").err(), None);
+    assert_eq!(parse_policy(r#"distinct_by = ["jurisdiction"]"#, 17, "").err(), None);
+    assert_refused(parse_policy(several, 17, ""), "up to 16 builders");
+}
+
+/// The parser refuses these rules under a trust without times. A program can still pass such votes to the decision.
+#[test]
+fn a_rule_about_time_needs_a_verified_time() {
+    let key_limit = "[[builder]]\nname = \"limited\"\noperator = \"limited\"\nkeys = [{ key = \"limited.pub\", until = 2100-01-01T00:00:00Z }]";
+    for (lines, needs_time) in [("epoch = 2020-01-01T00:00:00Z", true), (key_limit, true), ("", false)] {
+        let policy = sample_policy(&format!("quorum = 1\n{lines}"), "");
+        let signer = if lines == key_limit { "limited" } else { "github" };
+        let judge = |times| {
+            let mut image = SampleImage::new("app", &["1 main"]);
+            let vote = image.evidence.attestations.remove(0);
+            let mut statement = vote.statement().clone();
+            statement.build.builder = signer.to_owned();
+            let vote =
+                Attestation::unsigned(statement, sample_key(signer).into(), times, vote.bundle_digest());
+            image.evidence.attestations.push(vote);
+            image.verdict(&policy, &ReleaseExpectations::default())
+        };
+
+        assert!(judge(vec![sample_time()]).approval().is_some(), "{lines}");
+        let untimed = judge(Vec::new());
+        let lacks_time =
+            untimed.platforms[0].cells.iter().any(|cell| cell.reason == Some(Reason::NoVerifiedTime));
+        assert_eq!((lacks_time, untimed.approval().is_none()), (needs_time, needs_time), "{lines}");
+    }
+}
+
+#[test]
+fn a_prerelease_only_gets_the_tags_that_ask_for_it() {
+    let tags = r#"tag = [{ name = "latest", rule = "newest" }, { name = "next", rule = "newest", prereleases = true }]"#;
+    let policy = sample_policy(&format!("quorum = 1\n{tags}"), "");
+
+    for (git_tag, expected) in
+        [("v1.8", &["latest", "next"][..]), ("v1.8-rc1", &["next"]), ("v1.8.0rc1", &["next"])]
+    {
+        let verdict = SampleImage::new("app", &[format!("1 {git_tag}")])
+            .verdict(&policy, &ReleaseExpectations::default());
+        let tags = verdict.approval().unwrap().release_tags();
+        assert_eq!(tags.iter().map(Tag::as_str).collect::<Vec<_>>(), expected, "{git_tag}");
+    }
+}
+
+#[test]
+fn a_vote_for_another_source_is_only_a_finding_if_the_policy_lists_no_sources() {
+    const OWN: &str = "git+https://git.example/acme/app";
+    const OTHER: &str = "git+https://git.example/acme/other";
+    let plan = |sources: &str, stated: &str| {
+        let mut image = SampleImage::new("app", &["1 main"]);
+        let vote = image.evidence.attestations.remove(0);
+        let mut statement = vote.statement().clone();
+        statement.build.source_uri = Some(stated.to_owned());
+        let vote = Attestation::unsigned(
+            statement,
+            sample_key("github").into(),
+            vec![sample_time()],
+            vote.bundle_digest(),
+        );
+        image.evidence.attestations.push(vote);
+
+        let checkout = RefToRebuild {
+            builder: "garnix",
+            source: Some(OWN),
+            git_ref: "refs/heads/main",
+            commit: &sample_commit('1'),
+            refs_of_commit: &["refs/heads/main"],
+            sequence: 1,
+            target: None,
+            system: "x86_64-linux".parse().unwrap(),
+        };
+        let policy = sample_policy(&format!("quorum = 2\n{sources}"), "");
+        plan_rebuild_actions(&policy, &image.candidate, &image.evidence, checkout, sample_time())
+    };
+
+    assert!(matches!(plan("", OWN)[..], [RebuildAction::Build(_)]));
+    assert!(
+        matches!(&plan("", OTHER)[..], [RebuildAction::Contradiction(detail)] if detail.contains("its source is"))
+    );
+    assert_eq!(plan(&format!("sources = [{OTHER:?}]"), OTHER), [RebuildAction::Wait]);
+}
+
+#[test]
+fn a_required_contract_cannot_be_checked_offline() {
+    let check = |option: &str| {
+        let policy = sample_policy(&format!("quorum = 2\n{CONTRACT_ANCHOR}{option}"), "");
+        let verdict =
+            SampleImage::new("app", &["1 main main"]).verdict(&policy, &ReleaseExpectations::default());
+        crate::offline::check_log_proofs(&policy, &[], verdict).map(|check| check.unreachable_logs.len())
+    };
+
+    assert_eq!(check("unreachable = \"pass\"").unwrap(), 1);
+    assert!(check("").unwrap_err().to_string().contains("without a network"));
+}
