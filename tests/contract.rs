@@ -404,6 +404,13 @@ fn require_agreeing_endpoints(tools: &Path) {
     other.mine_until_safe();
     env.quorate(&["verify", &release.reference]).exits(0);
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
+
+    env.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(0);
+    let verify_offline = || env.quorate(&["verify", &release.reference, "--pack", "pack.json"]);
+    verify_offline().exits(3).fails_with("without a network");
+    env.write("quorate.toml", policy.replace("max_age", "unreachable = \"pass\"\nmax_age"));
+    verify_offline().exits(0);
+
     for (from, to, says) in [
         ("max_age", "images = [\"other.example/app\"]\nmax_age", "no `[[image]]` for `other.example/app`"),
         ("quorum = 2\n", "quorum = 2\nagree = \"image\"\n", "counts votes for one narHash"),

@@ -234,13 +234,18 @@ fn every_example_policy_is_tested() {
 }
 
 #[test]
-fn tests_that_the_list_of_threats_names_exist() {
-    let mut named = 0;
-    for link in read("tests/threats.md").split("[`").skip(1) {
-        let Some((name, rest)) = link.split_once("`](") else { continue };
-        let file = rest.split(')').next().unwrap();
-        assert!(read(&format!("tests/{file}")).contains(&format!("fn {name}(")), "{name}");
-        named += 1;
+fn the_functions_that_the_invariants_and_threats_name_exist() {
+    for (folder, page) in [(".", "INVARIANTS.md"), ("tests", "threats.md")] {
+        let mut named = 0;
+        for link in read(&format!("{folder}/{page}")).split("[`").skip(1) {
+            let Some((name, rest)) = link.split_once("`](") else { continue };
+            let code = read(&format!("{folder}/{}", rest.split(')').next().unwrap()));
+            assert!(
+                ['(', '<'].iter().any(|next| code.contains(&format!("fn {name}{next}"))),
+                "{page}: {name}"
+            );
+            named += 1;
+        }
+        assert!(named >= 20, "{page}: only {named}");
     }
-    assert!(named >= 20, "only {named}");
 }

@@ -43,7 +43,7 @@ pub fn judge_offline(request: OfflineRequest<'_>) -> Result<(GatheredImage, Rele
     Ok((gathered, check_log_proofs(policy, &proofs, verdict)?))
 }
 
-pub(crate) fn check_log_proofs(
+fn check_log_proofs(
     policy: &Policy,
     proofs: &[InclusionProof],
     verdict: Verdict,

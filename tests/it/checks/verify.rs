@@ -291,3 +291,16 @@ fn a_table_of_ten_builders_fits_a_terminal() {
     }
     assert_eq!(shown.matches("\nrebuilder-10 ").count(), 2, "{shown}");
 }
+
+#[test]
+fn the_policy_in_the_current_folder_judges_no_image() {
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    let verify = |options: &[&str]| {
+        let mut command = env.command(&[&["verify", &release.reference], options].concat());
+        quorate_support::ProgramOutput::from_command(command.env_remove("QUORATE_POLICY"))
+    };
+
+    verify(&[]).exits(2).fails_with("`--policy FILE` must be given");
+    verify(&["--policy", "quorate.toml"]).exits(0);
+}

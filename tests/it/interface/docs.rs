@@ -41,6 +41,7 @@ const OTHER_PAGES: &[&str] = &[
     "ARCHITECTURE.md",
     "CHANGELOG.md",
     "CONTRIBUTING.md",
+    "INVARIANTS.md",
     "SECURITY.md",
     BENCHMARKS,
     "tests/threats.md",

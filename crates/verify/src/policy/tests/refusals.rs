@@ -9,19 +9,11 @@ use super::samples::{SampleImage, SampleLog, sample_policy, sample_time};
 use super::vectors::{sample_commit, sample_key};
 use crate::attestation::Attestation;
 use crate::policy::rebuild::{RebuildAction, RefToRebuild, plan_rebuild_actions};
-use crate::policy::{Policy, ReleaseExpectations};
+use crate::policy::{Policy, ReleaseExpectations, VerdictPurpose};
 
 const IMAGE: &str =
     "version = 1\n[[image]]\nrepository = \"ghcr.io/acme/app\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
 const LOG_ANCHOR: &str = "[[anchor]]\nlog = \"log\"\nmax_age = \"7d\"\n";
-const CONTRACT_ANCHOR: &str = r#"[[anchor]]
-kind = "contract"
-address = "0x5FbDB2315678afecb367f032d93F642f64180aa3"
-chain = 8453
-quorum = 2
-rpc = ["https://one.example"]
-max_age = "1h"
-"#;
 
 /// Parses [`IMAGE`] with further lines, and this many builders. `log` is the content of the file `log`.
 fn parse_policy(lines: &str, builders: usize, log: &str) -> Result<Policy, String> {
@@ -49,12 +41,8 @@ fn one_changed_value_makes_a_policy_invalid() {
         format!("withdrawn = [{{ reason = \"CVE\", configs = [\"sha256:{}\"] }}]", "0".repeat(64));
 
     for (valid, invalid, message) in [
+        ("hear_all = true".to_owned(), "hear_most = true".to_owned(), "hear_most"),
         (LOG_ANCHOR.to_owned(), LOG_ANCHOR.repeat(2), "is listed twice"),
-        (
-            CONTRACT_ANCHOR.to_owned(),
-            format!("agree = \"image\"\n{CONTRACT_ANCHOR}"),
-            "votes for one narHash",
-        ),
         (withdrawal, r#"withdrawn = [{ reason = "CVE", configs = [] }]"#.to_owned(), "`configs` is empty"),
         (
             r#"tag = [{ name = "next", rule = "newest", prereleases = true }]"#.to_owned(),
@@ -134,12 +122,15 @@ fn a_rule_about_time_needs_a_verified_time() {
 fn a_prerelease_only_gets_the_tags_that_ask_for_it() {
     let tags = r#"tag = [{ name = "latest", rule = "newest" }, { name = "next", rule = "newest", prereleases = true }]"#;
     let policy = sample_policy(&format!("quorum = 1\n{tags}"), "");
+    let promotion = ReleaseExpectations {
+        purpose: VerdictPurpose::Promote(Vec::new()),
+        ..ReleaseExpectations::default()
+    };
 
     for (git_tag, expected) in
         [("v1.8", &["latest", "next"][..]), ("v1.8-rc1", &["next"]), ("v1.8.0rc1", &["next"])]
     {
-        let verdict = SampleImage::new("app", &[format!("1 {git_tag}")])
-            .verdict(&policy, &ReleaseExpectations::default());
+        let verdict = SampleImage::new("app", &[format!("1 {git_tag}")]).verdict(&policy, &promotion);
         let tags = verdict.approval().unwrap().release_tags();
         assert_eq!(tags.iter().map(Tag::as_str).collect::<Vec<_>>(), expected, "{git_tag}");
     }
@@ -181,17 +172,4 @@ fn a_vote_for_another_source_is_only_a_finding_if_the_policy_lists_no_sources() 
         matches!(&plan("", OTHER)[..], [RebuildAction::Contradiction(detail)] if detail.contains("its source is"))
     );
     assert_eq!(plan(&format!("sources = [{OTHER:?}]"), OTHER), [RebuildAction::Wait]);
-}
-
-#[test]
-fn a_required_contract_cannot_be_checked_offline() {
-    let check = |option: &str| {
-        let policy = sample_policy(&format!("quorum = 2\n{CONTRACT_ANCHOR}{option}"), "");
-        let verdict =
-            SampleImage::new("app", &["1 main main"]).verdict(&policy, &ReleaseExpectations::default());
-        crate::offline::check_log_proofs(&policy, &[], verdict).map(|check| check.unreachable_logs.len())
-    };
-
-    assert_eq!(check("unreachable = \"pass\"").unwrap(), 1);
-    assert!(check("").unwrap_err().to_string().contains("without a network"));
 }
