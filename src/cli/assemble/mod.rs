@@ -19,6 +19,7 @@ use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Platform, Reference, Repository, Tag, TagOrDigest, media_type};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::ImageRule;
+use quorate_verify::policy::model::tag::is_version_tag;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
@@ -377,13 +378,13 @@ impl AssembleArgs {
 
         let mut tags = Vec::new();
         for tag in self.target.tag.iter().cloned().chain(flatten_lists(&self.tags)) {
-            tags.push(CandidateTag::new(tag, rules.iter().copied())?);
+            tags.push(self.to_candidate_tag(tag, rules)?);
         }
         if self.docker_metadata {
             let metadata = build_outputs::read_docker_metadata(repository()?)?;
             for tag in metadata.tags {
                 let is_latest = tag.as_str() == "latest";
-                tags.push(CandidateTag::new(tag, rules.iter().copied()).map_err(|error| {
+                tags.push(self.to_candidate_tag(tag, rules).map_err(|error| {
                     if is_latest { error.hint(METADATA_ACTION_LATEST_HINT) } else { error }
                 })?);
             }
@@ -410,6 +411,13 @@ impl AssembleArgs {
             dry_run: self.dry_run,
         };
         Ok((request, notes))
+    }
+
+    fn to_candidate_tag(&self, tag: Tag, rules: &[&ImageRule]) -> Result<CandidateTag, Error> {
+        // Released versions let a command that names its sources, and no policy, create a version tag. Scripts rely on it.
+        let may_create_version = self.policy.is_none() && !self.has_no_sources();
+        let rules = if may_create_version && is_version_tag(&tag) { &[] } else { rules };
+        CandidateTag::new(tag, rules.iter().copied())
     }
 
     fn collect_annotations(&self) -> Result<Annotations, Error> {
