@@ -97,7 +97,8 @@ impl VoteCache {
         name: &ImageName,
     ) -> Option<Arc<CachedImage>> {
         name.resolved_tag()?;
-        let cached = self.find_in_memory(generation, image)?;
+        let reload = || self.reload_approved_votes(generation, image, name);
+        let cached = self.find_in_memory(generation, image).or_else(reload)?;
         (cached.freshness(&generation.rules, name) == CacheFreshness::Fresh).then_some(cached)
     }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use quorate_cluster::kept::KeptVotes;
 use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, Tag, TagOrDigest};
 
 use super::VoteCache;
@@ -39,6 +40,21 @@ impl VoteCache {
         image: &Reference,
     ) -> Option<Arc<CachedImage>> {
         self.find_in_memory(generation, image).or_else(|| self.load_from_folder(&generation.rules, image))
+    }
+
+    /// The votes of a recent approval, after they have left the memory. They are as fresh as that approval.
+    pub(super) fn reload_approved_votes(
+        &self,
+        generation: &RulesGeneration,
+        image: &Reference,
+        name: &ImageName,
+    ) -> Option<Arc<CachedImage>> {
+        let source = generation.lock_memory().find_approval(image, name)?;
+        let mut loaded = self.load_from_folder(&generation.rules, image)?;
+        Arc::get_mut(&mut loaded)?.source = source;
+
+        let is_same = self.has_all_kept_votes(&loaded) && loaded.is_approved_as(&generation.rules, name);
+        is_same.then_some(loaded)
     }
 
     /// Whether the votes on an image, which is given by digest, are recent enough for an outage.

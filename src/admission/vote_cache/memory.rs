@@ -31,7 +31,7 @@ pub(super) const REFUSAL_MAX_AGE: Duration = Duration::from_secs(10);
 /// For how long a tag names the same digest.
 pub(super) const TAG_MAX_AGE: Duration = Duration::from_secs(5);
 /// Bytes of verified votes.
-const MAX_CACHED_BYTES: usize = 8 << 20;
+const MAX_CACHED_BYTES: usize = 2 << 20;
 /// What a cached image needs in addition to its bytes, measured for an image with two votes.
 const CACHED_IMAGE_OVERHEAD: usize = 11 << 10;
 /// The most images with recent approvals. A full store fits.
@@ -152,8 +152,8 @@ impl CachedImage {
     }
 }
 
-/// The result of a decision, which outlives the verified votes: they need fifty times as much memory.
-struct RecentApproval {
+/// A name under which an image was approved. It outlives the verified votes, which need much more memory.
+struct ApprovedName {
     /// The tag in the approved name, and whether a digest follows it.
     tag: Option<Tag>,
     is_pinned: bool,
@@ -161,7 +161,7 @@ struct RecentApproval {
     source: VoteSource,
 }
 
-impl RecentApproval {
+impl ApprovedName {
     fn is_for(&self, name: &ImageName) -> bool {
         self.tag.as_ref() == name.tag() && self.is_pinned == name.pinned_tag.is_some()
     }
@@ -196,7 +196,7 @@ impl RulesGeneration {
 
         let tag = name.tag().cloned();
         let is_pinned = name.pinned_tag.is_some();
-        let approval = RecentApproval { tag, is_pinned, valid_until, source: image.source };
+        let approval = ApprovedName { tag, is_pinned, valid_until, source: image.source };
         self.lock_memory().insert_approval(name, image, approval);
     }
 }
@@ -206,7 +206,7 @@ pub(super) struct ImageMemory {
     /// Images by digest, and when each was last used.
     images: HashMap<Reference, (Arc<CachedImage>, Instant)>,
     total_bytes: usize,
-    approvals: HashMap<Reference, Vec<RecentApproval>>,
+    approvals: HashMap<Reference, Vec<ApprovedName>>,
     /// The digests that the registry returned for tags, and when.
     tags: HashMap<Reference, (Digest, Instant)>,
     pub(super) pending_reads: HashMap<ImageName, SharedRead<CachedImage, Error>>,
@@ -237,6 +237,12 @@ impl ImageMemory {
         Some(cached.clone())
     }
 
+    #[cfg(test)]
+    pub(super) fn evict_all_votes(&mut self) {
+        self.images.clear();
+        self.total_bytes = 0;
+    }
+
     pub(super) fn insert_tag(&mut self, tag: &Reference, digest: Digest) {
         self.tags.retain(|_, (_, at)| clock::age_of(*at) < TAG_MAX_AGE);
         self.tags.insert(tag.clone(), (digest, clock::monotonic_now()));
@@ -249,7 +255,7 @@ impl ImageMemory {
         Some(image.repository.at_digest(*digest))
     }
 
-    fn insert_approval(&mut self, name: &ImageName, cached: &Arc<CachedImage>, approval: RecentApproval) {
+    fn insert_approval(&mut self, name: &ImageName, cached: &Arc<CachedImage>, approval: ApprovedName) {
         // Other votes may have replaced the judged votes.
         let image = cached.reference();
         if !self.images.get(&image).is_some_and(|(current, _)| Arc::ptr_eq(current, cached)) {

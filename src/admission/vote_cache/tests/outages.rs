@@ -158,6 +158,11 @@ async fn a_known_tag_downloads_no_manifest() {
     request().await;
     assert_eq!(fixture.registry.requests().len(), 1);
 
+    rules.lock_memory().evict_all_votes();
+    skip_time(TAG_MAX_AGE);
+    request().await;
+    assert_eq!(fixture.registry.requests().len(), 2);
+
     skip_time(APPROVAL_MAX_AGE);
     request().await;
     let requests = fixture.registry.requests();
