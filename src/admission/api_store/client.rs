@@ -4,7 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_cluster::kept::KeptVotes;
 use quorate_types::error::Error;
+use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, TagOrDigest};
 use tokio::time::timeout;
 
@@ -58,6 +60,18 @@ pub(super) async fn with_request_timeout<T>(
 
 pub(super) fn entries_in(namespace: &str) -> ResourceCollection {
     ResourceCollection::new("apis/quorate.dev/v1", Some(namespace), "cacheentries")
+}
+
+/// The kept manifests and votes of an image, for a reader without the key of a replica. The entry may lack a dissent, so
+/// it must not admit an image. `None` if there is no readable entry.
+pub(crate) async fn fetch_kept_parts(
+    client: &KubernetesClient,
+    namespace: &str,
+    image: &Reference,
+) -> Option<ImageParts> {
+    let name = image_entry_name(hash_reference(image));
+    let entry: VoteStoreObject = client.get(&entries_in(namespace), &name).await.ok()??;
+    Some(KeptVotes::parse(&entry.decode_content()?).ok()?.parts)
 }
 
 /// The entries of one namespace.

@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use super::retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 pub(super) use client::KubernetesVoteStore;
+pub(crate) use client::fetch_kept_parts;
 use client::{ApiStoreError, with_request_timeout};
 use entry::{
     MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key, tag_label,

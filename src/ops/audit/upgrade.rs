@@ -1,6 +1,7 @@
 //! `webhook check`: finds the running images that new settings of the webhook would refuse.
 //!
 //! An outage is never a finding. During an outage, an administrator must be able to raise `stale` or to add an exemption.
+//! The images are then compared by the votes that the webhook has kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,14 +9,18 @@ use std::time::Duration;
 use quorate_cluster::install::{WEBHOOK_NAME, list_unchecked_namespaces};
 use quorate_cluster::listed_pod::ListedPod;
 use quorate_cluster::upgrade::InstalledWebhook;
-use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, Workload};
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, RunningImageId, Workload,
+};
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Repository};
+use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 use serde::Deserialize;
+use tokio::time::{Instant, timeout_at};
 
 use super::{AuditRules, audit_workloads};
+use crate::admission::api_store::fetch_kept_parts;
 use crate::files::BundleFiles;
 use crate::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
 use crate::kubernetes::{KubernetesClient, KubernetesError, ObjectMetadata, ResourceCollection};
@@ -41,6 +46,22 @@ pub(crate) struct ComparedSettings {
 pub(crate) struct RunningImage {
     image_use: ImageUse,
     namespaces: BTreeSet<String>,
+}
+
+impl RunningImage {
+    /// This image, named by its digest. `None` if only a tag is known.
+    fn to_pinned(&self) -> Option<Self> {
+        let image = self.image_use.image.as_ref().ok()?;
+        let ((Some(RunningImageId::Image(digest)), _) | (_, TagOrDigest::Digest(digest))) =
+            (&self.image_use.running, &image.target)
+        else {
+            return None;
+        };
+
+        let image = Ok(image.repository.at_digest(*digest));
+        let image_use = ImageUse { image, running: None, ..self.image_use.clone() };
+        Some(Self { image_use, namespaces: self.namespaces.clone() })
+    }
 }
 
 impl ComparedSettings {
@@ -204,12 +225,12 @@ pub(crate) struct SettingsJudge<'a> {
 
 impl SettingsJudge<'_> {
     /// The answer for each image, in their order, and whether all were judged within the time limit.
-    async fn judge(&self, images: &[&RunningImage]) -> (Vec<AffectedImage>, bool) {
+    async fn judge(&self, images: &[&RunningImage], source: &VerifySource) -> (Vec<AffectedImage>, bool) {
         let ComparedSettings { policy, cluster, evidence_from, .. } = self.settings;
         let build_request = |image: &Reference| {
             Ok(VerifyRequest {
                 image: image.clone(),
-                source: VerifySource::Registry,
+                source: source.clone(),
                 evidence_from: evidence_from.clone(),
                 bundles: BundleFiles::default(),
                 platforms: BTreeSet::new(),
@@ -235,23 +256,34 @@ impl SettingsJudge<'_> {
     }
 }
 
-/// Judges the running images by the new settings, and those that may not run also by the installed settings.
+/// Judges the running images by the new settings, and those that may not run also by the installed settings. The webhook
+/// keeps its votes in `namespace`.
 pub(crate) async fn compare_answers(
     images: &[RunningImage],
-    installed: &SettingsJudge<'_>,
-    new: &SettingsJudge<'_>,
+    (installed, new): (&SettingsJudge<'_>, &SettingsJudge<'_>),
+    client: &KubernetesClient,
+    namespace: &str,
 ) -> UpgradeFindings {
-    let (answers, _) = new.judge(&images.iter().collect::<Vec<_>>()).await;
+    let (answers, _) = new.judge(&images.iter().collect::<Vec<_>>(), &VerifySource::Registry).await;
     let (suspects, answers): (Vec<_>, Vec<_>) =
         images.iter().zip(answers).filter(|(_, after)| !after.answer.is_allowed()).unzip();
-    let (installed_answers, _) = installed.judge(&suspects).await;
+    let (installed_answers, _) = installed.judge(&suspects, &VerifySource::Registry).await;
 
     let mut findings = UpgradeFindings { image_count: images.len(), ..UpgradeFindings::default() };
     let mut doubtful = Vec::new();
-    for ((image, after), before) in suspects.into_iter().zip(answers).zip(installed_answers) {
+    let kept_votes_deadline = Instant::now() + new.time_limit;
+    for ((image, mut after), mut before) in suspects.into_iter().zip(answers).zip(installed_answers) {
+        if matches!(before.answer, AdmissionDecision::Undecided(_)) {
+            let by_kept_votes = judge_by_kept_votes(image, (installed, new), client, namespace);
+            if let Ok(Some(answers)) = timeout_at(kept_votes_deadline, by_kept_votes).await {
+                (before, after) = answers;
+            }
+        }
+
         let begins_to_enforce =
             |name: &String| new.settings.enforces(name) && !installed.settings.enforces(name);
         match (before.answer, after.answer) {
+            (_, after) if after.is_allowed() => {}
             (before, AdmissionDecision::Undecided(_)) if before.is_allowed() => doubtful.push(image),
             (before, _) if before.is_allowed() => findings.lost.push(after),
             (AdmissionDecision::Undecided(_), _) | (_, AdmissionDecision::Undecided(_)) => {
@@ -263,7 +295,7 @@ pub(crate) async fn compare_answers(
     }
 
     // If only the new settings fail to read an image, twice, they are the cause: for example a mistyped mirror.
-    let (answers, is_in_time) = new.judge(&doubtful).await;
+    let (answers, is_in_time) = new.judge(&doubtful, &VerifySource::Registry).await;
     let still_failing = answers.into_iter().filter(|after| !after.answer.is_allowed());
     if is_in_time {
         findings.lost.extend(still_failing);
@@ -271,4 +303,22 @@ pub(crate) async fn compare_answers(
         findings.undecided.extend(still_failing);
     }
     findings
+}
+
+/// The answers of the installed and the new settings. `None` unless the kept votes decide both.
+async fn judge_by_kept_votes(
+    image: &RunningImage,
+    (installed, new): (&SettingsJudge<'_>, &SettingsJudge<'_>),
+    client: &KubernetesClient,
+    namespace: &str,
+) -> Option<(AffectedImage, AffectedImage)> {
+    let image = image.to_pinned()?;
+    let source =
+        VerifySource::Pack(fetch_kept_parts(client, namespace, image.image_use.image.as_ref().ok()?).await?);
+
+    let decide = async |judge: &SettingsJudge<'_>| {
+        let (mut answers, _) = judge.judge(&[&image], &source).await;
+        answers.pop().filter(|one| !matches!(one.answer, AdmissionDecision::Undecided(_)))
+    };
+    Some((decide(installed).await?, decide(new).await?))
 }

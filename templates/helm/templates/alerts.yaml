@@ -28,8 +28,22 @@ spec:
           expr: sum(increase(quorate_kept_votes_used_total[15m])) > 0
           labels: { severity: warning }
           annotations:
-            summary: A registry is down, and the webhook decides by kept votes.
-            description: The webhook sees no new dissent, and cannot approve new images of this registry.
+            summary: A registry is down or refuses the login, and the webhook decides by kept votes.
+            description: The webhook sees no new dissent, and cannot approve new images of this registry. Check the Secret quorate-registry.
+        - alert: QuorateRefreshIsLate
+          expr: max(quorate_oldest_refresh_age_seconds) > 2 * 3600
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: The webhook has not read the votes on a used image for two hours.
+            description: After `stale`, it refuses the image. The log of the webhook has the error, such as an expired login.
+        - alert: QuorateRefusesRunningImage
+          expr: max(quorate_refused_running_images) > 0
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: A Pod runs an image that is no longer approved.
+            description: With `enforce`, the Pod cannot be replaced. `kubectl events -A --types Warning` shows the Pod and the reason.
         - alert: QuorateCannotShareVotes
           expr: min(quorate_vote_store_current) == 0
           for: 15m

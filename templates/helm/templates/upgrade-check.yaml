@@ -98,7 +98,7 @@ kind: ServiceAccount
 metadata:
   {{- include "quorate.checkMetadata" $namespace | nindent 2 }}
 ---
-# The check reads the installed settings.
+# The check reads the installed settings, and during an outage the kept votes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -107,6 +107,9 @@ rules:
   - apiGroups: ["", apps]
     resources: [configmaps, deployments]
     resourceNames: [quorate]
+    verbs: [get]
+  - apiGroups: [quorate.dev]
+    resources: [cacheentries]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

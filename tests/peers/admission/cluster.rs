@@ -9,15 +9,18 @@ use quorate_support::peers::Peers;
 use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
 
-use super::complete_cluster::{Cluster, MISSING_VOTE, ROOT, Release, cluster_trial, pod_spec, read_blocks};
+use super::complete_cluster::{Cluster, MISSING_VOTE, Release, cluster_trial, pod_spec, read_blocks};
+use super::neighbours::fit_neighbours;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
+const READ_UPGRADE_CHECK: &str = "logs job/quorate-upgrade-check --namespace quorate";
 const DISSENT: &str = "a builder disagrees: basement";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         cluster_trial(peers, "cluster::only_approved_images_run", run_only_approved_images),
         cluster_trial(peers, "cluster::helm_installs_upgrades_and_removes_the_webhook", manage_with_helm),
+        cluster_trial(peers, "cluster::sidecars_rewritten_images_and_mirrors_work", fit_neighbours),
         cluster_trial(peers, "outages::the_webhook_survives_dead_nodes_and_a_power_cut", survive_outages),
     ]
 }
@@ -153,24 +156,15 @@ fn assert_audit_logs_in_like_kubectl(cluster: &Cluster) {
 fn manage_with_helm(cluster: &Cluster) {
     let release = cluster.release("1", &TWO_BUILDERS);
     cluster.run_script("cluster-node up 1");
-    cluster.prepare_installation();
-    let [install, uninstall]: [String; 2] =
-        read_blocks("Install the webhook with Helm", "sh").try_into().unwrap();
-    let read = |path: &str| fs::read_to_string(cluster.env.path(path)).unwrap();
-    let keys = ["github", "garnix", "basement"].map(|builder| format!("{builder}.key.pub"));
-    let keys: Value = keys.iter().map(|path| (path, read(path))).collect();
-    let values =
-        json!({ "files": keys, "trustedRoot": read("root.json"), "caFile": read(&cluster.authority) });
-    cluster.env.write("test.json", values.to_string());
+    let install = cluster.prepare_helm_installation();
     cluster.env.write("values.yaml", read_blocks("Install the webhook with Helm", "yaml").remove(0));
-    let install = install.trim_end().replace("templates/helm", &format!("'{ROOT}/templates/helm'"))
-        + " --values test.json";
     cluster.run_script(&install);
     cluster.wait_for_warning();
 
     cluster.env.write("cluster.toml", read_blocks("Refuse images", "toml").remove(0));
-    let install =
-        format!("{install} --set namespaceSelector.matchLabels.checked=always,audit.namespaces[0]=shop");
+    let install = format!(
+        "{install} --set namespaceSelector.matchLabels.checked=always,audit.enabled=true,audit.namespaces[0]=shop"
+    );
     cluster.run_script(&install);
     cluster.run_script("kubectl create namespace shop; kubectl label namespace shop checked=always");
     cluster.wait_for_refusals();
@@ -181,13 +175,14 @@ fn manage_with_helm(cluster: &Cluster) {
         .exits(1)
         .notes("denied the request");
 
-    assert_wrong_upgrades_fail(cluster, &install, &release);
+    assert_withdrawal_is_not_blocked(cluster, &install, &release);
+    assert_wrong_upgrades_change_nothing(cluster, &install);
     assert_audit_job_reports_dissent(cluster, &release);
     assert_restart_stops_no_pod(cluster);
     assert_first_monitor_job_asks_for_repositories(cluster, &install);
     assert_updates_work_without_webhook(cluster);
 
-    cluster.run_script(&uninstall);
+    cluster.run_script(&read_blocks("Install the webhook with Helm", "sh").remove(1));
     let kinds = "validatingwebhookconfigurations,mutatingwebhookconfigurations,clusterroles,customresourcedefinitions";
     poll_until("the removal", || !cluster.kubectl(&format!("get {kinds} --output=name")).contains("quorate"));
     poll_until("a Pod without checks", || {
@@ -196,20 +191,49 @@ fn manage_with_helm(cluster: &Cluster) {
     });
 }
 
-fn assert_wrong_upgrades_fail(cluster: &Cluster, install: &str, release: &Release) {
-    let upgrade = |command: String| ProgramOutput::from_command(&mut cluster.script(&command));
-    upgrade(install.replace("--set-file authority=webhook/ca.crt", ""))
-        .exits(1)
-        .notes("could not verify the webhook");
+/// The Deployment `web` runs an approved release.
+fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
+    cluster.run_script(
+        "sed s/^quorum/qorum/ quorate.toml >typo.toml; quorate webhook certificate other; quorate key generate wrong.key",
+    );
+    let read_versions = || {
+        cluster.kubectl(
+            "get configmap/quorate validatingwebhookconfiguration/quorate mutatingwebhookconfiguration/quorate \
+             deployment/quorate --namespace=quorate --output='jsonpath={.items[*].data} {.items[*].metadata.generation}'",
+        )
+    };
+    let versions = read_versions();
 
-    cluster.run_script("sed s/^quorum/qorum/ quorate.toml >typo.toml");
-    upgrade(install.replace("policy=quorate.toml", "policy=typo.toml") + " --timeout=30s")
-        .exits(1)
-        .notes("UPGRADE FAILED");
-    assert_eq!(cluster.list_nodes_of_webhook().len(), 2);
-    cluster.kubectl(&format!("run probe --image={} --namespace=shop --dry-run=server", release.reference));
+    for (upgrade, finding) in [
+        (install.replace("--set-file authority=webhook/ca.crt", ""), "it gets no authority"),
+        (install.replace("webhook/ca.crt", "other/ca.crt"), "from another authority"),
+        (install.replace("policy=quorate.toml", "policy=typo.toml"), "qorum"),
+        (format!(r"{install} --set-file 'files.garnix\.key\.pub=wrong.key.pub'"), MISSING_VOTE),
+        // The previous revision has the typing error.
+        ("helm rollback quorate --namespace quorate".to_owned(), "qorum"),
+    ] {
+        ProgramOutput::from_command(&mut cluster.script(&upgrade))
+            .exits(1)
+            .notes("quorate-upgrade-check")
+            .notes(finding);
+        let log = cluster.kubectl(READ_UPGRADE_CHECK);
+        assert!(log.contains(finding), "{log}");
+        assert_eq!(read_versions(), versions, "{finding}");
+    }
+}
+
+fn assert_withdrawal_is_not_blocked(cluster: &Cluster, install: &str, release: &Release) {
+    cluster.run_script(&format!(
+        "quorate policy withdraw {} --reason CVE-2026-1234 | cat quorate.toml - >withdrawn.toml",
+        release.reference
+    ));
+    cluster.run_script(&install.replace("policy=quorate.toml", "policy=withdrawn.toml"));
+    let log = cluster.kubectl(READ_UPGRADE_CHECK);
+    assert!(log.contains(&format!("{} in shop", release.digest)) && log.contains("CVE-2026-1234"), "{log}");
+    cluster.wait_for_answer(&release.reference, "refused");
 
     cluster.run_script("helm rollback quorate --namespace quorate --wait");
+    cluster.wait_for_answer(&release.reference, "met");
 }
 
 fn assert_first_monitor_job_asks_for_repositories(cluster: &Cluster, install: &str) {
@@ -266,12 +290,8 @@ fn assert_audit_job_reports_dissent(cluster: &Cluster, release: &Release) {
     let (has_succeeded, log) = run_job("before");
     assert!(has_succeeded && log.contains("1 approved") && list_events().is_empty(), "{log}");
 
-    let withdraw = format!(
-        "quorate policy withdraw {} --reason CVE-2026-1234 | cat quorate.toml - >withdrawn.toml
-        quorate audit --policy withdrawn.toml --namespace shop",
-        release.reference
-    );
-    let report = ProgramOutput::from_command(&mut cluster.script(&withdraw)).exits(1).stdout;
+    let audit = "quorate audit --policy withdrawn.toml --namespace shop";
+    let report = ProgramOutput::from_command(&mut cluster.script(audit)).exits(1).stdout;
     assert!(report.contains("Deployment web") && report.contains("CVE-2026-1234"), "{report}");
 
     cluster.dissent(release);

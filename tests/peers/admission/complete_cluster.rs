@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::builds::reproducible::architecture;
 
-pub(crate) const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const PEERS: [Peer; 12] = [
     Peer::Etcd,
     Peer::KubeApiserver,
@@ -38,6 +38,7 @@ const PEERS: [Peer; 12] = [
 const REGISTRY: &str = "registry.test";
 pub(crate) const REPOSITORY: &str = "registry.test/acme/app";
 pub(crate) const MISSING_VOTE: &str = "1 vote is missing";
+pub(crate) const REPLICAS: &str = "pods --namespace=quorate --selector=app.kubernetes.io/name=quorate";
 /// The lines of the log of each server that a failed test prints.
 const LOG_LINES: usize = 15;
 
@@ -86,6 +87,13 @@ pub(crate) struct Release {
     pub(crate) reference: String,
     pub(crate) digest: String,
     config_digest: String,
+}
+
+impl Release {
+    /// The same index under another name.
+    pub(crate) fn named(&self, reference: String) -> Self {
+        Self { reference, digest: self.digest.clone(), config_digest: self.config_digest.clone() }
+    }
 }
 
 impl Cluster {
@@ -179,6 +187,22 @@ impl Cluster {
         ));
     }
 
+    /// Prepares the installation, and returns the command of "Install the webhook with Helm". Its `values.yaml` is empty.
+    pub(crate) fn prepare_helm_installation(&self) -> String {
+        self.prepare_installation();
+        let read = |path: &str| fs::read_to_string(self.env.path(path)).unwrap();
+        let keys = ["github", "garnix", "basement"].map(|builder| format!("{builder}.key.pub"));
+        let keys: Value = keys.iter().map(|path| (path, read(path))).collect();
+        let values =
+            json!({ "files": keys, "trustedRoot": read("root.json"), "caFile": read(&self.authority) });
+        self.env.write("test.json", values.to_string());
+        self.env.write("values.yaml", "");
+
+        let install = read_blocks("Install the webhook with Helm", "sh").remove(0);
+        install.trim_end().replace("templates/helm", &format!("'{ROOT}/templates/helm'"))
+            + " --values test.json"
+    }
+
     /// Runs the commands of "Warn about images".
     pub(crate) fn install_webhook(&self) {
         self.prepare_installation();
@@ -209,21 +233,48 @@ impl Cluster {
     /// Waits until the webhook refuses images in the namespace `shop`.
     pub(crate) fn wait_for_refusals(&self) {
         // Each replica reads the new file at its own time, so the test asks each of them.
-        let pod = json!({ "kind": "Pod", "spec": { "containers": [{ "name": "app", "image": "other.test/app:1" }] } });
-        let kind = json!({ "group": "", "version": "v1", "kind": "Pod" });
+        for replica in self.list_replicas() {
+            poll_until("a refusal", || self.review(&replica, "other.test/app:1")["allowed"] == false);
+        }
+    }
+
+    /// Waits until each replica gives this answer for an image.
+    pub(crate) fn wait_for_answer(&self, image: &str, answer: &str) {
+        for replica in self.list_replicas() {
+            poll_until(answer, || self.ask_replica(&replica, image) == answer);
+        }
+    }
+
+    /// The address and port of each replica that is not being deleted.
+    pub(crate) fn list_replicas(&self) -> Vec<String> {
+        let address = |pod: &Value| {
+            let port = &pod["spec"]["containers"][0]["ports"][0]["containerPort"];
+            format!("{}:{port}", pod["status"]["podIP"].as_str().unwrap())
+        };
+        self.list(REPLICAS)
+            .iter()
+            .filter(|pod| pod["metadata"]["deletionTimestamp"].is_null())
+            .map(address)
+            .collect()
+    }
+
+    /// The answer of one replica for a Pod in the namespace `shop`.
+    pub(crate) fn ask_replica(&self, replica: &str, image: &str) -> String {
+        self.review(replica, image)["auditAnnotations"]["answer"].as_str().unwrap().to_owned()
+    }
+
+    fn review(&self, replica: &str, image: &str) -> Value {
+        let pod = json!({ "kind": "Pod", "spec": { "containers": [{ "name": "app", "image": image }] } });
         let request =
-            json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "kind": kind, "object": pod });
+            json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "dryRun": true, "object": pod });
         let review =
             json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
         self.env.write("review.json", review.to_string());
-        let replicas = self.list("pods --namespace=quorate --selector=app.kubernetes.io/name=quorate");
-        for replica in replicas.iter().filter(|pod| pod["metadata"]["deletionTimestamp"].is_null()) {
-            let port = &replica["spec"]["containers"][0]["ports"][0]["containerPort"];
-            let address = replica["status"]["podIP"].as_str().unwrap();
-            let ask =
-                format!("curl --silent --insecure --json @review.json https://{address}:{port}/validate");
-            poll_until("a refusal", || self.run_script(&ask).contains(r#""allowed":false"#));
-        }
+        let curl = format!(
+            "curl --silent --show-error --cacert webhook/ca.crt --connect-to quorate.quorate.svc:443:{replica} \
+             --json @review.json https://quorate.quorate.svc/validate"
+        );
+        serde_json::from_str::<Value>(&self.run_script(&curl)).unwrap()["response"].take()
     }
 
     /// Runs the commands of "Check images on the nodes" on the first node.

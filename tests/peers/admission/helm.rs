@@ -1,4 +1,4 @@
-//! The Helm chart, without a cluster. `cluster.rs` installs it.
+//! The Helm chart, without a complete cluster. `cluster.rs` installs it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -7,12 +7,16 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Fault, client};
+use quorate_support::peers::api_server::{API_SERVER_PEERS, ApiServer};
 use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::poll_until;
+use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_process::WebhookProcess;
 use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::{Value, json};
+
+use super::upgrade_check::check_upgrades;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/templates/helm");
 const IMAGE: &str =
@@ -25,6 +29,16 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             compare_with_manifests(&Chart::new(programs));
         }),
         peers.trial("helm::values_reach_their_objects", PEERS, |programs| set_values(&Chart::new(programs))),
+        peers.trial("helm::values_of_earlier_charts_render", PEERS, |programs| {
+            render_earlier_values(&Chart::new(programs));
+        }),
+        peers.trial(
+            "helm::the_upgrade_check_names_the_images_that_would_be_refused",
+            API_SERVER_PEERS,
+            |peers| {
+                check_upgrades(&ApiServer::start(peers));
+            },
+        ),
         peers.trial("helm::wrong_values_are_refused", PEERS, |programs| refuse_values(&Chart::new(programs))),
         peers.trial(
             "helm::alerts_begin_in_prometheus",
@@ -140,9 +154,11 @@ fn compare_with_manifests(chart: &Chart<'_>) {
     compare("gate", options, values);
 }
 
-/// Only Helm waits for the claim of the monitor, and only Helm cannot validate the files.
+/// Only Helm waits for the claim of the monitor, checks an upgrade, and waits for changed files.
 fn remove_additions_of_chart(objects: &mut Objects) {
-    objects.retain(|name, _| !name.starts_with("Job/quorate-monitor-first-"));
+    objects.retain(|name, _| {
+        !name.starts_with("Job/quorate-monitor-first-") && !name.contains("/quorate-upgrade-check")
+    });
 
     let metadata = &mut objects.get_mut("Deployment/quorate").unwrap()["spec"]["template"]["metadata"];
     metadata["annotations"].as_object_mut().unwrap().remove("quorate.dev/files").unwrap();
@@ -164,10 +180,15 @@ fn set_values(chart: &Chart<'_>) {
     let deployment = &objects["Deployment/quorate"]["spec"];
     assert_eq!(deployment["replicas"], 3);
     let job = |name: &str| &objects[&format!("CronJob/{name}")]["spec"]["jobTemplate"]["spec"]["template"];
-    let (_, first_run) = objects.iter().find(|(name, _)| name.starts_with("Job/")).unwrap();
-    let first_run = &first_run["spec"]["template"];
+    let find_job = |prefix: &str| {
+        &objects.iter().find(|(name, _)| name.starts_with(prefix)).unwrap().1["spec"]["template"]
+    };
+    let (first_run, check) = (find_job("Job/quorate-monitor-first-"), find_job("Job/quorate-upgrade-check-"));
+    let selector = r#""--namespace-selector","kubernetes.io/metadata.name notin (gate,kube-system),team"]"#;
+    assert!(check["spec"]["containers"][0]["args"].to_string().ends_with(selector), "{check}");
     assert_eq!(first_run["spec"]["containers"][0]["args"].as_array().unwrap().last().unwrap(), "--first");
-    for template in [&deployment["template"], first_run, job("quorate-audit"), job("quorate-monitor")] {
+    for template in [&deployment["template"], first_run, check, job("quorate-audit"), job("quorate-monitor")]
+    {
         let (pod, container) = (&template["spec"], &template["spec"]["containers"][0]);
         assert_eq!(template["metadata"]["labels"]["team"], "blue");
         assert_eq!(pod["tolerations"].as_array().unwrap().last(), Some(&toleration));
@@ -240,16 +261,29 @@ fn refuse_values(chart: &Chart<'_>) {
         (json!({ "authority": authority, "certManager": { "enabled": true } }), "Remove `authority`"),
         (json!({ "tufUrl": "https://tuf.example" }), "Set both"),
         (json!({ "cluster": "mode = enforce" }), "cannot read the cluster file"),
-        (
-            json!({ "audit": { "enabled": true }, "namespaceSelector": { "matchLabels": { "a": "b" } } }),
-            "audit.namespaces",
-        ),
+        (json!({ "upgradeCheck": "never" }), "upgradeCheck"),
         (json!({ "replicaCount": 3 }), "replicaCount"),
         (json!({ "port": 8080 }), "port"),
     ] {
         chart.run(&["template", "--api-versions=cert-manager.io/v1"], &values).exits(1).notes(message);
     }
-    chart.run(&["template"], &json!({})).exits(1).notes("authority=webhook/ca.crt");
+}
+
+fn render_earlier_values(chart: &Chart<'_>) {
+    // With `--reuse-values`, the later values are missing.
+    let values = json!({
+        "audit": { "enabled": true }, "namespaceSelector": { "matchLabels": { "a": "b" } },
+        "upgradeCheck": null, "statusPort": null, "hostNetwork": null, "twins": null,
+    });
+    let notes = chart.run(&["install", "quorate", "--dry-run=client"], &values).exits(0).stdout;
+    assert!(notes.contains("authority=webhook/ca.crt") && notes.contains("`audit.namespaces`"), "{notes}");
+    assert!(notes.contains("containerPort: 8080") && !notes.contains("--refuse-loss"), "{notes}");
+
+    let objects = chart.render("gate", &json!({ "twins": true, "upgradeCheck": "skip" }));
+    assert!(objects["Deployment/quorate"].to_string().contains(r#""--twins","quorate-twins.gate.svc:8443""#));
+    assert!(
+        objects.contains_key("Service/quorate-twins") && !objects.keys().any(|name| name.contains("upgrade"))
+    );
 }
 
 /// A real webhook gets each problem. An alert begins as `pending`, and fires when the problem lasts.
@@ -287,21 +321,31 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
             .map(|alert| alert["metric"]["alertname"].as_str().unwrap().to_owned())
             .collect()
     };
-    let pod =
-        json!({ "kind": "Pod", "spec": { "containers": [{ "name": "app", "image": release.reference }] } });
-    let request = json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "object": pod });
-    let review =
-        json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
-    let url = format!("https://{}/mutate", webhook.reviews_address);
     let admit = || {
-        let arguments = ["--silent", "--insecure", "--noproxy", "*", "--data", &review.to_string(), &url];
-        ProgramOutput::from_command(&mut env.script_command("curl".as_ref(), &arguments)).exits(0);
+        let pinned = format!("{}@{}", release.reference, release.digest);
+        for (path, image) in [("mutate", &release.reference), ("validate", &pinned)] {
+            let request = json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "object": pod_with_image(image) });
+            let review =
+                json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
+            let url = format!("https://{}/{path}", webhook.reviews_address);
+            let arguments = ["--silent", "--insecure", "--noproxy", "*", "--data", &review.to_string(), &url];
+            ProgramOutput::from_command(&mut env.script_command("curl".as_ref(), &arguments)).exits(0);
+        }
     };
     admit();
     poll_until("several scrapes", || !query("count_over_time(quorate_rules_current%5B1m%5D)%3E2").is_empty());
     poll_until("no alert", || list_alerts().is_empty());
 
-    env.bed.registry.add_fault(Fault::status(503));
+    let refresh_age = "quorate_oldest_refresh_age_seconds";
+    assert!(rules.to_string().contains(refresh_age) && !query(refresh_age).is_empty());
+
+    env.write("quorate.toml", env.policy_text(3));
+    poll_until("the alert for the running image", || list_alerts().iter().eq(["QuorateRefusesRunningImage"]));
+    env.write("quorate.toml", env.policy_text(2));
+    poll_until("the end of this alert", || list_alerts().is_empty());
+
+    // The login has expired.
+    env.bed.registry.add_fault(Fault::status(401));
     env.write("quorate.toml", "not a policy");
     let issue = "openssl req -x509 -key hook/tls.key -subj /CN=quorate -days 13 -out new.crt && mv new.crt hook/tls.crt";
     ProgramOutput::from_command(&mut env.script_command("sh".as_ref(), &["-c", issue])).exits(0);

@@ -1,0 +1,91 @@
+//! `webhook check` compares new settings with a webhook that is installed in a real API server. `cluster.rs` runs it as the
+//! hook of the chart.
+
+use quorate_bed::{Fault, Tuf};
+use quorate_support::peers::api_server::{ApiServer, CLUSTER_TOML};
+use quorate_support::peers::vote_store::VoteStore;
+use quorate_support::{ProgramOutput, TestEnv};
+
+pub(crate) fn check_upgrades(cluster: &ApiServer) {
+    let env = TestEnv::start();
+    let [approved, unapproved] =
+        ["1", "2"].map(|number| env.assemble_candidate(&format!("git-{number}"), number));
+    env.attest_all(&approved, &["github", "garnix"]);
+    for (name, namespace, image) in [
+        ("web", "default", &*approved.reference),
+        ("old", "default", &unapproved.reference),
+        ("proxy", "kube-public", "nginx"),
+        ("dns", "kube-system", "redis"),
+    ] {
+        cluster.kubectl(&["run", name, "--namespace", namespace, "--image", image]);
+    }
+
+    // The account of the webhook also gets the rights of the check.
+    VoteStore::install(cluster, &env);
+    let account = "--serviceaccount=quorate:quorate";
+    cluster.kubectl(&[
+        "create",
+        "clusterrole",
+        "check",
+        "--verb=get,list",
+        "--resource=deployments,configmaps,namespaces",
+    ]);
+    cluster.kubectl(&["create", "clusterrolebinding", "check", "--clusterrole=check", account]);
+
+    let check = |policy: &str, settings: &str, options: &str| {
+        env.write("new.toml", policy);
+        env.write("new-cluster.toml", settings);
+        let command = format!("webhook check --policy new.toml --cluster new-cluster.toml -o json {options}");
+        env.quorate_with(&command.split_whitespace().collect::<Vec<_>>(), &[("KUBECONFIG", "kubeconfig")])
+    };
+    let policy = env.policy_text(2);
+    assert_eq!(count_findings(&check(&policy, CLUSTER_TOML, "--refuse-loss").exits(0)), [0, 0, 0]);
+
+    env.quorate(&["key", "generate", "wrong.key"]).exits(0);
+    let wrong_key = policy.replace("garnix.key.pub", "wrong.key.pub");
+    let refused = check(&wrong_key, CLUSTER_TOML, "--refuse-loss").exits(1).notes("upgradeCheck=warn");
+    assert_eq!(count_findings(&refused), [1, 0, 0]);
+    assert_eq!(refused.json()["lost"][0]["image"], approved.reference.as_str());
+    check(&wrong_key, CLUSTER_TOML, "").exits(0).notes("1 running image would no longer be approved");
+
+    let other = TestEnv::start();
+    let other_root = format!("--refuse-loss --trusted-root {}", other.path("root.json").display());
+    check(&policy, CLUSTER_TOML, &other_root).exits(1);
+    check(&policy.replace("acme/app", "acme/apq"), CLUSTER_TOML, "--refuse-loss").exits(1);
+    let empty_mirror =
+        format!("{CLUSTER_TOML}[[mirror]]\nregistry = \"{}\"\nlocation = \"{}\"\n", env.host(), other.host());
+    check(&policy, &empty_mirror, "--refuse-loss").exits(1);
+
+    // The exemption of nginx ends.
+    assert_eq!(count_findings(&check(&policy, "version = 1", "--refuse-loss").exits(1)), [1, 0, 0]);
+    check(&policy, "version = 1", "--refuse-loss --namespace-selector kubernetes.io/metadata.name=default")
+        .exits(0);
+
+    let enforcing = CLUSTER_TOML.replace("shop", "default");
+    assert_eq!(count_findings(&check(&policy, &enforcing, "--refuse-loss").exits(0)), [0, 1, 0]);
+
+    // No other loss delays a withdrawal or a revocation.
+    let withdrawal =
+        env.quorate(&["policy", "withdraw", &approved.reference, "--reason", "CVE"]).exits(0).stdout;
+    let revocation = policy.replace("\"garnix.key.pub\"", "\"garnix.key.pub\"\nrevoked = \"compromised\"");
+    for urgent in [format!("{policy}\n{withdrawal}"), revocation] {
+        let run = check(&urgent, "version = 1", "--refuse-loss").exits(0).notes("is never refused");
+        assert_eq!(count_findings(&run), [2, 0, 0]);
+    }
+
+    env.bed.registry.add_fault(Fault::status(503));
+    let longer_outage = CLUSTER_TOML.replacen('\n', "\nstale = \"3d\"\n", 1);
+    assert_eq!(count_findings(&check(&policy, &longer_outage, "--refuse-loss").exits(0)), [0, 0, 2]);
+
+    // A new replica could not start without this TUF repository.
+    env.write("tuf-root.json", Tuf::start(&env.bed.trusted_root()).first_root());
+    let trust = format!("[trust.default]\ntuf = \"http://{}\"\ntuf_root = \"tuf-root.json\"\n", env.host());
+    check(&format!("{policy}\n{trust}"), CLUSTER_TOML, "").exits(3);
+}
+
+/// The numbers of the lost, the newly enforced and the undecided images.
+fn count_findings(run: &ProgramOutput) -> [usize; 3] {
+    let report = run.json();
+    assert_eq!(report["images"], 3, "{}", run.stderr);
+    ["lost", "newlyEnforced", "undecided"].map(|list| report[list].as_array().unwrap().len())
+}
