@@ -193,6 +193,14 @@ impl CliCommand for PolicyArgs {
                 registry.announce_access(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw::fetch_config_digests(&registry, image).await?;
 
+                let policy = files::find_default_policy().and_then(|path| files::read_policy(&path).ok());
+                if policy.is_some_and(|policy| policy.image_rules().len() > 1) {
+                    session.warn(
+                        "`quorate.toml` has several images: put these lines into the `[[image]]` of this release. At the \
+                         end of the file, they only apply to the last image",
+                    );
+                }
+
                 let version = match &image.target {
                     TagOrDigest::Tag(tag) => ReleaseVersion::from_tag(tag).map(|_| tag.clone()),
                     TagOrDigest::Digest(_) => None,

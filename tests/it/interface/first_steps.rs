@@ -146,6 +146,19 @@ fn assemble_with_sources_follows_the_policy_of_the_folder() {
 }
 
 #[test]
+fn a_withdrawal_warns_if_the_policy_has_several_images() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "1");
+    let withdraw = || env.quorate(&["policy", "withdraw", &release.reference]).exits(0);
+    assert!(!withdraw().stderr.contains("warning"));
+
+    let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
+    let other = "[[image]]\nrepository = \"ghcr.io/acme/other\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
+    env.write("quorate.toml", format!("{policy}\n{other}"));
+    withdraw().notes("only apply to the last image");
+}
+
+#[test]
 fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
