@@ -286,9 +286,11 @@ fn assert_audit_job_reports_dissent(cluster: &Cluster, release: &Release) {
         });
         (status["succeeded"] == 1, cluster.kubectl(&format!("logs job/{name} --namespace=quorate")))
     };
-    let list_events = || cluster.list("events --all-namespaces --field-selector=source=quorate-audit");
+    // The job and the webhook write the same Event for a Pod, so its source changes.
+    let list_events = || cluster.list("events --all-namespaces --field-selector=reason=ImageRefused");
+    let events_of_job = || cluster.list("events --all-namespaces --field-selector=source=quorate-audit");
     let (has_succeeded, log) = run_job("before");
-    assert!(has_succeeded && log.contains("1 approved") && list_events().is_empty(), "{log}");
+    assert!(has_succeeded && log.contains("1 approved") && events_of_job().is_empty(), "{log}");
 
     let audit = "quorate audit --policy withdrawn.toml --namespace shop";
     let report = ProgramOutput::from_command(&mut cluster.script(audit)).exits(1).stdout;
