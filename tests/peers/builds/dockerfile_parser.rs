@@ -70,10 +70,10 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::DockerfileParser];
     vec![
         peers.trial("dockerfile_parser::usual_files_are_read_alike", needs, |[parser]| {
-            compare_usual_files(parser)
+            compare_usual_files(parser);
         }),
         peers.trial("dockerfile_parser::random_files_are_read_alike", needs, |[parser]| {
-            compare_random_files(parser)
+            compare_random_files(parser);
         }),
     ]
 }

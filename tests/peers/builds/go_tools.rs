@@ -1,4 +1,4 @@
-//! The command that `init` writes for ko, and the manual's recipe for GoReleaser, in the build step of GitHub's runner.
+//! The command that `init` writes for ko, and the manual's recipe for `goreleaser`, in the build step of GitHub's runner.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

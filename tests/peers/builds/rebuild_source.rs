@@ -33,7 +33,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name("openpgp_signatures"), [Peer::Gpg], |_| check_signed_tags(OPENPGP_KEYS, "")),
         peers.trial(&name("a_branch_needs_a_signed_commit"), [Peer::SshKeygen], |_| check_signed_commit()),
         peers.trial(&name("no_key_of_a_file_is_lost_silently"), [Peer::SshKeygen, Peer::Gpg], |_| {
-            check_signers_files()
+            check_signers_files();
         }),
         peers.trial(&name("unsigned_tags_hide_no_release"), [Peer::SshKeygen], |_| check_unsigned_tags()),
         peers.trial(&name("a_side_commit_gets_no_vote_in_any_mode"), [], |[]| check_branch()),

@@ -24,7 +24,7 @@ const VERSION: &str = "1.4.2";
 const TAG_RULES: &str = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\n[[builder]]";
 
 /// A page of the manual, a text in its job, and the test that runs this job.
-type PrintedJob = (&'static str, &'static str, fn(PrintedProject<'_>, &str));
+type PrintedJob = (&'static str, &'static str, fn(&mut PrintedProject<'_>, &str));
 
 const MANUAL_JOBS: [PrintedJob; 6] = [
     (GITHUB_PAGE, "vars.RELEASE_TAGS", release_one_image),
@@ -46,11 +46,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("printed_jobs::{name}");
     let run_job = |(page, text, test): PrintedJob| {
         peers.trial(&name(page), [Peer::Act], move |[act]| {
-            test(PrintedProject::new(act), &read_printed_block(page, text))
+            test(&mut PrintedProject::new(act), &read_printed_block(page, text));
         })
     };
-    let with_act = |test_name: &str, test: fn(PrintedProject<'_>)| {
-        peers.trial(&name(test_name), [Peer::Act], move |[act]| test(PrintedProject::new(act)))
+    let with_act = |test_name: &str, test: fn(&mut PrintedProject<'_>)| {
+        peers.trial(&name(test_name), [Peer::Act], move |[act]| test(&mut PrintedProject::new(act)))
     };
 
     let mut trials: Vec<Trial> = MANUAL_JOBS.map(run_job).into();
@@ -243,18 +243,18 @@ fn add_inputs(workflow: &str, job: &str, part: &str) -> String {
     [before, job, &after].concat()
 }
 
-fn release_one_image(project: PrintedProject<'_>, workflow: &str) {
+fn release_one_image(project: &mut PrintedProject<'_>, workflow: &str) {
     project.write_policy(&read_printed_policy());
     project.assert_releases(workflow, "acme/app:1.4.2");
 }
 
-fn release_installable(project: PrintedProject<'_>) {
+fn release_installable(project: &mut PrintedProject<'_>) {
     project.write_policy(&only_for_amd64(&read_printed_policy()));
     project
         .assert_releases(&replace_package(&read_printed_block(GITHUB_PAGE, "systems: >-")), "acme/app:1.4.2");
 }
 
-fn release_with_all_options(mut project: PrintedProject<'_>) {
+fn release_with_all_options(project: &mut PrintedProject<'_>) {
     let checkout = &mut project.checkout;
     checkout.with_page_and_record_key();
     let record_key = fs::read_to_string(checkout.path("record.key")).unwrap();
@@ -299,7 +299,7 @@ fn release_toolbox([act, nix]: [&Path; 2]) {
     project.assert_releases(&read_example("toolbox", "nix.yml"), "cavinsresearch/tool:latest");
 }
 
-fn release_web_portfolio(mut project: PrintedProject<'_>) {
+fn release_web_portfolio(project: &mut PrintedProject<'_>) {
     project.use_example("web-portfolio", "Cottand/web-portfolio", "home.pub");
     project.assert_releases(&read_example("web-portfolio", "main.yml"), "cottand/web-portfolio:latest");
 }
@@ -315,8 +315,8 @@ fn sign_as_own_workflow(project: &mut PrintedProject<'_>) -> String {
     replace_part(&policy, "sources =", "agree = \"image\"\nsources =")
 }
 
-fn sign_in_own_workflow(mut project: PrintedProject<'_>, workflow: &str) {
-    let policy = sign_as_own_workflow(&mut project);
+fn sign_in_own_workflow(project: &mut PrintedProject<'_>, workflow: &str) {
+    let policy = sign_as_own_workflow(project);
     project.write_policy(&only_for_amd64(&policy));
     project.write("build-image", "cp builds/x86_64-linux \"$RESULT\"\n");
 
@@ -330,8 +330,8 @@ fn sign_in_own_workflow(mut project: PrintedProject<'_>, workflow: &str) {
     project.assert_releases(&format!("{workflow}{release}"), "acme/app:1.4.2");
 }
 
-fn keep_own_build(mut project: PrintedProject<'_>, workflow: &str) {
-    let policy = sign_as_own_workflow(&mut project);
+fn keep_own_build(project: &mut PrintedProject<'_>, workflow: &str) {
+    let policy = sign_as_own_workflow(project);
     project.write_policy(&policy);
     for (architecture, _) in [AMD64, ARM64] {
         let metadata =
@@ -349,7 +349,7 @@ fn keep_own_build(mut project: PrintedProject<'_>, workflow: &str) {
     project.assert_releases(&replace_part(workflow, "      # Your build", build), "acme/app:1.4.2");
 }
 
-fn sign_on_forgejo(mut project: PrintedProject<'_>, workflow: &str) {
+fn sign_on_forgejo(project: &mut PrintedProject<'_>, workflow: &str) {
     project.has_git_tag = false;
     project.move_to_forgejo();
     let policy =
@@ -363,7 +363,7 @@ fn sign_on_forgejo(mut project: PrintedProject<'_>, workflow: &str) {
     project.quorate("verify", "acme/app:git-1").exits(0);
 }
 
-fn release_on_forgejo(mut project: PrintedProject<'_>) {
+fn release_on_forgejo(project: &mut PrintedProject<'_>) {
     let host = project.checkout.env.host();
     project.name = "toph/dojo";
     project.has_git_tag = false;
@@ -382,7 +382,7 @@ fn release_on_forgejo(mut project: PrintedProject<'_>) {
     project.assert_releases(&(workflow + &page), "toph/dojo:main").logs("release.html");
 }
 
-fn monitor_log(mut project: PrintedProject<'_>, workflow: &str) {
+fn monitor_log(project: &mut PrintedProject<'_>, workflow: &str) {
     let log = &project.checkout.env.bed.log;
     let log = format!("{}={}/api/v2", log.origin(), log.url());
     project.checkout.environment.extend([("QUORATE_LOG_URL", log), ("QUORATE_SETTLE", "1s".to_owned())]);
@@ -391,7 +391,7 @@ fn monitor_log(mut project: PrintedProject<'_>, workflow: &str) {
     project.run("schedule", workflow).exits(0).logs("::set-output:: outcome=clear");
 }
 
-fn build_in_seed(project: PrintedProject<'_>, workflow: &str) {
+fn build_in_seed(project: &mut PrintedProject<'_>, workflow: &str) {
     let env = &project.checkout.env;
     let seed = env.approved_release("git-1", "1");
     env.quorate(&["promote", &seed.reference, "--tag", "latest"]).exits(0);
@@ -428,7 +428,7 @@ fn check_pull_request([act, buildkit, _]: [&Path; 3]) {
 }
 
 /// The commands of "Any other CI service", with the variables of Buildkite.
-fn release_on_buildkite(project: PrintedProject<'_>) {
+fn release_on_buildkite(project: &mut PrintedProject<'_>) {
     let env = &project.checkout.env;
     let policy = replace_part(&env.policy_text(1), "name = \"github\"", "name = \"buildkite\"");
     project.write_policy(&policy.replacen("[[builder]]", TAG_RULES, 1));
