@@ -220,6 +220,13 @@ fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
         assert!(log.contains(finding), "{log}");
         assert_eq!(read_versions(), versions, "{finding}");
     }
+
+    // Helm leaves the refused rollback pending, and accepts no upgrade until another rollback succeeds.
+    ProgramOutput::from_command(&mut cluster.script(install)).exits(1).notes("in progress");
+    cluster.run_script(
+        "deployed=$(helm history quorate --namespace quorate | awk '/[[:space:]]deployed[[:space:]]/ { print $1 }')
+        helm rollback quorate \"$deployed\" --namespace quorate --wait",
+    );
 }
 
 fn assert_withdrawal_is_not_blocked(cluster: &Cluster, install: &str, release: &Release) {
