@@ -81,7 +81,8 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
     let [verify, pack, promote, (node, _)] =
         mirrored.judge("which the policy lists in `names`, cannot be read");
     assert_eq!([verify, pack, promote], [(3, true); 3]);
-    assert_ne!(node, 0);
+    // The votes that the node has kept bridge a refused login.
+    assert_eq!(node, 0);
 }
 
 #[test]

@@ -760,6 +760,7 @@ fn the_index_gets_every_candidate_tag() {
 #[test]
 fn without_a_policy_a_version_tag_is_created_and_never_replaced() {
     let env = start_env();
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
     let assemble = |images: &[&str], more: &[&str]| {
         let named: Vec<String> = ["1.4.2"].iter().chain(images).map(|name| env.reference(name)).collect();
         let named: Vec<&str> = named.iter().map(String::as_str).collect();

@@ -202,6 +202,8 @@ fn attest_skips_only_layers_that_this_machine_has_compressed_or_checked() {
     }
     assert_eq!(builds.count_downloads("old", "garnix", &[]), 0);
     assert_eq!(builds.count_downloads("new", "garnix", &["--no-reuse"]), 1);
+    // Without its record of the push, `attest` does not wait for the layer.
+    fs::remove_dir_all(builds.env.path(".local/state/quorate/new-images")).unwrap();
     builds.env.bed.registry.add_fault(Fault::status(404).path(&builds.shared_blob("new")));
     builds.attest("new", "github", &[]).exits(1).fails_with("(layer-absent)");
 }

@@ -394,6 +394,7 @@ fn assemble_does_not_write_the_tags_of_releases() {
         assert_eq!(env.tag_digest(tag), None);
     }
     // Without a policy, no rule reserves versions. `latest` is always refused.
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
     let run = |tag: &str| {
         let target = env.reference(tag);
         let output =
