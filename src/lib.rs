@@ -44,6 +44,9 @@
 //! | offline bundle | the manifests and votes of an image in one file, written by `quorate pack` |
 //! | release page | one HTML file that verifies an offline bundle in a browser (`crates/page`) |
 
+// With `anchor-evm`, the proof that the refresh of the webhook is `Send` exceeds the default of 128.
+#![recursion_limit = "256"]
+
 #[cfg(feature = "cli")]
 mod admission;
 #[cfg(feature = "cli")]
