@@ -622,6 +622,7 @@ fn the_chapter_about_several_versions_is_correct() {
         run += walk.run(VERSIONS, &block);
         // The printed lines go into the rule of the first image.
         if let Some((_, lines)) = block.split_once("[[image.withdrawn]]") {
+            let (lines, _) = lines.split_once("warning:").unwrap();
             let (before, after) = policy.rsplit_once("[[image]]").unwrap();
             let withdrawn = format!("{before}[[image.withdrawn]]{lines}\n[[image]]{after}");
             fs::write(walk.folder.path().join("withdrawn.toml"), withdrawn).unwrap();
