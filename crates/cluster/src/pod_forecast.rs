@@ -99,11 +99,11 @@ impl PodReplacement {
             })
         };
 
-        // The webhook may also have set the tag, as Istio does for `auto`.
+        // The webhook may also have set the tag, as Istio does for `auto`. During a rollout, the tag can be an earlier one.
         let same_image = containers().find(|(.., running)| {
             running.name == image_use.name && self.find_old_image(running) == Some(&image_use.written)
         });
-        if let Some((old, new, running)) = same_image {
+        if let Some((old, new, running)) = same_image.filter(|_| self.is_rolled_out) {
             let is_tag = image_use.is_named_by_tag();
             let written = if is_tag { remove_added_digest(running, coverage) } else { &running.written };
             return (old != *new).then(|| written.to_owned());
