@@ -16,7 +16,10 @@ use serde_json::Value;
 #[cfg(feature = "cli")]
 pub(crate) use self::advice::DerivedSettingRow;
 pub(crate) use self::advice::{ForgeChanges, InitAdvice};
-pub(crate) use self::command::{InitCommand, InitRun};
+#[cfg(feature = "cli")]
+pub(crate) use self::command::InitCommand;
+pub(crate) use self::command::InitRun;
+#[cfg(feature = "cli")]
 pub(crate) use self::second_builder::format_variant_options;
 use super::json::{json_types, to_json_document};
 use super::render::RenderReport;

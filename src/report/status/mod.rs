@@ -9,10 +9,9 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository};
 use serde_json::Value;
 
-pub(crate) use self::row::{
-    ApprovalChange, EndingWaiver, KeepList, PlannedTag, Promotion, RefusalSummary, ReleaseRow, ReleaseState,
-    RowTag,
-};
+pub(crate) use self::row::{ApprovalChange, EndingWaiver, KeepList, Promotion, ReleaseRow, ReleaseState};
+#[cfg(feature = "cli")]
+pub(crate) use self::row::{PlannedTag, RefusalSummary, RowTag};
 use super::RenderReport;
 use super::style::TextStyle;
 
