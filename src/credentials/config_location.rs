@@ -56,7 +56,8 @@ impl AuthConfigLocation {
             }
 
             // Without a login session, podman uses the second path for root in a container, and the third
-            // for other users.
+            // for other users. For root, see `defaultPerUIDPathFormat` in
+            // <https://github.com/containers/image/blob/05bf6511002d/pkg/docker/config/config.go>.
             let podman = [
                 folder("XDG_RUNTIME_DIR"),
                 user.map(|user| format!("/run/containers/{user}").into()),

@@ -31,7 +31,8 @@ pub(super) async fn run_credential_helper(helper: &str, server: &str) -> Result<
 
     let output = run_login_program(&program, &["get"], server).await?;
     if !output.status.success() {
-        // Helpers print this text if they have no login. Some also exit with an error then.
+        // Helpers print this text if they have no login
+        // (<https://github.com/docker/docker-credential-helpers/blob/a7bd772ea6eb/credentials/error.go>).
         let not_found = b"credentials not found";
         let has_no_login = output.stdout.windows(not_found.len()).any(|words| words == not_found);
         return Err(if has_no_login { no_login() } else { describe_problem("failed") });

@@ -58,8 +58,8 @@ impl Login {
     }
 }
 
-/// Removes the newline that `echo` and editors add, and the zero bytes with which old versions of docker
-/// padded passwords.
+/// Removes the newline that `echo` and editors add, and trailing zero bytes. docker removes them too, in `decodeAuth`
+/// (<https://github.com/docker/cli/blob/00cc62872d0f/cli/config/configfile/file.go>).
 pub(super) fn trim_secret(secret: &str) -> &str {
     secret.trim_end_matches(['\r', '\n', '\0'])
 }

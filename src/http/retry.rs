@@ -62,7 +62,8 @@ impl RetryPolicy {
     /// For the registry of a command that writes: a busy registry is asked again until shortly before the deadline.
     pub(crate) fn patient_registry(time_left: Duration) -> Self {
         let time_for_last_attempt = (time_left / 4).min(Duration::from_secs(5));
-        // GitHub advises pauses of a minute.
+        // GitHub advises pauses of a minute
+        // (<https://docs.github.com/en/rest/using-the-rest-api/best-practices-for-using-the-rest-api>).
         let max_delay = (time_left / 10).clamp(Self::REGISTRY.max_delay, Duration::from_secs(60));
         Self {
             max_delay,

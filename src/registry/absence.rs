@@ -61,7 +61,8 @@ pub(super) fn judge_presence(request: &RegistryRequest, response: &RegistryRespo
     }
 }
 
-/// Whether registries use this error code with a 404 (distribution-spec, "Error Codes"). `NOT_FOUND` is Harbor's.
+/// Whether registries use this error code with a 404 (distribution-spec, "Error Codes"). `NOT_FOUND` is Harbor's
+/// (<https://github.com/goharbor/harbor/blob/096ec11417ca/src/lib/errors/const.go>).
 fn means_absence(code: &str) -> bool {
     code.ends_with("_UNKNOWN") || matches!(code, "UNSUPPORTED" | "NOT_FOUND")
 }

@@ -72,8 +72,9 @@ impl Registry {
     }
 }
 
-/// Takes a denied read of a tag as an absent tag: Artifactory returns 403 for absent tags with some logins. Callers
-/// also read the image or its referrers, so a wrong login is still reported.
+/// Takes a denied read of a tag as an absent tag: Artifactory returns 403 for absent tags with some logins
+/// (<https://github.com/sigstore/cosign/issues/2973>). Callers also read the image or its referrers, so a wrong login
+/// is still reported.
 fn treat_denied_as_absent<T: Default>(read: Result<T, RegistryError>) -> Result<T, RegistryError> {
     match read {
         Err(RegistryError::Denied { .. }) => Ok(T::default()),

@@ -77,7 +77,7 @@ impl Registry {
     /// has the referrers API.
     ///
     /// With the API, the manifest is pushed by digest. It also gets a derived tag if the registry does not
-    /// list it soon. Quay caches the list for a minute, and some registries never list it.
+    /// list it soon. Quay caches the list for a minute (<https://github.com/quay/quay/issues/6510>).
     ///
     /// Without the API, the manifest gets the first free derived tag of the slot, and is added to the
     /// referrers tag if possible.
@@ -262,7 +262,8 @@ impl Registry {
             collected => return collected,
         }
 
-        // Artifactory returns 403 for an absent tag with some logins. That is only the cause if the login still works.
+        // Artifactory returns 403 for an absent tag with some logins (<https://github.com/sigstore/cosign/issues/2973>).
+        // That is only the cause if the login still works.
         self.fetch_referrers(repository, subject).await?;
 
         let slots: BTreeSet<&Slot> = slots.iter().collect();

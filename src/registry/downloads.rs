@@ -1,5 +1,5 @@
-//! Content that a run has downloaded, so that it is not downloaded again. Some registries count each download of a
-//! manifest.
+//! Content that a run has downloaded, so that it is not downloaded again. Docker Hub counts each download of a
+//! manifest (<https://docs.docker.com/docker-hub/usage/pulls/>).
 //!
 //! Only content is kept. Tags, lists of referrers and missing objects are always read from the registry.
 

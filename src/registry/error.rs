@@ -47,7 +47,8 @@ pub struct ErrorResponse {
 
 impl ErrorResponse {
     /// Whether the message means that the tag is immutable. It knows the texts of ECR, Harbor, Quay,
-    /// Artifactory and Artifact Registry.
+    /// Artifactory and Artifact Registry. The specification has no code for this case. ECR returns `TAG_INVALID`,
+    /// even for the same image (<https://github.com/moby/buildkit/issues/3776>).
     pub(super) fn is_immutable_tag(&self) -> bool {
         let text = self.text.to_ascii_lowercase();
         ["immutab", "tag_invalid", "overwrit"].iter().any(|word| text.contains(word))
@@ -357,7 +358,7 @@ impl RegistryError {
             Self::Redirect { asked, to, .. } if asked.url.ends_with("/blobs/uploads/") => {
                 format!("the registry returns {to} as its address: its proxy must pass on `Host` and `X-Forwarded-Proto`, or its configuration must contain the right address (distribution: `http.host`)")
             }
-            // GitHub's registry names the missing permission.
+            // GHCR names the missing permission (<https://github.com/danger/danger-js/issues/1414>).
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("write_package") => {
                 "the token cannot write this package. For the token of a CI job, open the settings of the package on GitHub, and add the repository below \"Manage Actions access\" with the role Write".to_owned()
             }

@@ -1,4 +1,5 @@
-//! Manifests that a service has read before. Docker Hub limits downloads of manifests, but not HEAD requests.
+//! Manifests that a service has read before. Docker Hub limits downloads of manifests, but not HEAD requests
+//! (<https://docs.docker.com/docker-hub/usage/pulls/>).
 //!
 //! A known manifest is only used after a HEAD request has returned its digest. So moved tags and deletions are noticed.
 

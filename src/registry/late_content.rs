@@ -1,6 +1,7 @@
 //! The waiting rule for content that a registry has confirmed, and then calls unknown.
 //!
-//! Replicas and object stores can lag behind. Without a confirmation, "unknown" is final, so that a mistake fails at once.
+//! Replicas and object stores can lag behind (GHCR: <https://github.com/docker/build-push-action/issues/271>).
+//! Without a confirmation, "unknown" is final, so that a mistake fails at once.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -144,7 +145,8 @@ impl Registry {
     }
 }
 
-/// The digests that a registry may require for a manifest or an index. GitLab also requires the subject.
+/// The digests that a registry may require for a manifest or an index. GitLab also requires the subject
+/// (<https://github.com/moby/buildkit/issues/7007>).
 fn list_parts(manifest: &[u8]) -> Vec<Digest> {
     let document: Value = serde_json::from_slice(manifest).unwrap_or_default();
     let single = ["config", "subject"].into_iter().filter_map(|field| document.get(field));

@@ -1,4 +1,5 @@
 //! New tags that a registry has confirmed, but does not return yet. GHCR and Docker Hub sometimes need several seconds.
+//! For GHCR, see <https://github.com/docker/bake-action/issues/272>.
 //!
 //! Such a tag looks free. A writer would sign its vote again, or overwrite the tag with another vote. So this machine
 //! records each late tag in a file, and its writers read the manifest by digest until the tag appears.

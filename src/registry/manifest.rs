@@ -20,8 +20,10 @@ use super::transport::{
 use crate::interrupt::Interrupt;
 use crate::sync::lock;
 
-/// All accepted media types in one header. Some registries only read the first `Accept` header. Others return
-/// 404 for manifests that they would have to convert.
+/// All accepted media types in one header.
+///
+/// - Some registries only read the first `Accept` header (<https://github.com/mulgadc/spinifex/pull/399>).
+/// - Some return 404 for a manifest whose type is not listed (<https://github.com/sergi0g/cup/issues/132>).
 pub(super) const ACCEPTED_MANIFEST_TYPES: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
 
 /// A manifest or index with verified digest and media type.
@@ -253,7 +255,7 @@ impl Registry {
                         return Err(error);
                     }
                 }
-                // Some registries take no manifest twice.
+                // A conflict is harmless if the registry has the manifest already.
                 Err(RegistryError::Refused { reply: ErrorResponse { status: 409, .. }, .. })
                     if self.has_manifest(&repository.at_digest(digest)).await? =>
                 {
@@ -434,7 +436,8 @@ pub(super) fn parse_digest_header(
 }
 
 /// Whether the registry does not know a part of the manifest. This may be temporary: while two clients upload
-/// the same blob, distribution does not know it, even if it had it before.
+/// the same blob, distribution does not know it, even if it had it before. For this race in its Azure driver, see
+/// <https://github.com/distribution/distribution/issues/2077>.
 pub(super) fn is_unknown_blob(error: &RegistryError) -> bool {
     matches!(error, RegistryError::Refused { reply, .. } if ["BLOB_UNKNOWN", "MANIFEST_UNKNOWN"].iter().any(|code| reply.text.contains(code)))
 }

@@ -88,7 +88,8 @@ impl Pagination {
 
 /// The links in a header value, each with its target and parameters; `None` if it is malformed.
 ///
-/// A target or a quoted parameter may contain a comma. Some registries omit the brackets around the target.
+/// A target or a quoted parameter may contain a comma. Some registries omit the brackets around the target, as Quay
+/// did (<https://github.com/heroku/docker-registry-client/pull/11>).
 fn parse_link_header(mut text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
     let mut links = Vec::new();
     loop {

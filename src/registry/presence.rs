@@ -1,4 +1,5 @@
-//! Checks whether manifests and blobs exist, with HEAD requests. Docker Hub does not count them as pulls.
+//! Checks whether manifests and blobs exist, with HEAD requests. Docker Hub does not count them as pulls
+//! (<https://docs.docker.com/docker-hub/usage/pulls/>).
 
 use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::{Digest, Reference, Repository, media_type};

@@ -30,7 +30,8 @@ impl Registry {
             Ok(answer) if answer.status.is_success() => answer,
             Ok(answer) => {
                 return match self.error_for_response(&host, repository.path(), asked, &answer).await {
-                    // Harbor denies every write with this message while it is read-only.
+                    // Harbor denies every write with this message while it is read-only
+                    // (<https://github.com/goharbor/harbor/blob/017132611e0d/src/server/middleware/readonly/readonly.go>).
                     RegistryError::Denied { asked, reply, .. } if reply.text.contains("read only mode") => {
                         Err(RegistryError::Refused { asked, reply })
                     }

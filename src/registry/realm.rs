@@ -8,6 +8,8 @@ use quorate_types::oci::reference::is_loopback_host;
 use url::{Host, Url};
 
 /// Pairs of a registry and its token service on another site. A `*` stands for one label.
+///
+/// To check a pair, request `/v2/` without a login: `WWW-Authenticate` names the token service.
 const TOKEN_SERVICES: &[(&str, &str)] = &[
     ("docker.io", "auth.docker.io"),
     ("registry.hub.docker.com", "auth.docker.io"),
@@ -55,7 +57,7 @@ const SHARED_DOMAINS: &[&str] = &[
 ];
 
 /// Parses the URL of a token service. A registry behind a TLS proxy may return http and the wrong port; both
-/// are corrected.
+/// are corrected. Uploads have the same problem (<https://github.com/distribution/distribution/issues/996>).
 pub(super) fn parse_realm(api: &Url, written: &str) -> Option<Url> {
     let mut realm = Url::parse(written).ok()?;
     let is_behind_tls_proxy =
@@ -138,7 +140,7 @@ fn matches_host_pattern(host: &str, pattern: &str) -> bool {
 }
 
 /// Whether `service` is Alibaba's token service for the region of `registry`, such as
-/// `dockerauth-ee.cn-hangzhou.aliyuncs.com`.
+/// `dockerauth-ee.cn-hangzhou.aliyuncs.com` (<https://github.com/apple/container/issues/2268>).
 fn is_alibaba_token_service(registry: &str, service: &str) -> bool {
     let labels = |host: &str| -> Option<Vec<String>> {
         Some(host.strip_suffix(".aliyuncs.com")?.split('.').map(str::to_owned).collect())

@@ -119,7 +119,8 @@ fn means_no_referrers_api(response: &RegistryResponse) -> bool {
     match response.presence {
         Presence::Absent(_) => true,
         Presence::Found => response.content_type().as_deref() == Some("text/html") || response.is_html(),
-        // Older versions of Artifactory return 406.
+        // Older versions of Artifactory return 406 (<https://github.com/google/go-containerregistry/issues/1962>).
+        // GHCR returns 404 or 303 (<https://github.com/NVIDIA/aicr/issues/1957>).
         Presence::Unknown => matches!(response.status.as_u16(), 303 | 400 | 405 | 406 | 501),
     }
 }
@@ -142,7 +143,8 @@ pub(super) fn parse_index_entries(list: &[u8]) -> Result<Vec<Descriptor>, String
     match list.get("manifests") {
         Some(Value::Array(entries)) => Ok(entries.iter().filter_map(parse_index_entry).collect()),
         Some(Value::Null) => Ok(Vec::new()),
-        // Harbor returns `{}` for an image that it does not have.
+        // Harbor 2.8 to 2.10 return `{}` for an image that they do not have
+        // (<https://github.com/goharbor/harbor/blob/22b249cc8dfd/src/server/registry/referrers.go>).
         None if list.is_empty() => Ok(Vec::new()),
         _ => Err("it contains no `manifests`".to_owned()),
     }

@@ -1,8 +1,9 @@
 //! The referrers tag, an index for registries without the referrers API (distribution-spec, "Referrers Tag
 //! Schema"). All tools write to it.
 //!
-//! Registries have no atomic update, so concurrent writers can lose entries. `quorate` therefore stores votes
-//! under its own tags, and only updates this index for other tools.
+//! Registries have no atomic update, so concurrent writers can lose entries
+//! (<https://github.com/google/go-containerregistry/issues/2205>). `quorate` therefore stores votes under its own
+//! tags, and only updates this index for other tools.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +31,7 @@ impl Registry {
     /// write there.
     ///
     /// If the tag names another document than a list, it has no entries. On GitLab, such a tag can be an
-    /// alias of the image.
+    /// alias of the image (<https://github.com/oras-project/oras-go/issues/1396>).
     ///
     /// # Errors
     /// When the tag cannot be read, or the response is not JSON.

@@ -18,13 +18,15 @@ use super::transport::{FollowRedirects, RegistryRequest};
 /// The number of tags to request in one page.
 const TAGS_PER_PAGE: usize = 1000;
 /// Some registries return fewer tags than requested. Their own page sizes are multiples of this number.
+/// For Quay, see <https://github.com/deitch/docker_registry2/issues/56>.
 const PAGE_SIZE_UNIT: usize = 50;
 /// The most pages of a tag list.
 const MAX_TAG_PAGES: usize = 1000;
 /// The time limit for a request that can only lead to a note.
 const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A page of tags. Some registries return `null` for an empty list.
+/// A page of tags. distribution returns `null` for an empty list
+/// (<https://github.com/distribution/distribution/issues/1186>).
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `tags`")]
 struct RawTagPage {
@@ -88,7 +90,9 @@ impl Registry {
             let may_be_full = names.len().is_multiple_of(PAGE_SIZE_UNIT);
             match pages.follow_next_link(&response, &request_line) {
                 Ok(true) if has_new_tags => {}
-                // `Link` is optional, and Artifactory's virtual repositories link to another path (RTFACT-18971).
+                // `Link` is optional (<https://github.com/opencontainers/distribution-spec/pull/470>).
+                // Artifactory's virtual repositories link to another path
+                // (<https://jfrog.atlassian.net/browse/RTFACT-18971>).
                 Ok(false) if has_new_tags && may_be_full => pages.continue_after(last_name),
                 Err(_) if has_new_tags => pages.continue_after(last_name),
                 Ok(false) if names.len() == TAGS_PER_PAGE => {
@@ -97,7 +101,7 @@ impl Registry {
                     ));
                 }
                 Err(unusable_link) => return Err(unusable_link),
-                // Some registries link to a next page after the last one. It repeats the first.
+                // A page without new tags ends the list. Otherwise a link back to the first page would be a loop.
                 Ok(_) => break,
             }
         }
@@ -120,7 +124,7 @@ impl Registry {
         if !checked.as_ref().is_some_and(is_current) {
             let requested_at = Instant::now();
             let tags = match self.list_tags(repository).await {
-                // Some registries have no list, or deny it to a login that can pull.
+                // A pull needs no list of tags, so a registry without one, or a login without that right, is no error.
                 Err(error) if error.is_unsupported() || matches!(error, RegistryError::Denied { .. }) => None,
                 tags => tags?,
             };

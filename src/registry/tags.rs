@@ -46,7 +46,11 @@ impl RemovalFailure {
 }
 
 impl From<RegistryError> for RemovalFailure {
-    /// distribution 2.8, GHCR and ACR return 405, Harbor 400, and ECR 404 (fluxcd/pkg#328, opencontainers/oci-conformance).
+    /// Registries that cannot remove a tag return different statuses:
+    ///
+    /// - distribution 2.8, GHCR and ACR return 405, and ECR 404 (<https://github.com/fluxcd/pkg/issues/328>,
+    ///   <https://github.com/opencontainers/oci-conformance>).
+    /// - Harbor returns 400 (<https://github.com/goharbor/harbor/blob/0063430f6d8b/src/server/registry/manifest.go>).
     fn from(error: RegistryError) -> Self {
         match error {
             RegistryError::Refused { reply, .. }
@@ -141,7 +145,9 @@ impl Registry {
         };
 
         match send(Access::Delete).await {
-            // Quay's token service does not know `delete`. There, push access is enough to remove a tag.
+            // Quay's token service does not know `delete`
+            // (<https://github.com/quay/quay/blob/0488c73d82ef/endpoints/v2/v2auth.py>). There, push access is enough
+            // to remove a tag (<https://github.com/quay/quay/pull/3128>).
             Err(RegistryError::Refused { asked, .. }) if !asked.url.contains(&format!("/v2/{path}/")) => {
                 host.drop_delete_access(path);
                 send(Access::Push).await

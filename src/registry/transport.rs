@@ -210,7 +210,8 @@ impl RegistryResponse {
         errors.unwrap_or_default().into_iter().map(|error| error.code).collect()
     }
 
-    /// Whether the response reports a rate limit. GitHub's registry uses 403 for its secondary rate limit.
+    /// Whether the response reports a rate limit. GHCR uses 403 for its secondary rate limit
+    /// (<https://github.com/markrussinovich/refchecker/pull/67>).
     fn is_rate_limit(&self) -> bool {
         const GITHUB_MESSAGE: &[u8] = b"secondary rate limit";
         let is_message = |words: &[u8]| words.eq_ignore_ascii_case(GITHUB_MESSAGE);
@@ -497,7 +498,8 @@ impl Registry {
                 .attach_to(builder.header(CONTENT_TYPE, content_type))
                 .map_err(|error| RegistryError::Setup(format!("cannot read the request body: {error}")))?;
         } else if request.method == Method::POST {
-            // Some registries require a length for every POST.
+            // Google's Artifact Registry returns 411 for a POST without a length
+            // (<https://github.com/oras-project/rust-oci-client/pull/176>).
             builder = builder.header(CONTENT_LENGTH, "0");
         }
 
@@ -651,7 +653,8 @@ fn is_same_resource(one: &Url, other: &Url) -> bool {
     one.path().rsplit('/').take(2).eq(other.path().rsplit('/').take(2))
 }
 
-/// A registry behind a TLS proxy may return its own URLs with http. This restores https.
+/// A registry behind a TLS proxy may return its own URLs with http
+/// (<https://github.com/distribution/distribution/issues/996>). This restores https.
 pub(super) fn restore_https(mut location: Url, request_url: &Url) -> Url {
     let is_same_server =
         location.host() == request_url.host() && [None, request_url.port()].contains(&location.port());

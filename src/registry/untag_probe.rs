@@ -1,7 +1,7 @@
 //! Finds out whether a registry removes a tag without its manifest.
 //!
-//! Some registries delete the manifest instead, with all its tags. A release must not be the test for that, so an empty
-//! artifact is.
+//! Some registries delete the manifest instead, as zot did before 2.1.2 (<https://github.com/project-zot/zot/pull/2626>).
+//! The probe uses an empty artifact, so that it cannot delete a release.
 
 use futures_util::future::join_all;
 use quorate_types::oci::{Digest, Repository, Tag, media_type};

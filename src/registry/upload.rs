@@ -20,8 +20,11 @@ use super::transport::{
     restore_https,
 };
 
-/// The chunk sizes that are tried in turn if a proxy returns 413 and announces no limit. Cloudflare allows 100 MB
-/// in a request, and nginx 1 MiB by default.
+/// The chunk sizes that are tried in turn if a proxy returns 413 and announces no limit.
+///
+/// - Cloudflare allows 100 MB in a request
+///   (<https://developers.cloudflare.com/support/troubleshooting/http-status-codes/4xx-client-error/error-413/>).
+/// - nginx allows 1 MiB by default (<https://nginx.org/en/docs/http/ngx_http_core_module.html#client_max_body_size>).
 const CHUNK_SIZES_AFTER_REFUSAL: [u64; 5] = [64 << 20, 16 << 20, 5 << 20, 1 << 20, 256 << 10];
 const BLOB_CONTENT_TYPE: &str = "application/octet-stream";
 
@@ -115,14 +118,16 @@ impl Registry {
                     continue;
                 }
                 // distribution 2.8 returns 400 when several clients upload the same blob to a new repository.
-                // The blob then exists, or the next attempt succeeds.
+                // The blob then exists, or the next attempt succeeds. This was observed with 2.8.2. The peer test
+                // `sixteen_votes_at_once_are_all_found` uploads one blob from many clients.
                 Err(error @ RegistryError::Refused { reply: ErrorResponse { status: 400, .. }, .. }) => {
                     if self.has_blob(repository, digest).await.unwrap_or(false) {
                         return Ok(());
                     }
                     error
                 }
-                // Another replica may not know the session that the registry has just begun.
+                // Another replica may not know the session that the registry has just begun
+                // (<https://github.com/deis/registry/issues/84>).
                 Err(RegistryError::Refused { asked, reply })
                     if reply.text.contains("BLOB_UPLOAD_UNKNOWN") =>
                 {
@@ -178,7 +183,8 @@ impl Registry {
                     }
                 }
             }
-            // Registries refuse a mount with various statuses, such as 500.
+            // The specification expects 202 for a refused mount, but registries also return errors
+            // (<https://github.com/google/go-containerregistry/pull/1406>).
             _ => Ok(false),
         }
     }
@@ -317,8 +323,9 @@ fn blame_upload_redirect(
 
 /// The size of chunks; `None` if no limit is known. `response` is the response that began the upload.
 ///
-/// Only some registries return `OCI-Chunk-Max-Length`. Chunks of that size also respect `OCI-Chunk-Min-Length` of
-/// the specification.
+/// `OCI-Chunk-Max-Length` is an extension of Cloudflare's registry
+/// (<https://github.com/cloudflare/serverless-registry/blob/2139c6dac10d/push/README.md>). Chunks of that size also
+/// respect `OCI-Chunk-Min-Length` of the specification.
 fn chunk_length(response: &RegistryResponse, host: &RegistryHost) -> Option<u64> {
     let announced = |name| response.header(name)?.trim().parse::<u64>().ok().filter(|length| *length > 0);
     let proxy_limit =
