@@ -240,17 +240,25 @@ async fn check_tag_names_newest(
     Ok(())
 }
 
-/// The release logs of a run, each read once.
-#[derive(Default)]
-pub(crate) struct RunLogCache(Mutex<HashMap<String, Arc<OnceCell<Arc<ReleaseLog>>>>>);
+/// A release log, once it is read.
+type LogCell = OnceCell<Arc<ReleaseLog>>;
+
+/// The release logs of a run, each read once. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct RunLogCache(Arc<Mutex<HashMap<String, Arc<LogCell>>>>);
 
 /// Reads release logs and proofs from registries.
 pub(crate) struct RegistryLogSource<'a> {
     pub(crate) context: &'a JudgingContext<'a>,
-    pub(crate) logs: &'a RunLogCache,
+    pub(crate) logs: RunLogCache,
 }
 
-impl RegistryLogSource<'_> {
+impl<'a> RegistryLogSource<'a> {
+    /// A source that reads each log again, unless the verdicts of the context share their logs.
+    pub(crate) fn new(context: &'a JudgingContext<'a>) -> Self {
+        Self { context, logs: context.shared_logs().cloned().unwrap_or_default() }
+    }
+
     /// Log proofs that let a release be verified offline: new ones from the current logs, or
     /// else those attached to the image.
     pub(crate) async fn collect_offline_proofs(

@@ -14,7 +14,7 @@ use quorate_verify::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurp
 
 use super::context::JudgingContext;
 use super::image_parts::{fetch_required_manifest, verify_bundle_signer};
-use super::log_check::{RegistryLogSource, ReleaseLogCheck, RunLogCache, check_release_logs};
+use super::log_check::{RegistryLogSource, ReleaseLogCheck, check_release_logs};
 use super::requirements::{build_requirements, refuse_quorum_below_policy};
 pub use crate::compat::ops::pack::*;
 #[doc(hidden)]
@@ -90,8 +90,7 @@ pub(crate) async fn pack_image(
         return Ok(PackReport { verdict, packed: None });
     }
 
-    let logs = RunLogCache::default();
-    let source = RegistryLogSource { context, logs: &logs };
+    let source = RegistryLogSource::new(context);
     let ReleaseLogCheck { verdict, .. } =
         check_release_logs(&source, policy, name.resolved_tag(), verdict).await?;
     if verdict.approval().is_none() {

@@ -27,8 +27,8 @@ use super::image_parts::fetch_required_manifest;
 #[cfg(feature = "anchor-evm")]
 use super::log_check::check_contracts;
 use super::log_check::{
-    RegistryLogSource, ReleaseLogProblem, RunLogCache, check_release_logs, collect_repository_names,
-    fetch_release_log, parse_log_proof,
+    RegistryLogSource, ReleaseLogProblem, check_release_logs, collect_repository_names, fetch_release_log,
+    parse_log_proof,
 };
 use super::requirements::build_requirements;
 use crate::clock;
@@ -292,7 +292,7 @@ async fn require_counted_by_contracts(
     context: &JudgingContext<'_>,
     verdict: &Verdict,
 ) -> Result<Vec<String>, Error> {
-    let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+    let source = RegistryLogSource::new(context);
     let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
         Ok(counted) => counted,
         Err(error) if error.kind() == ErrorKind::Undecided => return Err(error.into_awaitable()),
@@ -317,7 +317,7 @@ async fn plan_log_entries(
     verdict: &Verdict,
     anchors: &[&ReleaseLogRule],
 ) -> Vec<LoggedReleaseReport> {
-    let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+    let source = RegistryLogSource::new(context);
     let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await;
     let existing = checked.map(|found| found.entries).unwrap_or_default();
 
@@ -340,7 +340,7 @@ async fn require_log_entries(
     context: &JudgingContext<'_>,
     verdict: &Verdict,
 ) -> Result<Vec<LoggedReleaseReport>, Error> {
-    let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+    let source = RegistryLogSource::new(context);
     let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await?;
     if let Some(log) = checked.unreachable_logs.first() {
         return Err(log_unavailable_error(log));

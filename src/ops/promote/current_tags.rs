@@ -19,7 +19,7 @@ use super::version_tags::fetch_tag_digests;
 use super::{ApprovedImage, PromotionRun};
 use crate::clock;
 use crate::ops::image_parts::GatheredImage;
-use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
+use crate::ops::log_check::{RegistryLogSource, check_release_logs};
 use crate::registry::{HeldManifests, RawManifest, RegistryError};
 
 /// A tag, and the image that it names before the promotion.
@@ -108,8 +108,7 @@ impl PromotionRun<'_> {
         options: &TagMoveOptions,
     ) -> Result<(), Error> {
         let context = &self.step_context();
-        let own_logs = RunLogCache::default();
-        let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+        let source = RegistryLogSource::new(context);
 
         for tagged in &mut tags.tags {
             if !stays_on_newer_release(&image.approval, &tagged.current, options) {

@@ -18,7 +18,7 @@ use super::{ApprovedImage, PromotionRun};
 use crate::clock;
 use crate::ops::context::{JudgedImage, JudgingContext};
 use crate::ops::image_parts::GatheredImage;
-use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
+use crate::ops::log_check::{RegistryLogSource, check_release_logs};
 use crate::registry::is_registry_limit_error;
 use crate::registry::tag_writer::is_attachment_tag;
 use crate::report::verdict::describe_refusal;
@@ -206,8 +206,7 @@ impl NewerReleaseSearch<'_> {
             let is_withdrawn =
                 matches!(CurrentTagTarget::from_verdict(&verdict, tag), CurrentTagTarget::Withdrawn { .. });
             // Anyone can push a tag: a release is in the logs that the policy names.
-            let own_logs = RunLogCache::default();
-            let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+            let source = RegistryLogSource::new(context);
             let check = check_release_logs(&source, context.policy, None, verdict).await?;
             let image = match (check.to_checked_release(context.policy), check.verdict.outcome) {
                 (Some(checked), VerdictOutcome::Met(approval)) => {

@@ -11,7 +11,7 @@ use super::tags::{ListedTag, TaggedImage};
 use super::{StatusRun, read_concurrently};
 use crate::ops::context::{JudgedImage, JudgingContext};
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
+use crate::ops::log_check::{RegistryLogSource, check_release_logs};
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 use crate::report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 
@@ -186,8 +186,7 @@ async fn verify_tag(
         return Ok(judged);
     }
 
-    let own_logs = RunLogCache::default();
-    let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+    let source = RegistryLogSource::new(context);
     let check = Box::pin(check_release_logs(&source, context.policy, tag, judged.verdict)).await?;
     Ok(JudgedImage { verdict: check.verdict, ..judged })
 }

@@ -15,7 +15,7 @@ use serde::Deserialize;
 
 use super::tags::RepositoryTags;
 use super::{ReadRepository, StatusRun, read_concurrently};
-use crate::ops::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, RunLogCache};
+use crate::ops::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
 use crate::registry::{Referrers, Registry, referrers_tag_for};
 use crate::report::status::{KeepList, ReleaseRow, RepositoryStatus, RowTag};
 
@@ -135,8 +135,7 @@ impl StatusRun<'_> {
     /// The releases of the repository in its release logs. The earlier ones may have no tag.
     async fn list_logged_images(&self, status: &mut RepositoryStatus) -> Vec<Digest> {
         let context = &self.context;
-        let own_logs = RunLogCache::default();
-        let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+        let source = RegistryLogSource::new(context);
 
         let mut images = Vec::new();
         for rule in context.policy.release_logs_for(&status.repository) {

@@ -8,7 +8,7 @@ use quorate_verify::policy::{Refusal, TagKind, Verdict};
 
 use super::StatusRun;
 use crate::ops::log_check::{
-    RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, RunLogCache, collect_repository_names,
+    RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, collect_repository_names,
 };
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 use crate::report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
@@ -77,8 +77,7 @@ impl StatusRun<'_> {
     /// `promote` checks the release logs after its plan, when it adds the release to them.
     async fn read_log_state(&self, verdict: &Verdict) -> Result<LogState, Error> {
         let context = &self.context;
-        let own_logs = RunLogCache::default();
-        let source = RegistryLogSource { context, logs: context.shared_logs().unwrap_or(&own_logs) };
+        let source = RegistryLogSource::new(context);
 
         let mut state = LogState::Logged;
         for rule in context.policy.release_logs_for(&verdict.repository) {

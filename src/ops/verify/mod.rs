@@ -176,7 +176,7 @@ async fn verify_once(
     let expected = ReleaseExpectations { platforms: platforms.clone(), ..expected }.with_tag_of(&name);
 
     let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from);
-    let log_source = RegistryLogSource { context, logs };
+    let log_source = RegistryLogSource { context, logs: logs.clone() };
     let (mut parts, mut skipped, mut notes) = match &request.source {
         VerifySource::Registry => {
             let fetched = async {
