@@ -48,7 +48,11 @@ fn is_since(release: &Path, first: &str) -> bool {
 #[track_caller]
 fn assert_kept(file: &str, now: &Facts) {
     let lost = lost_facts(&facts::read_facts(file), now);
-    assert!(lost.is_empty(), "the release {LAST_RELEASE} had more ({file}):\n{}", lost.join("\n"));
+    assert!(
+        lost.is_empty(),
+        "these parts of the release {LAST_RELEASE} are lost ({file}):\n{}",
+        lost.join("\n")
+    );
 }
 
 #[test]
@@ -60,7 +64,7 @@ fn the_command_line_accepts_released_options() {
     };
     lost.retain(|what| cfg!(feature = "anchor-evm") || !needs_feature(what));
     lost.retain(|what| !what.strip_suffix(": is gone").is_some_and(command_line::is_still_accepted));
-    assert!(lost.is_empty(), "the release {LAST_RELEASE} took more:\n{}", lost.join("\n"));
+    assert!(lost.is_empty(), "these options of the release {LAST_RELEASE} are lost:\n{}", lost.join("\n"));
 }
 
 #[test]
@@ -92,7 +96,7 @@ fn stored_files_open_with_the_same_result() {
         };
         answers::ask_all(&release, &mut compare);
         answers::ask_each_vote_location(&release, &mut compare);
-        assert!(lost.is_empty(), "{}: answered otherwise:\n{}", release.display(), lost.join("\n"));
+        assert!(lost.is_empty(), "{}: the answers have changed:\n{}", release.display(), lost.join("\n"));
     }
 }
 

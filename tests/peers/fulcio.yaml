@@ -1,5 +1,5 @@
-# The issuer of the test, and what Fulcio 1.8.8 says of GitHub in config/identity/config.yaml
-# (Apache-2.0, The Sigstore Authors).
+# The test's issuer, with the settings for GitHub from config/identity/config.yaml of Fulcio 1.8.8 (Apache-2.0, The
+# Sigstore Authors).
 oidc-issuers:
   ISSUER:
     issuer-url: ISSUER

@@ -1,10 +1,10 @@
-//! quorate beside programs that nobody here wrote: registries, clients of registries, Nix, the
-//! schemas of the image specification, other verifiers of Sigstore bundles.
+//! Tests of quorate with third-party programs, called peers: registries, their clients, Nix, and other Sigstore
+//! verifiers.
 //!
-//! Whatever is needed is looked for as [`Peers`] says; a trial whose peer is absent is
-//! reported as ignored, with the reason in brackets before its name.
+//! [`Peers`] finds the programs. If a peer is missing, its tests are ignored, with the reason in brackets before their
+//! names.
 
-// Tests talk, and end at the first surprise.
+// Tests print their progress, and panic at the first failure.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
 mod admission;
@@ -112,7 +112,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
 ];
 
 fn main() -> ExitCode {
-    // The trials of the conformance suite run this very program as the client.
+    // The tests of the conformance suite start this program as their client.
     if std::env::args().nth(1).as_deref() == Some(signing::conformance_suite::COMMAND) {
         return match signing::sigstore_conformance::main() {
             Ok(()) => ExitCode::SUCCESS,

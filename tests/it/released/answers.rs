@@ -1,4 +1,6 @@
-//! What the release answered when it was asked about what it had stored.
+//! Commands that read the stored data of a release, and the outputs that this release printed for them.
+//!
+//! A question is such a command, and its answer is the JSON output.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,11 +14,13 @@ use serde_json::{Value, json};
 use super::workspace::Workspace;
 use super::{cache_entries, generate, is_since};
 
-/// A question: its name, the exit code, and the command line. `DIGEST` is the release 1 of the app, `WEB_QUESTIONS` the release
-/// 1.5.0 of the web, and `LOG` the log that the monitor read.
+/// A question: its name, the expected exit code, and the command line.
+///
+/// The command line can have placeholders. `DIGEST` is the first release of `acme/app`, and `WEB` is the release 1.5.0
+/// of `acme/web`. `LOG` is the log that the monitor read.
 type Question = (&'static str, i32, &'static str);
 
-/// With a registry that has the referrers API, and `acme/app` in it.
+/// Questions for `acme/app`, in a registry with the referrers API.
 const APP_QUESTIONS: &[Question] = &[
     ("verify", 0, "verify registry.example/acme/app:v1.0.0"),
     ("verify-dissent", 1, "verify registry.example/acme/app:git-2"),
@@ -42,7 +46,7 @@ const APP_QUESTIONS: &[Question] = &[
     ("policy", 0, "policy check quorate.toml"),
     ("policy-every-field", 0, "policy check policies/every-field.toml"),
 ];
-/// With one that lacks it, and `acme/tool` in it.
+/// Questions for `acme/tool`, in a registry without the referrers API.
 const TOOL_QUESTIONS: &[Question] = &[
     ("verify-tags", 0, "verify registry.example/acme/tool:git-1"),
     ("inspect-tags", 0, "inspect registry.example/acme/tool:git-1"),
@@ -53,8 +57,10 @@ const TOOL_QUESTIONS: &[Question] = &[
     ),
 ];
 
-/// Tags without a rule of the policy, in the order of a project's releases: 1.5.0 is the newest, and then a job of
-/// 1.4.0 runs again, 1.4 gets two fixes, and `main` a commit. Also clusters, release logs and the monitor.
+/// Questions for `acme/web`, which also cover clusters, release logs and the monitor.
+///
+/// The policy has no tag rules. The promotions depend on their order: 1.5.0 is the newest release. Then the job of
+/// 1.4.0 runs again, 1.4 gets two fixes, and `main` gets a commit.
 const WEB_QUESTIONS: &[Question] = &[
     ("verify-latest", 0, "verify registry.example/acme/web:latest"),
     ("anchor-verify", 0, "verify registry.example/acme/web:latest --policy anchored.toml"),
@@ -94,7 +100,7 @@ const MONITOR_V2_QUESTIONS: &[Question] = &[
          --trusted-root partial_root.json --settle 1ms",
     ),
 ];
-/// With a registry that does not answer: what was kept decides.
+/// Questions during an outage of the registry, so that only the kept votes decide.
 const OUTAGE_QUESTIONS: &[Question] = &[
     ("kept-node", 0, "node verify registry.example/acme/web:1.5.0@WEB --keep node --cluster cluster.toml"),
     (
@@ -104,16 +110,16 @@ const OUTAGE_QUESTIONS: &[Question] = &[
     ),
 ];
 
-/// Questions to one registry.
+/// The questions for one registry.
 struct QuestionSet {
     questions: &'static [Question],
-    /// What it has; without it, it does not answer.
+    /// The repository that the registry has. With `None`, the registry returns 503.
     repository: Option<&'static str>,
-    /// Whether it has the referrers API.
+    /// Whether the registry has the referrers API.
     referrers: bool,
 }
 
-/// The questions about what a release stored.
+/// The questions that apply to a release. Older releases stored less.
 fn question_sets(release: &Path) -> Vec<QuestionSet> {
     let mut sets = vec![
         QuestionSet { questions: APP_QUESTIONS, repository: Some("acme/app"), referrers: true },
@@ -155,13 +161,15 @@ impl QuestionSet {
     }
 }
 
-/// A change of one character, the first letter or digit after a text in a file, and what the question
-/// is answered then: the exit code, and a part of the output.
+/// A change of stored data, and the expected refusal.
+///
+/// The fields are the question, the file, the text before the changed character, the exit code, and a part of the
+/// output.
 type Tampering = (&'static str, &'static str, &'static str, i32, &'static str);
 
 const FILE_TAMPERINGS: &[Tampering] = &[
     ("verify", "garnix.key.pub", "KEY-----\n", 2, "`quorate.toml`"),
-    // An entry that cannot be read is ignored, and the rest must be a trusted root.
+    // An unreadable entry would only be ignored, so this changes the media type of the trusted root.
     ("verify", "trusted_root.json", "\"media", 3, "`trusted_root.json`"),
     ("verify-pack", "pack.json", "\"data\":\"", 2, "pack-malformed"),
     ("verify-layout", "bundles/garnix-amd64.json", "\"sig\":\"", 1, "signer-unknown"),
@@ -189,7 +197,7 @@ const FILE_TAMPERINGS: &[Tampering] = &[
     ("kept-node", "node/heard", "\"image\":\"", 3, "registry-server-error"),
     ("kept-webhook", "webhook/heard", "\"data\":\"", 3, "registry-server-error"),
 ];
-/// The same of manifests in the registry: those that have the first text.
+/// Changes of manifests in the registry. The second field is a text that selects the manifests.
 const REGISTRY_TAMPERINGS: &[Tampering] = &[
     ("verify-dissent", "predicates/dissent/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
     ("verify-tags", "predicates/build/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
@@ -198,14 +206,15 @@ const REGISTRY_TAMPERINGS: &[Tampering] = &[
 /// The start tag of the data in a release page.
 pub(crate) const PAGE_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
-/// Messages, whose wording is free, and the time of the run.
+/// Fields that are not compared: messages, whose wording is free, and times of the run.
 const FREE_TEXT_FIELDS: [&str; 7] = ["detail", "message", "causes", "hint", "text", "time", "since"];
-/// The key of an answer under which the step outputs stand, and those that a command may have. One that was not
-/// set is `null`, and has to stay so: jobs deploy what an output names.
+/// The key under which an answer has the step outputs.
+///
+/// An output that was not set is `null`, and must stay unset. Jobs deploy the image that an output names.
 const OUTPUTS: &str = "GITHUB_OUTPUT";
 const OUTPUT_NAMES: [&str; 7] = ["image", "digest", "tags", "system", "verdict", "outcome", "answer"];
 
-/// Asks all, and hands over each name and answer.
+/// Runs all questions, and passes each name and answer to `on_answer`.
 pub(crate) fn ask_all(release: &Path, mut on_answer: impl FnMut(&str, Value)) {
     for set in question_sets(release) {
         let workspace = set.open(release);
@@ -230,7 +239,7 @@ fn view_page(page: &[u8]) -> Value {
     json!({ "title": view["title"], "result": view["result"] })
 }
 
-/// What is answered, with the step outputs.
+/// Runs a question, and returns its JSON output with the step outputs.
 fn answer_with_outputs(workspace: &Workspace, code: i32, words: &str) -> Value {
     let outputs = workspace.path("outputs");
     let _ = fs::remove_file(&outputs);
@@ -239,7 +248,7 @@ fn answer_with_outputs(workspace: &Workspace, code: i32, words: &str) -> Value {
     answer
 }
 
-/// The step outputs in a file, but for `json`, which repeats the answer.
+/// The step outputs in a file, except `json`, which repeats the answer.
 fn parse_step_outputs(file: &str) -> Value {
     let mut told: BTreeMap<&str, Value> = OUTPUT_NAMES.map(|name| (name, Value::Null)).into();
     let mut lines = file.lines();
@@ -252,8 +261,7 @@ fn parse_step_outputs(file: &str) -> Value {
     serde_json::to_value(told).unwrap()
 }
 
-/// Asks where evidence stands in one of its two places alone: in the builders' own tags, or in the index
-/// that they share.
+/// Verifies `acme/tool` twice: with votes only under the builders' own tags, and only in the referrers tag.
 pub(crate) fn ask_each_vote_location(release: &Path, mut on_answer: impl FnMut(&str, Value)) {
     let (name, code, words) = TOOL_QUESTIONS[0];
     for own in [true, false] {
@@ -279,16 +287,12 @@ fn ask(workspace: &Workspace, words: &str) -> ProgramOutput {
     workspace.run(&format!("{words} -o json"))
 }
 
-/// Asks again where a character of what was stored is another, and hands over what was not refused as
-/// it should be.
+/// Runs the questions again after each tampering, and reports each wrong result to `on_answer`.
 pub(crate) fn ask_after_tampering(release: &Path, mut on_answer: impl FnMut(String)) {
     let mut refused = |run: &ProgramOutput, name: &str, code: i32, says: &str| {
         let output = format!("{}{}", run.stdout, run.stderr);
         if run.code != code || !output.contains(says) {
-            on_answer(format!(
-                "{name}: exit code {}, where {code} and {says:?} are right: {output}",
-                run.code
-            ));
+            on_answer(format!("{name}: exit code {}, expected {code} and {says:?}: {output}", run.code));
         }
     };
     for set in question_sets(release) {
@@ -313,7 +317,7 @@ pub(crate) fn ask_after_tampering(release: &Path, mut on_answer: impl FnMut(Stri
             workspace.registry.clear_faults();
         }
         if let Some(words) = set.command_line("assemble-digests") {
-            // These files are empty, and say what they say by their names.
+            // These files are empty, and their names are the digests.
             let file = fs::read_dir(workspace.path("digests")).unwrap().next().unwrap().unwrap().path();
             let name =
                 String::from_utf8(change_one_character(file.file_name().unwrap().as_encoded_bytes(), ""))
@@ -354,7 +358,7 @@ fn release_digest(workspace: &Workspace) -> String {
     metadata["containerimage.digest"].as_str().unwrap().to_owned()
 }
 
-/// Signs with the services that the configuration names, here with servers in their place.
+/// Signs with the stored signing configuration, after replacing its URLs with those of test servers.
 pub(crate) fn sign_with_stored_config(release: &Path) {
     let (workspace, log, tsa) = (Workspace::open(release, true), RekorV2::start(), Tsa::start());
     workspace.load_layout("acme/app");
@@ -375,7 +379,7 @@ pub(crate) fn sign_with_stored_config(release: &Path) {
     assert_eq!((log.size(), tsa.request_count()), (1, 1));
 }
 
-/// What was in an answer and is not in another. There may be more in that.
+/// Adds each value of `then` that `now` lacks to `lost`. `now` may have further fields and items.
 pub(crate) fn collect_lost_fields(then: &Value, now: &Value, at: &str, lost: &mut Vec<String>) {
     match (then, now) {
         (Value::Object(then), Value::Object(now)) => {
@@ -405,13 +409,12 @@ pub(crate) fn collect_lost_fields(then: &Value, now: &Value, at: &str, lost: &mu
     }
 }
 
-/// What the release answered.
+/// The answer that the release printed.
 pub(crate) fn read_stored_answer(release: &Path, name: &str) -> Value {
     let file = release.join("answers").join(format!("{name}.json"));
     serde_json::from_slice(&fs::read(&file).unwrap_or_else(|error| panic!("{name}: {error}"))).unwrap()
 }
 
-/// Stores an answer.
 pub(crate) fn store_answer(release: &Path, name: &str, answer: &Value) {
     let text = serde_json::to_string_pretty(answer).unwrap() + "\n";
     fs::write(release.join("answers").join(format!("{name}.json")), text).unwrap();

@@ -1,15 +1,17 @@
-//! What jobs and flakes are offered: inputs, secrets and outputs of actions, workflows and the GitLab
-//! component; options, outputs and functions of the flake. Read as text, by its indentation.
+//! The interface for CI jobs and for flakes. The files are read as text, by their indentation.
+//!
+//! - Actions, workflows and the GitLab component have inputs, secrets and outputs.
+//! - The flake has options, outputs and functions.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::facts::{Facts, add_facts};
 
-/// A key with those above it, and what stands behind it.
+/// The path of a key, and its value.
 type Entry = (Vec<String>, String);
 
-/// The keys of YAML (`key: value`) or Nix (`key = value`). What goes on below is drawn together.
+/// The keys of YAML (`key: value`) or Nix (`key = value`). A value with several lines is joined into one line.
 fn parse_outline(text: &str, separator: &str) -> Vec<Entry> {
     let mut entries: Vec<Entry> = Vec::new();
     let mut above: Vec<(usize, String)> = Vec::new();
@@ -20,7 +22,7 @@ fn parse_outline(text: &str, separator: &str) -> Vec<Entry> {
             let plain = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
             (!key.is_empty() && key.chars().all(plain)).then(|| (key.to_owned(), value.trim().to_owned()))
         });
-        // A text of several lines.
+        // The lines of a block scalar can look like keys.
         let in_text = entries.last().is_some_and(|(path, value)| {
             value.starts_with(['>', '|']) && above.get(path.len() - 1).is_some_and(|(at, _)| indent > *at)
         });
@@ -49,7 +51,7 @@ fn read(name: &str) -> String {
     fs::read_to_string(repository_path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-/// The files that jobs name: in each folder below `folder`, or in it.
+/// The files that match `folder/*`, followed by `file`.
 fn list_ci_files(folder: &str, file: &str) -> Vec<String> {
     let entries = fs::read_dir(repository_path(folder))
         .unwrap()
@@ -60,7 +62,7 @@ fn list_ci_files(folder: &str, file: &str) -> Vec<String> {
     files
 }
 
-/// What jobs are offered today.
+/// The current interface of the actions, the workflows and the GitLab component.
 pub(crate) fn ci_facts() -> Facts {
     let mut facts = Facts::new();
     let actions =
@@ -120,7 +122,7 @@ fn add_interface_facts(facts: &mut Facts, file: &str, text: &str, above: &[&str]
     }
 }
 
-/// What flakes are offered today.
+/// The current interface of the flake, its module and its library.
 pub(crate) fn nix_facts() -> Facts {
     let mut facts = Facts::new();
     let flake = read("flake.nix");

@@ -1,4 +1,4 @@
-//! Words that scripts and jobs rely on: reason codes, and variables that are not those of an option.
+//! Names that scripts and jobs rely on: reason codes, and environment variables that belong to no option.
 
 use std::process::Command;
 
@@ -7,7 +7,7 @@ use quorate_support::{ProgramOutput, quorate_program};
 use super::facts::Facts;
 use crate::architecture::find_names_in_capitals;
 
-/// The beginnings of names in capitals that are not variables which a user or a job sets.
+/// Prefixes of upper-case names that this list does not cover, such as the variables of options and of other tools.
 const IGNORED_PREFIXES: [&str; 10] =
     ["BUILDAH_", "CARGO_", "GIT_", "LC_", "OLD_", "QUORATE_", "SERVICE_", "SLSA_", "STORAGE_", "TAR_"];
 

@@ -1,11 +1,11 @@
-//! What the command line takes, as its help says.
+//! The interface of the command line, read from `--help`.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
 use super::facts::{Facts, add_facts};
 
-/// What stands for every command, in the file.
+/// In the file of facts, this name replaces the command if all commands have an option.
 const EVERY_COMMAND: &str = "*";
 const COMMAND: &str = "is a command";
 /// The headings above the commands.
@@ -26,7 +26,7 @@ fn lines_below<'a>(help: &'a str, heading: &str) -> impl Iterator<Item = &'a str
     rest.lines().take_while(|line| line.is_empty() || line.starts_with(' '))
 }
 
-/// Every command, by all its words.
+/// The full name of each command, such as `quorate key generate`.
 fn all_commands() -> Vec<String> {
     let mut all = vec!["quorate".to_owned()];
     let mut next = 0;
@@ -41,7 +41,7 @@ fn all_commands() -> Vec<String> {
     all
 }
 
-/// The options that can be given again and again: the completions for zsh tell.
+/// The options that can be repeated. `--help` does not show this, but the completions for zsh do.
 fn repeatable_options(command: &str, completions: &str) -> BTreeSet<String> {
     let section = match command.rsplit_once(' ') {
         Some((_, last)) => completions.split_once(&format!("({last})\n_arguments")).unwrap().1,
@@ -52,7 +52,7 @@ fn repeatable_options(command: &str, completions: &str) -> BTreeSet<String> {
     starred.filter_map(|line| Some(line.split_once("*--")?.1.split_once('=')?.0.to_owned())).collect()
 }
 
-/// The name of an option, or none for an argument, if the line is its first; and what that says of it.
+/// Parses the first line of an option or argument into its name and its facts. An argument has no name.
 fn parse_option_line(
     indent: usize,
     text: &str,
@@ -85,7 +85,7 @@ fn parse_option_line(
     Some((Some(long.to_owned()), what.collect()))
 }
 
-/// What the program takes today: commands, arguments, options; exit codes.
+/// The current commands, arguments, options and exit codes.
 pub(crate) fn current_facts() -> Facts {
     let mut facts = Facts::new();
     let (completions, _) = run(&["completions", "zsh"]);
@@ -138,14 +138,14 @@ pub(crate) fn current_facts() -> Facts {
     facts
 }
 
-/// Whether the command still takes an option that its help no longer shows.
+/// Whether the command still accepts an option that its help no longer shows.
 pub(crate) fn is_still_accepted(thing: &str) -> bool {
     let words: Vec<&str> = thing.split(' ').skip(1).collect();
     let unknown = format!("unexpected argument '{}'", words.last().unwrap_or(&""));
     words.last().is_some_and(|word| word.starts_with("--")) && !run(&words).1.contains(&unknown)
 }
 
-/// Lists the options of every command once.
+/// Lists an option only once if all commands have it.
 pub(crate) fn fold_common_facts(mut facts: Facts) -> Facts {
     let commands = all_commands();
     let first: Vec<String> = facts.keys().filter(|thing| thing.starts_with("quorate --")).cloned().collect();

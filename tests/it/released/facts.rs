@@ -1,19 +1,19 @@
-//! What a release offered, as lines of text: a thing, and what is true of it.
+//! The interface of a release as text. Each line has an item, and the facts about it.
 //!
 //! ```text
 //! attest --key | QUORATE_KEY | may be left out | takes a value | takes env:NAME
 //! ```
 //!
-//! A later release may have more things, and more may be true of them; what stands here must stay so.
+//! A later release may add items and facts, but must not remove any.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Things, and what is true of each.
+/// The facts about each item of an interface.
 pub(crate) type Facts = BTreeMap<String, BTreeSet<String>>;
 
-/// Notes something, and what is true of it.
+/// Adds facts about an item, and the item itself if it is new.
 pub(crate) fn add_facts<T: Into<String>>(
     facts: &mut Facts,
     thing: String,
@@ -26,7 +26,7 @@ fn path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
 }
 
-/// What a file says that was written once; lines that begin with `#` are for the reader.
+/// Reads a file of facts in `tests/released`. Lines that begin with `#` are comments.
 pub(crate) fn read_facts(name: &str) -> Facts {
     let text = fs::read_to_string(path(name)).unwrap_or_else(|error| panic!("{name}: {error}"));
     let mut facts = Facts::new();
@@ -38,7 +38,7 @@ pub(crate) fn read_facts(name: &str) -> Facts {
     facts
 }
 
-/// Writes the file anew, below `about`.
+/// Replaces a file of facts. `about` becomes its first comment.
 pub(crate) fn write_facts(name: &str, about: &str, facts: &Facts) {
     let lines = facts.iter().map(|(thing, what)| {
         let parts: Vec<&str> = [thing].into_iter().chain(what).map(String::as_str).collect();
@@ -48,7 +48,7 @@ pub(crate) fn write_facts(name: &str, about: &str, facts: &Facts) {
     fs::write(path(name), format!("# {about}\n{}", lines.collect::<String>())).unwrap();
 }
 
-/// What was so in `then`, and is not in `now`.
+/// The items and facts of `then` that `now` lacks.
 pub(crate) fn lost_facts(then: &Facts, now: &Facts) -> Vec<String> {
     let mut lost = Vec::new();
     for (thing, what) in then {

@@ -1,4 +1,4 @@
-//! Makes what a release stores, with the program of the commit that this stands in.
+//! Generates the stored data of a release, with the program of the current commit.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -25,9 +25,9 @@ use super::{answers, cache_entries, rebuild};
 const APP: &str = "registry.example/acme/app";
 const TOOL: &str = "registry.example/acme/tool";
 const WEB: &str = "registry.example/acme/web";
-/// By this name an API server knows the webhook.
+/// The name under which an API server reaches the webhook.
 const WEBHOOK_NAME: &str = "quorate.quorate.svc";
-/// The releases of the web: git ref and sequence.
+/// The git ref and the sequence of each release of `acme/web`.
 const WEB_RELEASES: [(&str, u64); 5] = [
     ("refs/tags/v1.4.0", 100),
     ("refs/tags/v1.5.0", 200),
@@ -35,7 +35,7 @@ const WEB_RELEASES: [(&str, u64); 5] = [
     ("refs/tags/v1.4.2", 150),
     (MAIN_REF, 400),
 ];
-/// What is kept of the folder in which the release was at work.
+/// The files and folders of the workspace that are stored.
 const STORED_FILES: [&str; 29] = [
     "trusted_root.json",
     "tuf_root.json",
@@ -68,18 +68,18 @@ const STORED_FILES: [&str; 29] = [
     "webhook",
 ];
 
-/// What every builder says of its build, and the services that witness it, as options.
+/// Options of `attest`. `about` describes the build, and each other field selects the signing services.
 struct Options {
     about: String,
-    /// A log without times, and a timestamp authority.
+    /// Rekor v2 and a timestamp authority.
     newer: String,
-    /// A log with times.
+    /// Rekor v1, whose entries have their own time.
     older: String,
-    /// For a job instead of a key.
+    /// Like `newer`, with the identity token of a job instead of a key.
     certified: String,
 }
 
-/// Puts new data in the place of what the folder has, but for what people write themselves.
+/// Replaces the generated files of a release. Files that are written by hand, such as policies, stay.
 pub(crate) fn generate_stored_files(release: &Path) {
     let made_separately = ["acme", "answers", "rebuild", "source.bundle", "work.json", cache_entries::FOLDER];
     for name in STORED_FILES.iter().chain(&made_separately) {
@@ -137,7 +137,8 @@ fn run(workspace: &Workspace, words: &str) {
     workspace.run(words).exits(0);
 }
 
-/// Two platforms, votes of every kind, a record, a pack; a second release that a builder disputes.
+/// Releases `acme/app` for two platforms, with each kind of vote, a record and an offline bundle. A builder disputes
+/// the second release.
 fn release_app(workspace: &Workspace, options: &Options) {
     let Options { about, newer, older, certified } = options;
     let (first, second) =
@@ -174,7 +175,7 @@ fn release_app(workspace: &Workspace, options: &Options) {
     run(workspace, &format!("attest {image} {basement} --record-dissent"));
 }
 
-/// One platform, evidence in tags, and a promotion that was cut short.
+/// Releases `acme/tool` for one platform, with votes under tags. The second promotion is killed.
 fn release_tool(workspace: &Workspace, Options { about, newer, .. }: &Options) {
     for (release, sequence) in [("git-1", 1_763_700_000), ("git-2", 1_763_800_000)] {
         let built = write_image(workspace, "amd64", release);
@@ -192,8 +193,9 @@ fn release_tool(workspace: &Workspace, Options { about, newer, .. }: &Options) {
     );
 }
 
-/// Releases with versions, whose votes a contract could count; the first two are promoted, and in a release log.
-/// What a cluster and a node keep of one, and what the monitor keeps.
+/// Pushes the releases of `acme/web`, with votes that a contract can count. The first two are promoted and logged.
+///
+/// It also writes the state of the monitor, and the votes that a webhook and a node keep.
 fn release_web(workspace: &Workspace, Options { newer, .. }: &Options, log: &RekorV2) {
     let policy = fs::read_to_string(workspace.path("quorate.toml")).unwrap();
     let contract = workspace.run("anchor contract --of 1 -o json").exits(0).json();
@@ -319,11 +321,11 @@ fn save_log(url: &str, files: &[&str], folder: &Path) {
     }
 }
 
-/// A release log that one witness saw, with the releases that have tags.
+/// Creates a release log with one witness, and submits the two promoted releases.
 fn create_release_log(workspace: &Workspace, policy: &str) {
     let mut file = workspace.run(&format!("anchor key {WEB} releases.key")).exits(0).stdout;
     let witness = Witness::start("witness.test");
-    // For ten minutes, tags may still follow a release that it saw.
+    // Tags may lag behind a witnessed release for ten minutes. An older time ends this grace period.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     witness.set_time(Some(now - 3_600));
     witness.add_log(file.trim_start_matches("log ").trim());
@@ -337,7 +339,7 @@ fn create_release_log(workspace: &Workspace, policy: &str) {
     );
 }
 
-/// Ends a promotion when one tag is written, and the write of the other hangs.
+/// Kills a promotion after it has written one tag, while the write of the other tag hangs.
 fn promote_and_kill(workspace: &Workspace, words: &str) {
     workspace.registry.clear_requests();
     workspace.registry.add_fault(Fault::new(FaultAction::Hang).method("PUT").path("manifests/stable-b"));
@@ -345,7 +347,7 @@ fn promote_and_kill(workspace: &Workspace, words: &str) {
     let asked =
         |tag: &str| workspace.registry.writes().into_iter().find(|request| request.path.ends_with(tag));
     while asked("stable-b").is_none() || asked("stable-a").and_then(|request| request.status).is_none() {
-        assert!(child.try_wait().unwrap().is_none(), "it ended by itself");
+        assert!(child.try_wait().unwrap().is_none(), "the promotion ended before it was killed");
         sleep(Duration::from_millis(5));
     }
     child.kill().unwrap();
@@ -353,7 +355,7 @@ fn promote_and_kill(workspace: &Workspace, words: &str) {
     workspace.registry.clear_faults();
 }
 
-/// The image of one platform, as dockerTools leaves it.
+/// Writes a docker archive for one platform, as dockerTools does. Returns its file name.
 pub(crate) fn write_image(workspace: &Workspace, architecture: &str, message: &str) -> String {
     let program = minimal_elf(architecture);
     let files = [("app", program.as_slice(), 0o755), ("message", message.as_bytes(), 0o644)];
@@ -363,7 +365,7 @@ pub(crate) fn write_image(workspace: &Workspace, architecture: &str, message: &s
     name
 }
 
-/// As `docs/attest.md` says.
+/// Encrypts a key with the command of `docs/attest.md`.
 fn encrypt_key(key: &Path) {
     let plain = key.with_extension("plain");
     fs::rename(key, &plain).unwrap();

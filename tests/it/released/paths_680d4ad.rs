@@ -1,5 +1,5 @@
-// Every public item that the library had at the release, by each of its paths. It
-// compiles as long as all of them are there, take what they took, and give what they gave.
+// Each public item of this release, by each of its paths. This file compiles only if all items still exist with
+// compatible signatures.
 
 #![allow(mismatched_lifetime_syntaxes, unused_imports, unused_variables, non_snake_case, clippy::all, clippy::pedantic, reason = "nothing here is run")]
 

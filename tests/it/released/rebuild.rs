@@ -77,8 +77,9 @@ pub(crate) fn make_files(release: &Path, services: &str) {
     }
 }
 
-/// The state keeps its count of identical images, and a finding is not sent again. The stored results of 680d4ad
-/// name no ref, so the image that differs is built twice again.
+/// Checks that the stored state keeps its count of identical images, and that no finding is sent again.
+///
+/// The stored results of 680d4ad name no ref, so the image that differs is built twice again.
 pub(crate) fn check_state(release: &Path) {
     let workspace = Workspace::open(release, true);
     workspace.load_layout("acme/lib");
@@ -93,7 +94,7 @@ pub(crate) fn check_state(release: &Path) {
     }
 }
 
-/// The building half takes its jobs and their expected results from the list.
+/// Checks that `--build-only` takes its jobs and their expected results from the stored work list.
 pub(crate) fn check_work_list(release: &Path) {
     let workspace = Workspace::open(release, true);
     for key in ["garnix", "basement", "gate", "releases"] {

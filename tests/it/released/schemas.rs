@@ -1,7 +1,7 @@
-//! What the published schemas say of each field, with every `$ref` followed.
+//! The facts about each field of the published schemas, with each `$ref` resolved.
 //!
-//! Of a document that quorate prints: which fields are there, always or not, and what is in them. Of a
-//! file that quorate reads: which fields it may have, which of them may be left out, and what each takes.
+//! - For a document that quorate prints: its fields, their types, and whether they are always present.
+//! - For a file that quorate reads: its fields, their accepted values, and whether they are optional.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,22 +10,22 @@ use serde_json::Value;
 
 use super::facts::{Facts, add_facts};
 
-/// What people write; the others are printed.
+/// The schema of the only file that quorate reads. The other schemas describe its output.
 const POLICY_SCHEMA: &str = "policy.v1.json";
-/// What the others are made of.
+/// The definitions that the other schemas share.
 const COMMON_SCHEMA: &str = "common.v1.json";
 
 /// One of the forms that a value can have.
 struct Form<'a> {
-    /// The file that it stands in, which `#` leads to.
+    /// The file that contains the form. A reference that begins with `#` points into it.
     file: &'a str,
-    /// Its schema, and those beside it that hold as well.
+    /// The schema of the form, and the referring schemas, which also apply.
     all: Vec<&'a Value>,
 }
 
 struct Schemas(BTreeMap<String, Value>);
 
-/// What the schemas say today.
+/// The facts of the current schemas.
 pub(crate) fn current_facts() -> Facts {
     let schemas = Schemas(read_schemas().into_iter().collect());
     let mut facts = Facts::new();
@@ -36,7 +36,7 @@ pub(crate) fn current_facts() -> Facts {
 }
 
 impl Schemas {
-    /// Where a reference leads, unless that is a whole document.
+    /// The file and the schema that a reference points to. `None` if it points to a whole document.
     fn resolve_reference(&self, file: &str, reference: &str) -> Option<(&str, &Value)> {
         let (to, place) = reference.split_once('#')?;
         let (name, schema) = self.0.get_key_value(if to.is_empty() { file } else { to }).unwrap();
@@ -56,7 +56,7 @@ impl Schemas {
         }
     }
 
-    /// `above` is what the schema stands in: some documents hold others of their own kind.
+    /// Adds the facts of a schema. `above` has the enclosing schemas, so that a recursive schema ends.
     fn describe(&self, facts: &mut Facts, file: &str, thing: &str, schema: &Value, above: &[&Value]) {
         let forms = self.forms(file, schema, &[]);
         let read = thing.starts_with(POLICY_SCHEMA);
@@ -94,7 +94,7 @@ impl Form<'_> {
         self.all.iter().filter_map(|schema| schema["properties"].as_object()).flatten()
     }
 
-    /// What tells this form of an object from others in its place.
+    /// A label that distinguishes this form of an object from its alternatives.
     fn name(&self) -> String {
         let told = self.fields().find_map(|(name, field)| {
             let value = field["const"].as_str().filter(|_| name != "mediaType")?;

@@ -1,7 +1,7 @@
-//! Where the release was at work: its files, and a registry that keeps its name.
+//! A copy of the files that a release stored, and a registry with a fixed name.
 //!
-//! What was signed speaks of `registry.example`. The registry of a test listens on another port each
-//! time, so it is the proxy that leads there.
+//! The stored signatures name `registry.example`, but a test registry listens on a random port. So the program uses the
+//! test registry as its HTTP proxy.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,18 +19,18 @@ const REF_NAME: &str = "org.opencontainers.image.ref.name";
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
-/// A folder, and a registry.
+/// A temporary folder, and a registry.
 pub(crate) struct Workspace {
     folder: tempfile::TempDir,
     pub(crate) registry: Registry,
 }
 
-/// Where is what each release left.
+/// The folder with the stored data of all releases.
 pub(crate) fn stored_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/stored")
 }
 
-/// Copies a file, or a folder with all that is in it.
+/// Copies a file, or a folder with its content.
 pub(crate) fn copy_recursively(from: &Path, to: &Path) {
     if from.is_file() {
         fs::copy(from, to).unwrap();
@@ -43,7 +43,7 @@ pub(crate) fn copy_recursively(from: &Path, to: &Path) {
 }
 
 impl Workspace {
-    /// What a release left, in a folder of its own, and an empty registry.
+    /// Copies the stored data of a release into a new folder, and starts an empty registry.
     pub(crate) fn open(release: &Path, referrers: bool) -> Self {
         let folder = tempfile::tempdir().unwrap();
         copy_recursively(release, folder.path());
@@ -54,7 +54,7 @@ impl Workspace {
         self.folder.path().join(name)
     }
 
-    /// A file, or the first that a folder has.
+    /// The path of a file. For a folder, its first file with an extension.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
         let path = self.path(name);
         if path.is_file() {
@@ -73,7 +73,7 @@ impl Workspace {
         entry["digest"].as_str().map(str::to_owned)
     }
 
-    /// Has the registry's server give the files of a log as well, below `/log/`.
+    /// Serves the stored files of a log below `/log/` of the registry.
     pub(crate) fn serve_log_files(&self) {
         fn serve_folder(registry: &Registry, folder: &Path, at: &str) {
             for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
@@ -111,12 +111,12 @@ impl Workspace {
         ProgramOutput::from_command(&mut self.command(words))
     }
 
-    /// Puts into the registry what a folder holds, an OCI layout.
+    /// Pushes the stored OCI layout of a repository to the registry.
     pub(crate) fn load_layout(&self, repository: &str) {
         self.load_layout_without(repository, |_| false);
     }
 
-    /// The same, and leaves out some of the tags.
+    /// Like [`Self::load_layout`], but does not create the `hidden` tags.
     pub(crate) fn load_layout_without(&self, repository: &str, hidden: impl Fn(&str) -> bool) {
         let (host, layout) = (self.registry.host(), self.path(repository));
         let index: Value = serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
@@ -124,7 +124,7 @@ impl Workspace {
         let read = |digest: &str| fs::read(layout.join("blobs").join(digest.replace(':', "/"))).unwrap();
         for file in fs::read_dir(layout.join("blobs/sha256")).unwrap() {
             let digest = format!("sha256:{}", file.unwrap().file_name().to_str().unwrap());
-            // A manifest, too: a proof pack has it as a blob.
+            // Manifests are also uploaded as blobs, because an offline bundle refers to them as blobs.
             let start = format!("/v2/{repository}/blobs/uploads/");
             let start = send(&host, "POST", &start, &[], &[]).unwrap();
             let to = start.header("location").unwrap().trim_start_matches(&format!("http://{host}"));
@@ -132,7 +132,7 @@ impl Workspace {
             let kind = [("Content-Type", "application/octet-stream")];
             assert_eq!(send(&host, "PUT", &to, &kind, &read(&digest)).unwrap().status, 201, "{digest}");
         }
-        // An index comes after what it names.
+        // The images of an index must be pushed before the index.
         manifests.sort_by_key(|entry| entry["mediaType"] == INDEX);
         for entry in manifests {
             let [kind, digest] = ["mediaType", "digest"].map(|key| entry[key].as_str().unwrap());
@@ -143,7 +143,7 @@ impl Workspace {
         }
     }
 
-    /// The manifests in a layout that have this text: the digest and the tags of each, and its bytes.
+    /// The manifests in a layout that contain `text`: the digest and the tag of each, and its bytes.
     pub(crate) fn manifests_with(&self, layout: &str, text: &str) -> Vec<(Vec<String>, Vec<u8>)> {
         let layout = self.path(layout);
         let index: Value = serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
@@ -158,8 +158,7 @@ impl Workspace {
         entries.map(read).filter(|(_, bytes)| String::from_utf8_lossy(bytes).contains(text)).collect()
     }
 
-    /// Writes what the registry holds into a folder, as an OCI layout: all that tags lead to, and all
-    /// that is attached to it.
+    /// Saves a repository as an OCI layout: all tagged manifests, their parts and their referrers.
     pub(crate) fn save_layout(&self, repository: &str, layout: &Path) {
         let host = self.registry.host();
         let blobs = layout.join("blobs/sha256");

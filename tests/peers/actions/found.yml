@@ -1,4 +1,4 @@
-# A flake whose images nobody names: all that there are go through images.yml, and then one job has each.
+# A flake whose images the workflow does not list. images.yml finds and builds all of them. Then one job runs per image.
 name: found
 on: push
 permissions: {}

@@ -1,4 +1,4 @@
-# Every input of every action, one text after another, as somebody might name a branch.
+# Passes each hostile text to every input of every action. Such texts can come from the name of a branch.
 name: hostile
 on: push
 permissions: {}
@@ -37,7 +37,7 @@ jobs:
           system: ${{ matrix.text }}
           registry-username: ${{ matrix.text }}
           registry-password: ${{ matrix.text }}
-      # The build itself is a stand-in, which takes any output.
+      # The build is a stand-in that accepts any output.
       - continue-on-error: true
         uses: ./.github/actions/build
         with:

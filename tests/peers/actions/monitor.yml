@@ -1,4 +1,4 @@
-# What a project has on a schedule.
+# The scheduled monitoring of a project.
 name: monitor
 on: push
 permissions: {}

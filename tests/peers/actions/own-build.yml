@@ -1,4 +1,4 @@
-# A project that builds and pushes with docker/build-push-action. Two steps vote for each image, and one job releases them.
+# A project that builds and pushes with docker/build-push-action. Two steps vote for each image. One job releases them.
 name: own build
 on: push
 permissions: {}
@@ -12,7 +12,7 @@ jobs:
           - { system: aarch64-linux, arch: arm64 }
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
-      # Stands for docker/build-push-action: it pushes, and has these outputs.
+      # Stand-in for docker/build-push-action. It pushes the image and sets the same outputs.
       - id: build
         env:
           SYSTEM: ${{ matrix.system }}

@@ -1,5 +1,5 @@
-# A release as a project would have it: `github` builds and votes in images.yml, `garnix` votes on
-# what it built itself, release.yml assembles and promotes, and a deployment asks again.
+# A typical release. `github` builds and votes in images.yml, and `garnix` votes on its own build. release.yml assembles
+# and promotes the release. A deployment verifies it again.
 name: pipeline
 on: push
 permissions: {}

@@ -1,4 +1,4 @@
-# A build in an image that was promoted.
+# A build inside a promoted seed image.
 name: seeded
 on: push
 permissions: {}

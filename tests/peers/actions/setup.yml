@@ -1,4 +1,4 @@
-# Where the program comes from.
+# The ways to install the program.
 name: setup
 on: push
 permissions: {}

@@ -46,7 +46,7 @@ fn run_only_approved_images(cluster: &Cluster) {
     assert_static_pod_is_visible(cluster, &unapproved);
     assert_audit_logs_in_like_kubectl(cluster);
 
-    // The webhook does not see the Pods of `kube-system`, but containerd asks before each pull.
+    // The webhook does not see the Pods of `kube-system`, but containerd calls the verifier before each pull.
     cluster.check_images_on_node();
     cluster.deploy("kube-system", "unapproved", &cluster.release("3", &["github"]));
     poll_until("the refusal of the node", || {
@@ -78,7 +78,7 @@ fn assert_refused_update_stops_no_pod(cluster: &Cluster, approved: &Release, una
     assert_ne!(wait_for_pod(), first);
 }
 
-/// A node runs a static Pod without asking the API server. Its mirror Pod shows it to `audit`.
+/// A node runs a static Pod without admission. `audit` still finds it through its mirror Pod.
 fn assert_static_pod_is_visible(cluster: &Cluster, unapproved: &Release) {
     let spec = json!({ "containers": pod_spec(unapproved)["containers"] });
     let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "static", "namespace": "shop" }, "spec": spec });
@@ -191,7 +191,7 @@ fn manage_with_helm(cluster: &Cluster) {
     });
 }
 
-/// The Deployment `web` runs an approved release.
+/// Each wrong upgrade fails, and changes no object. The Deployment `web` must run an approved release.
 fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
     cluster.run_script(
         "sed s/^quorum/qorum/ quorate.toml >typo.toml; quorate webhook certificate other; quorate key generate wrong.key",
@@ -263,7 +263,7 @@ fn assert_first_monitor_job_asks_for_repositories(cluster: &Cluster, install: &s
     poll_until("the hint of the first run", || cluster.run_script(logs).contains("--repository"));
 }
 
-/// The image of the Deployment `web` has a dissent.
+/// A restart is refused, and keeps the running Pods. The image of the Deployment `web` must have a dissent.
 fn assert_restart_stops_no_pod(cluster: &Cluster) {
     let update = |command: &str| {
         ProgramOutput::from_command(&mut cluster.script(&format!("kubectl --namespace=shop {command}")))
@@ -280,7 +280,7 @@ fn assert_restart_stops_no_pod(cluster: &Cluster) {
     assert_eq!(cluster.list("replicasets --namespace=shop --selector=app=web").len(), 1);
 }
 
-/// The Deployment `web` runs the release.
+/// The audit job reports a new dissent as an Event. The Deployment `web` must run `release`.
 fn assert_audit_job_reports_dissent(cluster: &Cluster, release: &Release) {
     let run_job = |name: &str| {
         cluster.kubectl(&format!("create job {name} --from=cronjob/quorate-audit --namespace=quorate"));
@@ -412,7 +412,8 @@ fn measure_outage(
     longest
 }
 
-/// Each of the two webhooks could wait almost 9 seconds for the registry.
+/// The mutating and the validating webhook could each wait almost 9 seconds for the registry. A Pod must only wait
+/// once.
 fn assert_hanging_registry_is_awaited_once(cluster: &Cluster, release: &Release) {
     let rule = "INPUT --destination 10.200.0.2 --jump DROP";
     cluster.run_script(&format!("iptables --append {rule}"));

@@ -34,12 +34,12 @@ const PEERS: [Peer; 12] = [
     Peer::Coredns,
     Peer::DockerRegistry,
 ];
-/// The registry that takes the place of ghcr.io in the manual. It needs the login `bot:secret`.
+/// The registry that replaces ghcr.io in the manual. It needs the login `bot:secret`.
 const REGISTRY: &str = "registry.test";
 pub(crate) const REPOSITORY: &str = "registry.test/acme/app";
 pub(crate) const MISSING_VOTE: &str = "1 vote is missing";
 pub(crate) const REPLICAS: &str = "pods --namespace=quorate --selector=app.kubernetes.io/name=quorate";
-/// The lines of the log of each server that a failed test prints.
+/// A failed test prints this many lines of each server's log.
 const LOG_LINES: usize = 15;
 
 /// A test that runs `scenario` in a new cluster without nodes.
@@ -55,7 +55,7 @@ fn run_in_new_cluster(name: &str, programs: &[&Path]) {
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(format!("{ROOT}/tests/peers/cluster/cluster"));
     command.arg("run").arg(folder.path()).arg(env::current_exe().unwrap()).args(["--exact", name]);
-    // Without the proxies and logins of this machine.
+    // The cluster must not get the proxies and logins of this machine.
     command.env_clear().env("PATH", path_with_programs(&folder.path().join("bin"), programs));
     let run = ProgramOutput::from_command(
         command.envs(env::var_os("QUORATE_BED").map(|file| ("QUORATE_BED", file))),
@@ -176,7 +176,8 @@ impl Cluster {
     pub(crate) fn prepare_installation(&self) {
         self.env.write("cluster.toml", "version = 1\n");
         self.run_script(&format!("strip -o quorate '{}'; mkdir dist", quorate_program().display()));
-        // The static program takes as long to build as all tests take to run. So the image has the program of the tests.
+        // A static build would take as long as all tests. So the image contains the dynamically linked program of the
+        // tests.
         self.env.write("dist/image", build_image(&self.env.path("quorate"), &[], "").docker_archive());
         let builds_image = |line: &&str| line.starts_with("rustup ") || line.starts_with(".ci/dist ");
         let (commands, _) = split_installation();
@@ -210,7 +211,7 @@ impl Cluster {
         self.wait_for_warning();
     }
 
-    /// Waits for the warning that "Warn about images" ends with.
+    /// Waits for the warning that the section "Warn about images" shows at its end.
     pub(crate) fn wait_for_warning(&self) {
         self.wait_for_rollout("quorate", "quorate");
 
@@ -419,7 +420,7 @@ pub(crate) fn read_blocks(section: &str, language: &str) -> Vec<String> {
     read_section(section).into_iter().filter(|block| block.0 == language).map(|block| block.1).collect()
 }
 
-/// The commands of "Warn about images": those before `webhook manifests`, and the rest.
+/// The commands of "Warn about images", split before `webhook manifests`.
 fn split_installation() -> (String, String) {
     let mut commands = read_commands("Warn about images");
     let installation = commands.split_off(commands.find("quorate webhook manifests").unwrap());

@@ -1,4 +1,4 @@
-//! containerd asks before it pulls an image for a Pod, and the kubelet hears the answer.
+//! containerd calls `quorate` before it pulls an image for a Pod, and returns a refusal to the kubelet.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -36,7 +36,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// A node's containerd with quorate as its only verifier, until this is dropped.
+/// A containerd with quorate as its only image verifier. It stops when this value is dropped.
 struct Node<'a> {
     env: &'a TestEnv,
     program: &'a Path,
@@ -45,7 +45,7 @@ struct Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    /// `options` are of the part that pulls images for Pods.
+    /// `options` are added to the section `io.containerd.cri.v1.images`.
     fn start(env: &'a TestEnv, [program, crictl]: [&'a Path; 2], options: &str) -> Self {
         let at = |name: &str| env.path(&format!("node/{name}")).display().to_string();
         fs::create_dir_all(at("verifiers")).unwrap();
@@ -67,12 +67,12 @@ impl<'a> Node<'a> {
              [plugins.'io.containerd.cri.v1.images']\nsnapshotter = 'native'\n{options}\n"
         );
         env.write("node/config.toml", config);
-        // With mounts of its own, and without any right outside of them.
+        // containerd gets its own mounts, and has no privileges outside its namespaces.
         let mut command = env.script_command("unshare".as_ref(), &["--user", "--map-root-user", "--mount"]);
         command.arg(program).args(["--config", "node/config.toml"]);
         command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT");
         command.envs([("QUORATE_SETTINGS", "etc"), ("QUORATE_KEEP", "var"), ("QUORATE_LOG", "log")].map(
-            // Programs that containerd starts may be anywhere.
+            // The paths are absolute, because containerd starts verifiers in another folder.
             |(name, folder)| (name, env.path(folder)),
         ));
         let (process, ()) = ServerProcess::start(&mut command, &env.path("node/log"), |printed| {
@@ -95,7 +95,7 @@ impl<'a> Node<'a> {
         assert!(output.status.success(), "{}", combined_output(&output));
     }
 
-    /// What the events of a Pod would say.
+    /// Asserts that a pull fails with `why`, as the events of a Pod would show.
     #[track_caller]
     fn assert_refuses(&self, image: &str, why: &str) {
         let output = self.pull(image);
@@ -106,7 +106,7 @@ impl<'a> Node<'a> {
         );
     }
 
-    /// What `quorate node check` finds in the configuration, as containerd prints it.
+    /// The problems that `quorate node check` finds in the output of `containerd config dump`.
     fn check(&self) -> Vec<String> {
         let mut dump = Command::new(self.program);
         dump.args(["--config", "node/config.toml", "config", "dump"]).current_dir(self.env.folder());
@@ -136,18 +136,18 @@ fn pull_only_approved_images(peers: [&Path; 2]) {
     node.assert_pulls(&format!("{}@{}", env.repository(), good.digest));
     let why = "rejected image (exit code 1): 2 votes are missing on each platform";
     node.assert_refuses(&short.reference, why);
-    // A policy that is missing is no yes, and says so.
+    // Without a policy, the verifier refuses each image and names the cause.
     fs::rename(env.path("etc/quorate.toml"), env.path("etc/old.toml")).unwrap();
     node.assert_refuses(&good.reference, "cannot read the policy");
     fs::rename(env.path("etc/old.toml"), env.path("etc/quorate.toml")).unwrap();
-    // Slower than containerd's patience, if it could be.
+    // The registry is slower than containerd's time limit, so the verifier must give up first.
     env.bed.registry.add_fault(
         quorate_bed::Fault::new(quorate_bed::FaultAction::Delay(Duration::from_secs(20))).path("referrers"),
     );
     node.assert_refuses(&short.reference, "has not answered in time");
 }
 
-/// systemd starts containerd without `HOME`. In its own mounts, root has another home folder here.
+/// systemd starts containerd without `HOME`. The test mounts another home folder for root in its own namespace.
 fn use_login_without_home() {
     let auth = Auth::Basic { user: "node".to_owned(), password: "secret".to_owned() };
     let env = TestEnv::new(RegistryOptions { auth, ..RegistryOptions::default() });
@@ -155,7 +155,7 @@ fn use_login_without_home() {
     let login = json!({ "auths": { env.host(): { "auth": STANDARD.encode("node:secret") } } });
     let resolve = || {
         let home = env.path("home");
-        // The program may be in the folder that is covered.
+        // The mount may hide the program, so the script opens it first.
         let script = "exec 3<\"$1\"; mount --bind \"$2\" /root; exec env -i /proc/self/fd/3 resolve \"$3\"";
         let mut command = Command::new("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-euc", script, "sh"]);
@@ -177,7 +177,7 @@ fn detect_bypassed_verifier(peers: [&Path; 2]) {
     for option in ["max_concurrent_downloads = 5", "discard_unpacked_layers = true"] {
         let node = Node::start(&env, peers, option);
         assert_eq!(node.check(), ["local-pull"], "{option}");
-        // Nobody agreed on it, and nobody was asked.
+        // The image has no votes, but containerd pulls it without the verifier.
         node.assert_pulls(&short.reference);
     }
     fs::write(env.path("node/verifiers/README"), "").unwrap();

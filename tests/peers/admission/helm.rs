@@ -154,7 +154,8 @@ fn compare_with_manifests(chart: &Chart<'_>) {
     compare("gate", options, values);
 }
 
-/// Only Helm waits for the claim of the monitor, checks an upgrade, and waits for changed files.
+/// Removes the parts that only the chart has: the monitor's first Job, the upgrade check, and the checksum of the
+/// files.
 fn remove_additions_of_chart(objects: &mut Objects) {
     objects.retain(|name, _| {
         !name.starts_with("Job/quorate-monitor-first-") && !name.contains("/quorate-upgrade-check")
@@ -236,7 +237,7 @@ fn set_values(chart: &Chart<'_>) {
     assert_eq!(monitor["spec"]["selector"]["matchLabels"], service["metadata"]["labels"]);
     assert_eq!(monitor["spec"]["endpoints"][0]["port"], service["spec"]["ports"][1]["name"]);
 
-    // A budget would keep the only replica on its node for ever.
+    // A disruption budget would keep the only replica on its node forever.
     let issuer = json!({ "kind": "ClusterIssuer", "name": "acme" });
     let objects = chart
         .render("gate", &json!({ "replicas": 1, "certManager": { "enabled": true, "issuerRef": issuer } }));
@@ -270,7 +271,7 @@ fn refuse_values(chart: &Chart<'_>) {
 }
 
 fn render_earlier_values(chart: &Chart<'_>) {
-    // With `--reuse-values`, the later values are missing.
+    // With `--reuse-values`, the values of later chart versions are missing.
     let values = json!({
         "audit": { "enabled": true }, "namespaceSelector": { "matchLabels": { "a": "b" } },
         "upgradeCheck": null, "statusPort": null, "hostNetwork": null, "twins": null,
@@ -286,7 +287,8 @@ fn render_earlier_values(chart: &Chart<'_>) {
     );
 }
 
-/// A real webhook gets each problem. An alert begins as `pending`, and fires when the problem lasts.
+/// Causes each problem in a real webhook, and waits for its alert. An alert begins as `pending`, and fires if the
+/// problem lasts.
 fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
     let Chart { env, .. } = chart;
     let release = env.approved_release("git-1", "1");

@@ -139,7 +139,7 @@ fn follow_the_cluster(cluster: &Cluster) {
     poll_until("the Event of the dissent", || {
         cluster.kubectl("describe pods --namespace=shop --selector=app=disputed").contains("ImageRefused")
     });
-    // While the registry answers, the tag means its current image.
+    // While the registry is reachable, the webhook resolves the tag to its current image.
     let probe =
         format!("run probe --namespace=shop --image={} --dry-run=server --output=json", stable.reference);
     assert!(cluster.kubectl(&probe).contains(&next.digest));

@@ -1,4 +1,4 @@
-//! `audit` judges every image that `kubectl` reads in a manifest, or refuses the manifest.
+//! The parser of `audit` finds each image that `kubectl` reads in a manifest, or it refuses the manifest.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use quorate::cluster::object::parse_objects;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
-/// Pieces that YAML 1.1 and 1.2 read differently, and pieces of manifests.
+/// Fragments that YAML 1.1 and 1.2 read differently, and fragments of manifests.
 const YAML_FRAGMENTS: [&str; 24] = [
     "\u{2028}",
     "\u{85}",
@@ -37,7 +37,7 @@ const YAML_FRAGMENTS: [&str; 24] = [
     "- image: app:4\n  ",
 ];
 
-/// How many places each piece is put at.
+/// The number of positions at which each fragment is inserted.
 const POSITIONS_PER_FRAGMENT: usize = 12;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -64,7 +64,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     )]
 }
 
-/// The seeds of the fuzz target with a piece more, each with images of its own: `app:1` is `app7:1` in the seventh.
+/// The seeds of the fuzz target, each with one inserted fragment. Each text has its own images: `app:1` is `app7:1` in
+/// text 7.
 fn mutated_manifests() -> Vec<String> {
     let seeds = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds/objects");
     let mut texts = Vec::new();
@@ -87,7 +88,7 @@ fn manifest_number(image: &str) -> Option<usize> {
     image.split_once("app")?.1.split_once(':')?.0.parse().ok()
 }
 
-/// The images of the Pods that `kubectl` reads in a folder. It asks no server.
+/// The images of the Pods that `kubectl` reads in a folder, without a server.
 fn images_read_by_kubectl(kubectl: &Path, folder: &Path) -> Vec<String> {
     let mut command = Command::new(kubectl);
     command.args(["annotate", "--local", "--output=json", "a=b", "--filename"]).arg(folder);

@@ -1,8 +1,8 @@
-//! The API server of Kubernetes asks the webhook, and people hear the answer from `kubectl`.
+//! A real API server calls the webhook, and `kubectl` prints the result.
 //!
-//! These tests need no root; `cluster.rs` has a complete cluster. No node runs what is created here. There is no network of a cluster either, so the Service that the
-//! webhook is behind leads to this machine, and to another port; the API server takes the name, the
-//! certificate and the path as everywhere.
+//! These tests need no root, because they have no nodes and no cluster network. The webhook's Service leads to a port
+//! of this machine. The API server still checks the usual name, certificate and path. `cluster.rs` has a complete
+//! cluster.
 
 use std::fs;
 use std::io::Write as _;
@@ -53,12 +53,12 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// `kubectl run` in a namespace.
+/// The arguments of `kubectl run` in a namespace.
 fn kubectl_run_arguments<'a>(name: &'a str, image: &'a str, namespace: &'a str) -> [&'a str; 6] {
     ["run", name, "--image", image, "--namespace", namespace]
 }
 
-/// What the API server keeps of the job, with its folders on this machine.
+/// Runs the monitor's `CronJob` as the API server stores it, with its volumes in local folders.
 fn run_monitor_job(cluster: &ApiServer) {
     let env = TestEnv::start();
     let _serving = cluster.install_webhook(&env);
@@ -142,7 +142,7 @@ fn admit_only_judged_digest(cluster: &ApiServer) {
     let uncovered = "quay.io/acme/db:1: neither the policy nor an exemption of the cluster matches it\n";
     assert_eq!(heard, format!("deployment.apps/web created\nWarning: {uncovered}"));
 
-    // A container for debugging comes on a way of its own.
+    // An ephemeral container is added through its own subresource.
     let pod = cluster.kubectl(&["get", "pod", "good", "--namespace=shop", "--output=json"]);
     let mut pod: Value = serde_json::from_str(&pod).unwrap();
     let path = "/api/v1/namespaces/shop/pods/good/ephemeralcontainers";
@@ -160,7 +160,7 @@ fn admit_only_judged_digest(cluster: &ApiServer) {
     }
     cluster.kubectl(&["label", "pod", "good", "--namespace=shop", "more=less"]);
 
-    // What runs is read as `kubectl` prints it.
+    // `audit` reads the running Pods from the output of `kubectl`.
     let pods = cluster.kubectl(&["get", "pods", "--all-namespaces", "--output=json"]);
     env.write("pods.json", pods);
     let audit = env.quorate(&["audit", "pods.json", "--cluster", "cluster.toml", "-o", "json"]);
@@ -185,13 +185,13 @@ fn survive_disturbances(cluster: &ApiServer) {
     };
     create(cluster);
 
-    // Another certificate, while it is asked.
+    // The certificate is replaced while requests arrive.
     env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     let changed = Instant::now();
     while changed.elapsed() < Duration::from_secs(6) {
         create(cluster);
     }
-    // One takes over from the other; who is in between is still answered.
+    // A new replica replaces the old replica, and no request fails in between.
     let next = WebhookProcess::start(&env);
     cluster.route_reviews_to(&next);
     serving.terminate();
@@ -200,7 +200,7 @@ fn survive_disturbances(cluster: &ApiServer) {
     }
     assert_eq!(serving.wait_for_exit(), Some(0));
 
-    // What was met is known for a while, whatever its registry says.
+    // An approval is cached for a while, even if the registry is down.
     env.bed.registry.add_fault(Fault::status(503));
     create(cluster);
     let other = env.reference("unknown");
@@ -230,7 +230,7 @@ fn renew_ecr_login(cluster: &ApiServer) {
         container["command"].as_array().unwrap().iter().chain(container["args"].as_array().unwrap());
     let command: Vec<String> = command.map(text).collect();
 
-    // As its account, which may do no more than this.
+    // The job runs with its own account, which may only update this Secret.
     let token = cluster.kubectl(&["create", "token", "ecr-login", "--namespace=quorate"]);
     fs::write(folder.join("token"), token.trim()).unwrap();
     fs::copy(folder.join("certificates/apiserver.crt"), folder.join("ca.crt")).unwrap();
@@ -252,7 +252,7 @@ fn renew_ecr_login(cluster: &ApiServer) {
     let logins = cluster.kubectl(&["get", "secret", "quorate-registry", "--namespace=quorate", logins]);
     let logins: Value = serde_json::from_slice(&STANDARD.decode(logins).unwrap()).unwrap();
     assert_eq!(logins, json!({ "auths": { registry: { "auth": STANDARD.encode("AWS:a+/=b") } } }));
-    // Without a token the old login stays.
+    // If the client of AWS returns no token, the job fails.
     fs::write(folder.join("aws"), "#!/bin/sh\nexit 1\n").unwrap();
     assert!(!run("other").status.success());
 }
@@ -330,7 +330,7 @@ fn check_gatekeeper_example(program: &Path) {
         assert_eq!(violations.len(), usize::from(why.is_some()), "{found:#}");
         assert!(why.is_none_or(|why| violations[0].as_str().unwrap().contains(why)), "{found:#}");
     }
-    // A Pod that runs can be changed, but gets no other image.
+    // A running Pod can be changed, but cannot get an unapproved image.
     let old = pod(&short.reference);
     assert_eq!(review("all.yaml", "UPDATE", &old, &old)["violations"], json!([]));
     let debug = with("ephemeralContainers", json!([{ "name": "debug", "image": other }]));

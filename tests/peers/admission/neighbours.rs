@@ -1,4 +1,4 @@
-//! In a complete cluster, the webhook works beside others that change Pods, and with the mirror of a node.
+//! In a complete cluster, the webhook works with other controllers that change Pods, and with the mirror of a node.
 //!
 //! Admission policies of Kubernetes inject the sidecar and rewrite the images.
 

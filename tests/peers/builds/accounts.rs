@@ -1,6 +1,6 @@
 //! Runs `rebuild` as root, and as an ordinary user with and without subordinate IDs.
 //!
-//! The user exists only in a mount namespace, in which files of the test cover those in `/etc`.
+//! The user exists only in a mount namespace, in which files of the test replace the account files in `/etc`.
 
 use std::path::Path;
 use std::process::Command;
@@ -25,7 +25,7 @@ exec setpriv --reuid "$owner" --regid "$owner" --clear-groups "$@""#;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TestAccount {
-    /// The user that runs the tests, on this machine as it is.
+    /// The user that runs the tests, without a namespace.
     Current,
     Root,
     UserWithIds,
@@ -34,10 +34,10 @@ pub(crate) enum TestAccount {
 
 impl TestAccount {
     pub(crate) const WITH_IDS: [Self; 2] = [Self::Root, Self::UserWithIds];
-    /// The current user stands for root, because only root can run the others.
+    /// `Current` replaces `Root` here, because the other accounts only run if the current user is root.
     pub(crate) const ALL: [Self; 3] = [Self::Current, Self::UserWithIds, Self::UserWithoutIds];
 
-    /// A trial with the name of this account. Other accounts than the current one need root.
+    /// A test whose name ends with this account. Each account except `Current` needs root, and is ignored otherwise.
     pub(crate) fn trial<const N: usize>(
         self,
         peers: &Peers,

@@ -1,4 +1,4 @@
-//! An apt repository on loopback, with the package `tool` and its `dependency`. As the proxy of apt, it stands for both
+//! An apt repository on loopback, with the package `tool` and its `dependency`. As the proxy of apt, it replaces both
 //! deb.debian.org and snapshot.debian.org.
 
 use std::fmt::Write as _;
@@ -15,7 +15,7 @@ const MIRROR: &str = "deb.debian.org";
 const SNAPSHOT: &str = "snapshot.debian.org";
 
 pub(super) struct AptMirror {
-    /// Has a folder for each host.
+    /// Contains a folder for each host.
     folder: TempDir,
     address: SocketAddr,
 }

@@ -76,7 +76,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 struct BuildPair {
     scenario: &'static str,
     folder: PathBuf,
-    /// Variables with the places of peers.
+    /// Environment variables with the paths of peers.
     programs: Vec<(&'static str, PathBuf)>,
 }
 

@@ -27,7 +27,7 @@ use crate::jobs::gitea::Gitea;
 /// The most runs of `rebuild --check` that a project needs.
 const MAX_CHECKS: usize = 3;
 
-/// A project whose author did not think about reproducible builds.
+/// An ordinary project, whose build may not be reproducible.
 struct ExampleProject {
     /// The name of the base image.
     base: &'static str,
@@ -216,7 +216,7 @@ fn apply_printed_fixes(project: &ForgeProject, warnings: &[&str]) -> BTreeSet<St
     panic!("the builds still differ:\n{}", project.read("Dockerfile"));
 }
 
-/// Follows one fix to the letter. `step` is the instruction that it belongs to.
+/// Applies one fix exactly as it is printed. `step` is the instruction that it belongs to.
 fn apply_fix(project: &ForgeProject, fix: &Value, step: &str) {
     let (line, dockerfile) = (fix["line"].as_str().unwrap(), project.read("Dockerfile"));
     let find_line = |start: &str| dockerfile.lines().find(|old| old.starts_with(start)).expect(start);

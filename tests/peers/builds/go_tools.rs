@@ -16,10 +16,10 @@ use crate::jobs::hosted_runner::{DOCKER_HUB, HostedRunner};
 use crate::jobs::manual::read_printed_block;
 
 const JOB_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.github/actions/build/build.sh");
-/// It has no imports, so Go only compiles its runtime.
+/// A program without imports, so that Go only compiles its runtime.
 const PROGRAM: &str =
     "package main\n\nvar version, commit, date string\n\nfunc main() { println(version, commit, date) }\n";
-/// The real `go`, with one cache for all builds. Instead of compiling ko, it runs the program of conda-forge.
+/// A wrapper for `go` with one cache for all builds. For `go run`, it starts the installed ko instead of compiling it.
 const GO_SCRIPT: &str = r#"#!/bin/sh
 export GOCACHE='@CACHE@'
 if [ "$1" != run ]; then exec '@GO@' "$@"; fi
@@ -70,7 +70,8 @@ impl GoProject {
         Self { env, search_path, go_version: String::from_utf8(version).unwrap().trim().to_owned() }
     }
 
-    /// Runs `init` beside an old workflow with this step. Returns its output, and the command that the new jobs run.
+    /// Runs `init` in a project whose old workflow has this step. Returns its output, and the command that the new jobs
+    /// run.
     fn init(&self, old_step: &str) -> (String, String) {
         fs::create_dir_all(self.env.path("app/.github/workflows")).unwrap();
         let old =

@@ -1,4 +1,4 @@
-//! `quorate nar-hash` against Nix, and against golden data that Nix made.
+//! Compares `quorate nar-hash` with Nix, and with golden data that Nix made.
 
 use std::ffi::OsStr;
 use std::fs::{self, Permissions};
@@ -78,7 +78,7 @@ const TREES: [(&str, CreateTree); 14] = [
     }),
     ("modes", |tree| {
         fs::create_dir(tree).unwrap();
-        // Nix asks whether the owner may execute, and nothing else.
+        // Nix only records the owner's execute bit.
         for bits in [0o400, 0o444, 0o500, 0o600, 0o644, 0o654, 0o645, 0o744, 0o755, 0o777] {
             let file = tree.join(format!("{bits:o}"));
             fs::write(&file, "content").unwrap();
@@ -129,7 +129,7 @@ fn set_mode(path: &Path, bits: u32) {
     fs::set_permissions(path, Permissions::from_mode(bits)).unwrap();
 }
 
-/// The three store paths in `store.tar`.
+/// Checks the hashes of the three store paths in `store.tar`.
 fn hash_store_paths(golden: &Path) {
     let folder = tempfile::tempdir().unwrap();
     run_successfully(
@@ -149,24 +149,24 @@ fn hash_store_paths(golden: &Path) {
         seen += 1;
     }
     assert_eq!(seen, 3);
-    // Store paths are read-only, which only root can remove as it is.
+    // Store paths are read-only, so only root could remove them otherwise.
     run_successfully(Command::new("chmod").args(["-R", "u+w"]).arg(folder.path()));
 }
 
-/// What `nix build` of an image leaves as `result`.
+/// Checks the hash of the image JSON, which is the `result` of `nix build`.
 fn hash_image_json(golden: &Path) {
     for architecture in ["amd64", "arm64"] {
         let folder = golden.join(architecture);
         let expected = fs::read_to_string(folder.join("EXPECTED")).unwrap();
         let sri = expected.split_whitespace().next().unwrap();
-        // A copy: the executable bit of the golden file is not part of it.
+        // The copy is not executable, whatever mode the golden file has.
         let copy = tempfile::NamedTempFile::new().unwrap();
         fs::write(copy.path(), fs::read(folder.join("image.json")).unwrap()).unwrap();
         assert_eq!(hash_with_quorate(copy.path()), sri, "{architecture}");
     }
 }
 
-/// The configurations that nix2container pushed for its image JSON.
+/// Checks the configuration digests against the configurations that nix2container pushed.
 fn check_config_digests(golden: &Path) {
     for (architecture, system) in ARCHITECTURES {
         let folder = golden.join(architecture);
@@ -185,12 +185,11 @@ fn check_config_digests(golden: &Path) {
     }
 }
 
-/// What quorate says.
 fn hash_with_quorate(path: &Path) -> String {
     trimmed_line(run_successfully(quorate_command().arg("nar-hash").arg(path)))
 }
 
-/// What Nix says; `state` is where it may keep what it likes.
+/// The hash that Nix computes. `state` is its home folder.
 fn hash_with_nix(nix: &Path, path: &Path, state: &Path) -> String {
     let mut command = Command::new(nix);
     command.args(["--extra-experimental-features", "nix-command", "hash", "path"]).arg(path);

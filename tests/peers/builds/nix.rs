@@ -1,6 +1,6 @@
-//! The flake, its library, its module for flake-parts and its recipes, evaluated by Nix and run by
-//! just. nixpkgs and flake-parts are stand-ins in `nix/`. So is nix2container, but for two images that are really
-//! built.
+//! Evaluates the flake, its library and its module for flake-parts with Nix, and runs its recipes with just.
+//!
+//! `nix/` has stand-ins for nixpkgs, flake-parts and nix2container. Two tests build images with the real nix2container.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-/// An image for two systems.
+/// The settings for an image with two systems.
 const APP: &str = r#"
     settings.quorate.images = {
       enable = true;
@@ -34,7 +34,7 @@ const APP: &str = r#"
       quorate.images.images.app.packages = [ "/store/app-${system}" ];
     };"#;
 
-/// What is given the path of Nix.
+/// A test that gets the path of Nix.
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -68,7 +68,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-/// What gives Nix a store of its own below `folder`, and no network.
+/// The variables that give Nix its own store below `folder`, and no binary cache.
 pub(crate) fn nix_variables(folder: &Path) -> [(&'static str, String); 5] {
     let below = |name: &str| folder.join(name).display().to_string();
     let config = "experimental-features = nix-command flakes\nbuild-users-group =\nsubstitute = false\n\
@@ -88,7 +88,7 @@ fn nix_command(nix: &Path, folder: &Path) -> Command {
     command
 }
 
-/// What came of evaluating an expression.
+/// Evaluates an expression to JSON.
 fn evaluate(program: &Path, expression: &str) -> Output {
     let folder = tempfile::tempdir().unwrap();
     let mut command = nix_command(program, folder.path());
@@ -172,11 +172,11 @@ fn check_refusals(program: &Path) {
             combined_output(&output)
         );
     }
-    // The same, with nothing wrong in it.
+    // Without a mistake, the same settings are accepted.
     evaluate_module(program, APP, "flake");
 }
 
-/// The plan as a recipe writes it goes through the binary, which looks at the images.
+/// `assemble --plan` accepts the module's plan, and checks the images against it.
 fn check_plan(program: &Path) {
     let registry = quorate_bed::Registry::start(RegistryOptions::default());
     let settings = APP.replace("ghcr.io/acme", &registry.host());
@@ -195,7 +195,7 @@ fn check_plan(program: &Path) {
         image.push(&registry.host(), "app", tag).unwrap();
         image.manifest_digest
     };
-    // Not all is pushed, and then not what the plan says.
+    // First an image is missing. Then it has another architecture than the plan states.
     let amd64 = push("git-1-amd64", "amd64");
     let output = assemble();
     assert_eq!(output.status.code(), Some(2), "{}", combined_output(&output));
@@ -229,10 +229,10 @@ fn check_lock_file(program: &Path) {
     run_successfully(command.arg(format!("path:{}", flake.display())));
 }
 
-/// What `nix flake check` and users find, with stand-ins for the inputs.
+/// Checks the outputs of the flake, with stand-ins for its inputs.
 fn check_outputs(program: &Path) {
     let folder = tempfile::tempdir().unwrap();
-    // What the flake reads, without what cargo built.
+    // A copy keeps the folder `target` out of the Nix store.
     let flake = folder.path().join("flake");
     fs::create_dir(&flake).unwrap();
     let files = ["flake.nix", "nix", "Cargo.toml", "Cargo.lock"].map(|name| format!("{ROOT}/{name}"));
@@ -296,7 +296,7 @@ fn check_defaults(program: &Path) {
             "labels": {}, "tag": "latest",
         })
     );
-    // The older form of the option is heard, unless there is the newer one.
+    // The older option `linuxSystem` applies, unless `linuxSystems` is set.
     let older = "settings.quorate.images.linuxSystem = \"aarch64-linux\";";
     assert_eq!(evaluate_module(program, older, "options.linuxSystems"), json!(["aarch64-linux"]));
     let newer = "settings.quorate.images.linuxSystems = [ \"i686-linux\" ];";
@@ -313,7 +313,7 @@ fn check_images(program: &Path) {
     assert_eq!(
         evaluate_module(program, seed, "shells \"aarch64-linux\""),
         shell,
-        "where there are no images"
+        "a system without images has no shell"
     );
     let flake = evaluate_module(program, &format!("{APP} self.rev = \"1234\";"), "flake");
     let image = |system: &str| {
@@ -346,15 +346,14 @@ fn check_images(program: &Path) {
             {"system": "aarch64-linux", "suffix": "arm64"},
         ]}})
     );
-    // The same as packages, where a job that builds `packages.SYSTEM.NAME` finds them; of systems that
-    // images are built for alone.
+    // The images are also packages, so that a job can build `packages.SYSTEM.NAME`. Other systems have no such package.
     let packages = "map (system: removeAttrs (packages system) [ \"images-just\" ]) \
                     [ \"x86_64-linux\" \"aarch64-linux\" \"aarch64-darwin\" ]";
     assert_eq!(
         evaluate_module(program, &format!("{APP} self.rev = \"1234\";"), packages),
         json!([{"app-image": amd64}, {"app-image": arm64}, {}])
     );
-    // A tree with changes says so, and none says nothing.
+    // The label shows uncommitted changes. Without a revision, there is no label.
     for (about, labels) in [
         ("self.dirtyRev = \"1234-dirty\";", json!({"org.opencontainers.image.revision": "1234-dirty"})),
         ("", Value::Null),
@@ -379,7 +378,7 @@ fn from_image(program: &Path) {
     );
     let image = evaluate_module(program, &settings, "flake.images.app");
     assert_eq!(image["fromImage"], "/store/base");
-    // The base has its own basis.
+    // An image with a base gets no common layer.
     assert_eq!(
         image["layers"],
         json!([{"copyToRoot": "links to /store/app-x86_64-linux", "layers": [], "nestedLayers": []}])
@@ -387,7 +386,7 @@ fn from_image(program: &Path) {
     assert_eq!(evaluate_module(program, APP, "flake.images.app ? fromImage"), false);
 }
 
-/// What Nix really builds, in a registry, and run by buildah.
+/// Builds an image with the real Nix, pushes it to a registry, and runs it with buildah.
 struct RealNixBuild<'a> {
     project: PeerProject,
     registry: RealRegistry,
@@ -411,12 +410,12 @@ impl<'a> RealNixBuild<'a> {
         let folder = self.project.path("nix");
         let [.., (name, config)] = nix_variables(&folder);
         let mut command = nix_command(self.nix, &folder);
-        // What is built uses the tools of this machine.
+        // The derivations use the tools of this machine.
         command.env(name, config + "sandbox = false\n").env("TOOLS", &self.tools);
         command
     }
 
-    /// Builds what the module makes of `settings`; the image as nix2container wrote it.
+    /// Builds an image of the module with these settings, and returns the image JSON of nix2container.
     fn build(&self, settings: &str, image: &str) -> Value {
         let file = self.project.path("image.nix");
         let expression = format!(
@@ -437,7 +436,6 @@ impl<'a> RealNixBuild<'a> {
 
     fn buildah(&self) -> Command {
         let project = &self.project;
-        // No network but that of the registry.
         let mut command = Command::new(self.buildah);
         command.arg("--root").arg(project.path("storage")).arg("--runroot").arg(project.path("run"));
         command.args(["--storage-driver", "vfs"]).env("HOME", project.path(""));
@@ -445,7 +443,7 @@ impl<'a> RealNixBuild<'a> {
         command
     }
 
-    /// Pushes what was built, and makes a container of what the registry then has.
+    /// Pushes the built image, and creates a container from the registry's copy.
     fn container(&self) -> String {
         let image = format!("{}:built", self.project.repository());
         let result = self.project.path("result").display().to_string();
@@ -455,7 +453,7 @@ impl<'a> RealNixBuild<'a> {
         format!("{}-working-container", self.registry.host().split(':').next().unwrap())
     }
 
-    /// What a command says in a container that has no network.
+    /// Runs a command in a container without a network, and returns its output.
     fn run(&self, container: &str, options: &[&str], words: &[&str]) -> String {
         let buildah = self.buildah();
         let mut alone = Command::new("unshare");
@@ -499,7 +497,7 @@ fn run_built_image(peers: [&Path; 4]) {
     assert_eq!(built.run(&container, &[], &["/bin/sh", "-c", script]), "own\n");
 }
 
-/// A seed has all that a build needs but the source, so that another one leaves its layers as they are.
+/// A seed has all inputs of a build except the source. So a change of the source does not change its layers.
 fn build_in_seed(peers: [&Path; 4]) {
     let built = RealNixBuild::new(peers);
     let (project, system) = (&built.project, &built.system);
@@ -526,7 +524,7 @@ fn build_in_seed(peers: [&Path; 4]) {
              packages = [ real.pkgs.nix ];\nnixConf = \"build-hook = /bin/build-remote\"; }}; }};"
         );
         let mut layers = built.build(&settings, "ci")["layers"].as_array().unwrap().clone();
-        // The last has a database with the time in it; that of the real nix2container has none.
+        // The last layer has a database with the current time. The real nix2container writes no time there.
         layers.pop();
         layers
     };
@@ -535,7 +533,7 @@ fn build_in_seed(peers: [&Path; 4]) {
     assert_eq!(seed("and another app"), before);
 
     let container = built.container();
-    // What made them is not there.
+    // The build must work without the original inputs.
     fs::remove_dir_all(project.path("tools")).unwrap();
     fs::remove_file(project.path("library")).unwrap();
     let store = format!("NIX_STORE_DIR={}", project.path("nix/store").display());
@@ -568,7 +566,7 @@ fn just_flake(program: &Path) {
     assert!(evaluate_module(program, APP, "made").get("just-flake").is_none());
 }
 
-/// A folder where the recipes find a Nix, a git and a quorate that write down how they are called.
+/// A folder with the recipes, and with stand-ins for Nix, git and quorate that record their arguments.
 fn create_recipe_folder(program: &Path, settings: &str) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     let justfile = evaluate_module(program, settings, "made.packages.images-just");
@@ -589,7 +587,7 @@ fn create_recipe_folder(program: &Path, settings: &str) -> tempfile::TempDir {
     folder
 }
 
-/// Runs a recipe: whether it succeeded, and what it called.
+/// Runs a recipe. Returns whether it succeeded, and the commands that it called.
 fn run_recipe(just: &Path, folder: &Path, words: &[&str]) -> (bool, Vec<String>) {
     let calls = folder.join("calls");
     let _ = fs::remove_file(&calls);
@@ -658,7 +656,7 @@ fn check_recipes(program: &Path, just: &Path) {
     assert_eq!(call, "quorate [assemble] [ghcr.io/acme/app:pr-7] [--plan]");
     assert!(!Path::new(plan.trim_end_matches(']')).exists(), "the plan is left behind: {plan}");
 
-    // The policy that is named.
+    // The option `policy` reaches the command as one argument.
     let named = APP.replace("enable = true;", "enable = true; policy = \"ci/our policy's.toml\";");
     let folder = create_recipe_folder(program, &named);
     let calls = run_recipe(just, folder.path(), &["image-verify", "app"]).1;
@@ -680,7 +678,7 @@ fn check_recipes(program: &Path, just: &Path) {
             calls,
             [verify_call("quorate.toml", "latest").replace("[verify] ", &format!("[verify] {words}"))]
         );
-        // Nobody is asked who we are to tell a digest.
+        // A dry run needs no login.
         let calls = run_recipe(just, folder.path(), &["image-digest", "app"]).1;
         assert_eq!(calls[1], "quorate [push] [--dry-run] [result-x86_64-linux] [ghcr.io/acme/app]");
     }
@@ -703,12 +701,12 @@ fn check_recipe_quoting(program: &Path, just: &Path) {
         assert_eq!(called, [verify_call("quorate.toml", tag)]);
     }
     assert!(!folder.path().join("made").exists());
-    // One that fails fails the recipe; where all are tried, after the others.
+    // If a command fails, the recipe fails.
     assert!(!run_recipe(just, folder.path(), &["image-verify", "app", "fail"]).0);
     assert!(!run_recipe(just, folder.path(), &["image-push-all", "fail"]).0);
 }
 
-/// `examples/jackpkgs`: a flake as a user writes it.
+/// Evaluates the flakes in `examples/jackpkgs` and `examples/nix-seed`.
 fn check_example(program: &Path) {
     let example = format!("import {ROOT}/tests/peers/nix/example.nix {ROOT}/examples/jackpkgs/flake.nix");
     let all = evaluate_json(

@@ -1,4 +1,4 @@
-//! `rebuild` with a command, buildah and bubblewrap. The submodules have the tests with Nix.
+//! Runs `rebuild` with a build command, buildah and bubblewrap. The submodules have the tests with Nix.
 
 mod flake;
 mod store;

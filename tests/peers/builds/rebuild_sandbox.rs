@@ -38,7 +38,7 @@ exit $status"#;
 #[derive(Clone, Copy)]
 enum ImageBuildTool<'a> {
     Buildah,
-    /// The folder with its programs.
+    /// With the folder of its programs.
     BuildKit(&'a Path),
 }
 

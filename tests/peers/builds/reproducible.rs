@@ -1,4 +1,4 @@
-//! The recipes of docs/images.md, each by two builders that know nothing of each other.
+//! Two independent builders follow the recipes of docs/images.md.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -28,7 +28,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// A file that the page has, by the comment that it begins with.
+/// A file that the page prints. Its code block begins with the comment `# NAME`.
 pub(crate) fn file_from_page(name: &str) -> String {
     let page = fs::read_to_string(PAGE).unwrap();
     let begin = format!("\n# {name}\n");
@@ -40,7 +40,7 @@ pub(crate) fn architecture() -> (&'static str, &'static str) {
     if cfg!(target_arch = "aarch64") { ("arm64", "aarch64-linux") } else { ("amd64", "x86_64-linux") }
 }
 
-/// A builder's own checkout, made at another time and by another hand than those of others.
+/// The checkout of one builder. The builders' files have different modification times.
 pub(crate) struct Checkout {
     env_folder: PathBuf,
     name: &'static str,
@@ -72,7 +72,7 @@ impl Checkout {
         self.env_folder.join(self.name).join(file)
     }
 
-    /// Runs a script of the page; the image is in `result` then.
+    /// Runs a script of the page, and returns the path of its result.
     pub(crate) fn run_script(&self, script: &str) -> String {
         let mut run = Command::new("sh");
         run.arg(script).current_dir(self.path("")).env("SOURCE_DATE_EPOCH", "1763700000");
@@ -81,7 +81,7 @@ impl Checkout {
         format!("{}/result", self.name)
     }
 
-    /// Has containers and images of this builder alone.
+    /// Gives a command the container storage of this builder.
     fn with_own_storage<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         command.env("CONTAINERS_STORAGE_CONF", self.env_folder.join(format!("{}.conf", self.name)))
     }
@@ -98,7 +98,7 @@ fn release_with_two_builders([buildah]: [&Path; 1]) {
     let (first, second) = (one.run_script("build"), two.run_script("build"));
     env.quorate(&["compare", &first, &second]).exits(0);
 
-    // One packs what it built in another way, so that the archives differ.
+    // One builder converts its result to a docker archive, so that the two results have different formats.
     let pack = |checkout: &Checkout| {
         let archive = format!("docker-archive:{}", checkout.path("result.tar").display());
         run_successfully(checkout.with_own_storage(Command::new(buildah).args(["push", "app", &archive])));
@@ -118,7 +118,7 @@ fn release_with_two_builders([buildah]: [&Path; 1]) {
     attest("garnix", "two/result.tar", &[]).exits(0);
     env.quorate(&["promote", &candidate, "--tag", "latest"]).exits(0);
 
-    // A third got another program, and says so.
+    // A third builder gets another program, and signs a dissent.
     let other = [&program[..], b"more"].concat();
     let three = Checkout::new(&env, "three", &[("app", &other)]);
     let third = three.run_script("build");
@@ -126,21 +126,21 @@ fn release_with_two_builders([buildah]: [&Path; 1]) {
     assert!(compared.contains("split-files") && compared.contains("layer 1 of 1: app"), "{compared}");
     assert!(attest("basement", &third, &[]).exits(1).stderr.contains("(config-differs)"));
     attest("basement", &third, &["--record-dissent"]).exits(0);
-    // Its layers are found by what they hold, if they are not compressed.
+    // `--explain-split` finds the dissenter's layers by their digests, if they were pushed without compression.
     pack(&three);
     env.quorate(&["push", "three/result.tar", &env.reference("other"), "--compress", "none"]).exits(0);
     let split = env.quorate(&["verify", &env.reference("latest"), "--explain-split"]).exits(1).stdout;
     assert!(split.contains("basement: split-files") && split.contains("layer 1 of 1: app"), "{split}");
 }
 
-/// The files of a checkout belong to whoever made it, and have the permissions of that user's umask.
+/// The files of a checkout belong to the user who cloned it, and have the permissions of that user's umask.
 fn build_as_two_users([buildah]: [&Path; 1]) {
     let env = TestEnv::start();
     let program = minimal_elf(architecture().0);
     let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &[("app", &program)]));
     let app = two.path("app");
     fs::set_permissions(&app, fs::Permissions::from_mode(0o775)).unwrap();
-    // Root can give a file away. Any other user can do so within the users that buildah has for containers.
+    // Only root can change the owner of a file. Other users can do it in buildah's user namespace.
     let mut chown = Command::new("chown");
     if !run_successfully(Command::new("id").arg("-u")).starts_with(b"0\n") {
         chown = Command::new(buildah);
@@ -151,7 +151,7 @@ fn build_as_two_users([buildah]: [&Path; 1]) {
     let (first, second) = (one.run_script("build"), two.run_script("build"));
     env.quorate(&["compare", &first, &second]).exits(0);
     let index = |checkout: &Checkout| fs::read(checkout.path("result/index.json")).unwrap();
-    assert_eq!(index(&one), index(&two), "the manifests are the same, too");
+    assert_eq!(index(&one), index(&two), "the manifests differ");
 }
 
 fn build_go_recipe() {

@@ -1,8 +1,6 @@
-//! The actions, workflows and templates for CI, run by `act` as a runner would on this machine,
-//! against the registry of the test bed; and what checkers of such files say.
+//! Runs the actions and workflows with `act` against the test registry, and checks the CI files with linters.
 //!
-//! The workflows that use them are in `actions/`. What is fetched from elsewhere, and Nix, are
-//! stand-ins in `actions/stubs/`.
+//! The calling workflows are in `actions/`. `actions/stubs/` has stand-ins for third-party actions and for Nix.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -24,9 +22,9 @@ use crate::builds::nix::nix_variables;
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-/// Which services certify and witness.
+/// The file that names the signing services.
 const SIGNING_CONFIG: &str = "repository/signing_config.json";
-/// A step that has the SHA-256 of what the build of its system kept.
+/// A step that outputs the SHA-256 of the build artifact of its system.
 const CHECKSUM_STEP: &str = r#"      - id: sums
         env:
           SYSTEM: ${{ matrix.system }}
@@ -34,13 +32,14 @@ const CHECKSUM_STEP: &str = r#"      - id: sums
           FOLDER="$(find "$ARTIFACTS" -maxdepth 1 -name "build-*-$SYSTEM")" \
             bash .github/actions/build/sums.sh >>"$GITHUB_OUTPUT"
 "#;
-/// A first step that notes the outputs of earlier jobs. GitHub drops an output that contains a secret, and act does not.
+/// A first step that records the outputs of earlier jobs. GitHub drops an output that contains a secret, and act does
+/// not.
 const PRINT_OUTPUTS_STEP: &str = r#"    steps:
       - env:
           NEEDS: ${{ toJSON(needs) }}
         run: cat >>"$OUTPUTS" <<<"$NEEDS"
 "#;
-/// The actions of others that have a stand-in.
+/// The third-party actions, each with the folder of its stand-in.
 const STUBS: [(&str, &str); 5] = [
     ("actions/checkout@", "checkout"),
     ("actions/cache@", "cache"),
@@ -49,7 +48,7 @@ const STUBS: [(&str, &str); 5] = [
     ("cachix/install-nix-action@", "install-nix-action"),
 ];
 
-/// What is given the path of act.
+/// A test that gets the path of act.
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -97,33 +96,33 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-/// A project in a checkout, with its policy, what its builds come to, and our actions in it.
+/// The checkout of a project, with its policy, its prebuilt images, and a copy of our actions.
 pub(crate) struct Checkout<'a> {
     act: &'a Path,
     pub(crate) env: TestEnv,
-    /// Whether our program is on `PATH`.
+    /// Whether `quorate` is on `PATH`.
     pub(crate) installed: bool,
     /// A folder that is first on `PATH`.
     pub(crate) left: Option<PathBuf>,
     /// The registry to which GitHub's runners are logged in.
     pub(crate) docker_hub: String,
-    /// Where policies come from.
+    /// The branch from which the workflows read the policy.
     default_branch: &'static str,
     /// The variables of every job.
     pub(crate) environment: Vec<(&'static str, String)>,
-    /// What `vars` has.
+    /// The content of the context `vars`.
     pub(crate) variables: Vec<(&'static str, String)>,
-    /// Names, and their values, which are secrets.
+    /// The content of the context `secrets`.
     pub(crate) secrets: Vec<(&'static str, String)>,
 }
 
-/// The one service of its kind, as a `SigningConfig` has it.
+/// A list of a `SigningConfig` with one service.
 fn service_json(url: &str, version: u32) -> Value {
     let since = json!({"start": "2020-01-01T00:00:00Z"});
     json!([{"url": url, "majorApiVersion": version, "validFor": since, "operator": "bed"}])
 }
 
-/// What a run of a workflow came to.
+/// The result of a workflow run.
 pub(crate) struct WorkflowResult {
     pub(crate) code: i32,
     /// The log of act, followed by the output of each step.
@@ -201,8 +200,10 @@ impl<'a> Checkout<'a> {
         self.env.path(name)
     }
 
-    /// Changes workflows of quorate where act differs from GitHub. A real runner finds our actions beside the workflow that
-    /// names them; act only in the checkout. Nor does act 0.2.89 know of longer queues.
+    /// Adapts our workflows to two differences between act and GitHub.
+    ///
+    /// - GitHub finds our actions next to the workflow that uses them, and act only in the checkout.
+    /// - act 0.2.89 does not know `queue: max`.
     pub(crate) fn adapt_for_act(&self, workflows: &[&str]) {
         let pinned = pinned_actions().into_iter().find(|pin| pin.starts_with("actions/checkout@")).unwrap();
         for workflow in workflows {
@@ -211,7 +212,7 @@ impl<'a> Checkout<'a> {
             let begins = "    steps:\n      - id: setup\n";
             let text =
                 text.replace(begins, &format!("    steps:\n      - uses: {pinned}\n      - id: setup\n"));
-            // Of jobs with a matrix, GitHub gives an output the last value that is not empty, and act the first value.
+            // If a job has a matrix, GitHub uses the last non-empty value of an output, and act uses the first value.
             let text = text.replace("join(needs.build.outputs.*, ' ')", "steps.sums.outputs.built");
             let folder = if workflow.starts_with("quorate-") { "quorate" } else { "actions" };
             let takes = format!("      - id: build\n        uses: $/.github/{folder}/take-build\n");
@@ -230,7 +231,7 @@ impl<'a> Checkout<'a> {
         self.env.quorate(&["key", "generate", "record.key"]).exits(0);
     }
 
-    /// Has jobs ask this issuer for their tokens, and certificates for those believed.
+    /// Makes jobs get their identity tokens from `issuer`. Starts a trusted Fulcio that accepts these tokens.
     pub(crate) fn trust_issuer(&mut self, issuer: &Issuer) -> Fulcio {
         let (fulcio, bed) = (Fulcio::start(&[issuer]), &self.env.bed);
         let root = keyless_root(&[&bed.log], &[], &[&bed.tsa], &[&fulcio]);
@@ -246,17 +247,18 @@ impl<'a> Checkout<'a> {
         fulcio
     }
 
-    /// Has the stand-in for Nix leave to the real one what is evaluated.
+    /// Makes the stand-in for Nix pass evaluations to the real Nix.
     pub(crate) fn evaluate_with_real_nix(&mut self, nix: &Path) {
         let store = nix_variables(&self.path("nix"));
         self.environment.extend(store);
         self.environment.push(("REAL_NIX", nix.display().to_string()));
     }
 
-    /// Has the real one do everything. The build of the flake is one of those that the checkout has.
+    /// Makes the real Nix evaluate and build. The flake's build copies a prebuilt image of the checkout.
     pub(crate) fn build_with_real_nix(&mut self, nix: &Path) {
         self.evaluate_with_real_nix(nix);
-        // Nix kills what closes its outputs before it ends, as cp does, and a shell does not.
+        // Nix kills a builder that closes its outputs before it exits, as cp does. The `exit` keeps the shell as the
+        // builder.
         let flake = r#"{ outputs = _: { packages.x86_64-linux.app-image = derivation {
             name = "app"; system = "x86_64-linux"; builder = "/bin/sh";
             args = [ "-c" "/bin/cp ${./builds/x86_64-linux} $out; exit" ]; }; }; }"#;
@@ -275,7 +277,7 @@ impl<'a> Checkout<'a> {
         String::from_utf8(run_successfully(&mut git)).unwrap().trim().to_owned()
     }
 
-    /// `PATH`, with our program and the stand-ins first.
+    /// `PATH`, with `quorate` and the stand-ins first.
     pub(crate) fn search_path(&self) -> OsString {
         let binary = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
         let stubs = Path::new(ROOT).join("tests/peers/actions/stubs/bin");
@@ -286,7 +288,7 @@ impl<'a> Checkout<'a> {
         std::env::join_paths(folders).unwrap()
     }
 
-    /// The digest that a tag names, in a registry that asks who is there.
+    /// The digest of a tag, in a registry that requires a login.
     pub(crate) fn tag_digest(&self, tag: &str) -> Option<String> {
         let login = [("LOGIN", "ci:secret")];
         let run =
@@ -380,7 +382,7 @@ fn copy_folder(from: &Path, to: &Path) {
     }
 }
 
-/// The files below a folder, but those of git.
+/// The files below a folder, except those in `.git`.
 pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let seen = entries.filter(|path| !path.ends_with(".git"));
@@ -388,7 +390,7 @@ pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Every action of others that ours use, as it is pinned. Where each pin was read is written down.
+/// The pin of each third-party action that we use. Asserts that `PINS.md` lists it.
 pub(crate) fn pinned_actions() -> Vec<String> {
     let root = Path::new(ROOT);
     let read = |file: &Path| fs::read_to_string(file).unwrap();
@@ -414,7 +416,7 @@ pub(crate) fn pinned_actions() -> Vec<String> {
 fn run_release(act: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "yes".into())]);
-    // A branch may have such a name. The vote states it unchanged.
+    // Git allows this branch name. No shell may evaluate it, and the vote must state it unchanged.
     let branch = "it's-$(touch${IFS}planted)-`touch${IFS}planted`-\"&";
     checkout.git(&["branch", "-m", branch]);
     checkout.default_branch = branch;
@@ -476,7 +478,7 @@ fn publish_page_and_record(act: &Path) {
     checkout.run("page.yml").exits(1).logs("cannot find or create the release");
 }
 
-/// A job that builds and pushes with other tools gets two steps, and the run a job that releases.
+/// A workflow keeps its own build and push. It gets two further steps, and a job that releases.
 fn keep_own_build(act: &Path) {
     let mut checkout = Checkout::start(act);
     let config = |architecture| quorate_support::build_image(architecture, "hello").config_digest;
@@ -499,7 +501,7 @@ fn keep_own_build(act: &Path) {
     assert_eq!(checkout.env.tag_digest("latest"), checkout.env.tag_digest(&format!("git-{commit}")));
 }
 
-/// Nobody names the images: the flake has them.
+/// The workflow names no images, and finds them in the flake.
 fn find_images_in_flake(act: &Path, nix: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.evaluate_with_real_nix(nix);
@@ -524,7 +526,7 @@ fn find_images_in_flake(act: &Path, nix: &Path) {
     assert_eq!(there, [true, true, true, false]);
     assert_eq!(checkout.env.bed.log.size(), 3, "each is signed");
 
-    // One that fails fails the run, and the others are tried.
+    // If one image fails, the run fails, but the other images are still built.
     let (ran, commit) = run(&format!("{both} riscv64-linux = {{ }};").replace("tool-image", "broken-image"));
     ran.exits(1);
     assert!(pushed("app", &commit, "amd64") && pushed("app", &commit, "arm64"));
@@ -534,7 +536,7 @@ fn find_images_in_flake(act: &Path, nix: &Path) {
     assert!(checkout.env.bed.registry.writes().is_empty());
 }
 
-/// The cache of GitHub has what a run built, and no more than once.
+/// A second run gets the build from GitHub's cache, and stores no second copy.
 fn cache_build_once(act: &Path, nix: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.build_with_real_nix(nix);
@@ -548,7 +550,7 @@ fn cache_build_once(act: &Path, nix: &Path) {
     assert_eq!(caches.filter(|name| name.to_string_lossy().starts_with("cache-")).count(), 1);
 }
 
-/// The commit that is released has a policy of its own, by which one vote is enough. That of the default branch counts.
+/// The released commit has its own policy with a quorum of one. The policy of the default branch applies instead.
 fn use_default_branch_policy(act: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
@@ -562,11 +564,11 @@ fn use_default_branch_policy(act: &Path) {
     assert!(checkout.env.tag_digest("latest").is_some());
 }
 
-/// The same, and the second builder does not vote.
+/// If the second builder does not vote, the candidate exists, but no release tag moves.
 fn refuse_without_quorum(act: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
-    // A project without a flake says how it builds.
+    // A project without a flake sets its own build command.
     let build = "test \"$SOURCE_DATE_EPOCH\" -gt 0; cp \"builds/$SYSTEM\" result; echo built by hand";
     checkout.variables.push(("BUILD", build.into()));
     let ran = checkout.run("pipeline.yml").exits(1);
@@ -625,7 +627,7 @@ fn hand_over_store_paths(bash: &Path) {
             &[("BUILT", built), ("NAME", "app-image"), ("FOLDER", "kept"), ("PLACE", "taken")],
         )
     };
-    // Another image of the same run, by this name.
+    // The job only reports the checksum of another image with the same content. That must not count for this image.
     fs::copy(env.path("kept/app-image.tar"), env.path("kept/tool-image.tar")).unwrap();
     let (_, sums) = run("build/sums.sh", &[("FOLDER", "kept")]);
     let (_, other) = sums.trim().split_once(' ').unwrap();
@@ -644,7 +646,7 @@ fn hand_over_store_paths(bash: &Path) {
     }
 }
 
-/// The job was to sign with a key, and its secret is not there: it does not sign as somebody else.
+/// If the secret with the key is missing, the job fails. It does not fall back to another identity.
 fn refuse_without_key(act: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
@@ -654,7 +656,7 @@ fn refuse_without_key(act: &Path) {
     assert_eq!(checkout.env.tag_digest("latest"), None);
 }
 
-/// The certificate names the workflow that was called, which is the same for all who call it.
+/// The certificate names the called workflow, which is equal for all callers. So the source decides whose vote it is.
 fn sign_keyless(act: &Path) {
     let called = "acme-tools/quorate/.github/workflows/images.yml@refs/tags/v1";
     for (caller, code) in [("acme/app", 0), ("stranger/app", 1)] {
@@ -706,7 +708,7 @@ fn treat_inputs_as_text(act: &Path) {
     ];
     checkout.variables.push(("TEXTS", json!(texts).to_string()));
     let ran = checkout.run("hostile.yml").exits(0);
-    assert!(!Path::new(&planted).exists(), "nothing of a text is run\n{}", ran.log);
+    assert!(!Path::new(&planted).exists(), "an input was executed\n{}", ran.log);
     let writes = checkout.env.bed.registry.writes();
     assert!(writes.is_empty(), "{writes:#?}\n{}", ran.log);
     let mut jobs = 0;
@@ -741,7 +743,7 @@ fn release_on_forgejo(act: &Path, nix: &Path) {
     let inspected = checkout.env.quorate(&["inspect", &image, "-o", "json"]).exits(0);
     assert!(inspected.stdout.contains("\"github\""), "{}", inspected.stdout);
 
-    // Neither a cache nor a builder: no more is done.
+    // Without a cache and a builder, the job only pushes.
     let mut checkout = Checkout::start(act);
     checkout.secrets.push(("PASSWORD", "secret".into()));
     checkout.variables.push(("USERNAME", "ci".into()));
@@ -750,7 +752,7 @@ fn release_on_forgejo(act: &Path, nix: &Path) {
     assert!(!ran.log.contains("attic use"), "{}", ran.log);
     assert!(checkout.env.bed.log.size() == 0, "nothing is signed");
 
-    // Without a key, the forge says whose job it is.
+    // Without a key, the job signs with an identity token of the forge.
     let mut checkout = Checkout::start(act);
     checkout.secrets.push(("PASSWORD", "secret".into()));
     checkout.variables.extend([
@@ -771,7 +773,7 @@ fn release_on_forgejo(act: &Path, nix: &Path) {
     assert_eq!((fulcio.request_count(), checkout.env.bed.log.size()), (1, 1), "{}", ran.log);
 }
 
-/// One job builds, and the next one signs. An action that would do both is refused.
+/// One job builds, and the next job signs. The action refuses to do both in one job.
 fn separate_build_and_signing(act: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.secrets.push(("PASSWORD", "secret".into()));
@@ -799,7 +801,7 @@ fn separate_build_and_signing(act: &Path) {
     assert!(!checkout.path("seen/env").exists());
 }
 
-/// Each run goes on where the last one stood, also after one that failed.
+/// Each run continues from the state of the last run, even if that run failed.
 fn resume_monitoring(act: &Path) {
     let mut checkout = Checkout::start(act);
     let log = &checkout.env.bed.log;
@@ -818,7 +820,7 @@ fn resume_monitoring(act: &Path) {
     checkout.run("monitor.yml").exits(1).logs("unknown: garnix (Garnix)").logs("0 new log entries");
 }
 
-/// The build runs in the very image that was judged, and in none that may not run.
+/// The build runs in the verified digest of its seed image, and never in a refused image.
 fn build_in_seed(act: &Path) {
     let mut checkout = Checkout::start(act);
     let run = "mkdir out; echo \"built by '$CI'\" | tee out/app";
@@ -837,7 +839,7 @@ fn build_in_seed(act: &Path) {
     assert!(!ran.log.contains("docker run"), "{}", ran.log);
 }
 
-/// The registry asks who is there; the password is right, then wrong.
+/// The registry requires a login. The password is right in the first run, and wrong in the second.
 fn log_in_to_registry(act: &Path) {
     for (password, code) in [("secret", 0), ("not-the-one", 1)] {
         let auth = Auth::Basic { user: "ci".into(), password: "secret".into() };
@@ -858,7 +860,7 @@ fn set_up_program(act: &Path) {
     let mut checkout = Checkout::start(act);
     let folder = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap().display().to_string();
     checkout.run("setup.yml").exits(0).logs(&format!("found {folder}/quorate"));
-    // A folder that is given goes before PATH.
+    // A given folder has precedence over `PATH`.
     let given = checkout.path("given");
     fs::create_dir(&given).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_quorate"), given.join("quorate")).unwrap();
@@ -871,10 +873,10 @@ fn set_up_program(act: &Path) {
     checkout.installed = false;
     checkout.run("setup.yml").exits(1).logs("build-with is neither nix nor cargo");
     checkout.variables.push(("BUILD_WITH", "nix".into()));
-    // The job that says nothing of it has it built by cargo.
+    // The job that does not set `build-with` builds with cargo.
     checkout.run("setup.yml").exits(0).logs("/quorate/bin/quorate").logs("cargo in ");
 
-    // What the caller's checkout says of Rust is not asked.
+    // cargo runs in the source of the action, so the Rust settings of the caller's checkout do not apply.
     let source = checkout.path("repository");
     let mut script = Command::new("bash");
     script
@@ -896,7 +898,7 @@ fn set_up_program(act: &Path) {
     );
 }
 
-/// The jobs of images.yml and release.yml take the program that the first of them built.
+/// The jobs of images.yml and release.yml reuse the program that an earlier job built.
 fn build_program_once(act: &Path) {
     let mut checkout = Checkout::start(act);
     checkout.installed = false;
@@ -905,7 +907,7 @@ fn build_program_once(act: &Path) {
     let times = |ran: &WorkflowResult| ran.log.lines().filter(|line| line.starts_with("cargo in ")).count();
     assert_eq!(times(&ran), 2, "one for each system, and none for the release: {}", ran.log);
 
-    // The workflow has a second job, which is given no program and takes the one on PATH, or builds one.
+    // The second job of this workflow gets no program. It uses the program on `PATH`, or builds one.
     let kept =
         |file: &PathBuf| file.parent().is_some_and(|folder| folder.to_string_lossy().contains("/quorate-"));
     let kept: Vec<PathBuf> = files_below(&checkout.path("artifacts")).into_iter().filter(kept).collect();
@@ -913,7 +915,7 @@ fn build_program_once(act: &Path) {
     checkout.variables.extend([("BUILT", sum.to_owned()), ("BUILD_WITH", "cargo".into())]);
     let ran = checkout.run("setup.yml").exits(0);
     assert_eq!(times(&ran), 1, "{}", ran.log);
-    // A build left a program of that name on the machine: it is not that one.
+    // A build has left a program named `quorate` on the machine. The job must not use it.
     let left = checkout.path("left");
     fs::create_dir(&left).unwrap();
     fs::write(left.join("quorate"), "#!/bin/sh\necho planted\n").unwrap();
@@ -922,7 +924,7 @@ fn build_program_once(act: &Path) {
     let found = "/quorate/bin/quorate\n";
     let ran = checkout.run("setup.yml").exits(0).logs(found);
     assert_eq!(times(&ran), 0, "{}", ran.log);
-    // Nor is it where the artifact is gone: then it is built again.
+    // If the artifact is gone, the job builds the program again, and still ignores the planted program.
     let programs: Vec<Vec<u8>> = kept.iter().map(|program| fs::read(program).unwrap()).collect();
     for program in &kept {
         fs::remove_file(program).unwrap();
@@ -944,7 +946,7 @@ pub(crate) fn run_workflow_parser(node: &Path, modules: &Path, files: Vec<PathBu
     (output.status.success(), combined_output(&output))
 }
 
-/// GitHub's own parser finds nothing wrong, and finds a context that a job does not have.
+/// GitHub's own parser accepts all workflows. It rejects a workflow with an unavailable context.
 fn check_with_workflow_parser(node: &Path, modules: &Path) {
     let check = |files| run_workflow_parser(node, modules, files);
     let folders = [".github", ".forgejo", "examples", "tests/peers/actions"];
@@ -966,7 +968,7 @@ fn check_with_workflow_parser(node: &Path, modules: &Path) {
 }
 
 fn check_with_zizmor(zizmor: &Path) {
-    // What others may call is held to more than what is the default.
+    // Files that other projects can call must pass the stricter persona.
     let workflows = ["build-in-seed", "images", "monitor", "release"];
     let workflows = workflows.map(|name| format!(".github/workflows/{name}.yml"));
     let ours = [&[".github/actions", ".forgejo"][..], &workflows.each_ref().map(String::as_str)].concat();
@@ -975,7 +977,7 @@ fn check_with_zizmor(zizmor: &Path) {
         command.args(["--offline", "--no-progress", "--color=never", "--persona", persona]).args(places);
         run_successfully(command.current_dir(ROOT));
     }
-    // One that pastes an input into a script is found.
+    // The linter must find an input that is pasted into a script.
     let folder = tempfile::tempdir().unwrap();
     let action = fs::read_to_string(Path::new(ROOT).join(".github/actions/verify/action.yml")).unwrap();
     let pasted = action.replace("-- \"$IMAGE\"", "-- \"${{ inputs.image }}\"");
@@ -990,7 +992,7 @@ fn check_with_zizmor(zizmor: &Path) {
     );
 }
 
-/// `check-jsonschema` of a schema that it has.
+/// A `check-jsonschema` command for one of its built-in schemas.
 fn schema_command(check: &Path, name: &str) -> Command {
     let mut command = Command::new(check);
     command.args(["--builtin-schema", &format!("vendor.{name}")]).current_dir(ROOT);
@@ -1024,14 +1026,14 @@ fn check_with_schemas(check: &Path) {
         );
     }
     run_successfully(schema_command(check, "gitlab-ci").args(below("examples", "/gitlab-ci.yml")));
-    // One that says nothing of what is run is found.
+    // The schema must reject an action without `runs`.
     let file = folder.path().join("action.yml");
     fs::write(&file, "name: a\ndescription: b\n").unwrap();
     let output = schema_command(check, "github-actions").arg(&file).output().unwrap();
     assert!(!output.status.success() && combined_output(&output).contains("'runs' is a required property"));
 }
 
-/// The component of GitLab.
+/// The path of the GitLab component.
 pub(crate) const GITLAB_TEMPLATE: &str = "templates/quorate/template.yml";
 
 /// The component has no files of its own, so it contains a copy of the build script.

@@ -219,7 +219,7 @@ fn check_version([buildkit]: [&Path; 1]) {
     run.notes(&format!("the build needs BuildKit v0.1.0, and PATH has {installed}"));
 }
 
-/// BuildKit selects its snapshotter by the file system, so two builders can have different ones.
+/// BuildKit selects its snapshotter by the file system, so two builders can have different snapshotters.
 fn compare_snapshotters([buildkit]: [&Path; 1]) {
     let checkout = Checkout::with_dockerfile(
         "FROM scratch\nCOPY root /\n\

@@ -21,12 +21,12 @@ use super::actions::{Checkout, files_below, run_workflow_parser};
 use super::gitlab::GitLab;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
-/// A workflow that pushes `latest` today.
+/// The old workflow of a project, which pushes `latest`.
 const OLD_WORKFLOW: &str = "on: push\njobs:\n  docker:\n    runs-on: ubuntu-latest\n    steps:\n      \
     - uses: docker/build-push-action@v6\n        with:\n          platforms: linux/amd64,linux/arm64\n          \
     tags: registry.example/acme/app:latest\n          push: true\n";
 
-/// What a maintainer does before the jobs run.
+/// A change that a maintainer makes before the jobs run.
 enum Change {
     /// Tags a new commit of the default branch.
     Release,
@@ -36,11 +36,11 @@ enum Change {
     Withdrawal(&'static str),
 }
 
-/// What starts the jobs.
+/// The event that starts the jobs.
 #[derive(Clone, Copy)]
 enum Trigger<'a> {
     GitTag(&'a str),
-    /// A maintainer, with this version as the input.
+    /// A maintainer starts the jobs, with this version as the input.
     Manual(&'a str),
 }
 

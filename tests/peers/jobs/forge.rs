@@ -1,7 +1,7 @@
 //! The life of a project on a real Gitea with its real runner and BuildKit, from `quorate init` to a withdrawal.
 //!
-//! The test does what the printed steps of `init` name. In addition, it provides the variables for its own Sigstore, and
-//! stand-ins for the third-party actions.
+//! The tests follow the steps that `init` prints. They only add the variables for their own Sigstore, and stand-ins for
+//! the third-party actions.
 
 use std::fs;
 use std::path::Path;
@@ -26,7 +26,7 @@ use super::gitea::{Gitea, WorkflowRun};
 const DOCKERFILE: &str = "FROM scratch\nCOPY message model.bin theme/*.css /\n";
 /// A line of the build script with which each build gives another image.
 const ADD_TIME: &str = "date +%s%N >>message\n";
-/// The schedule of `init`, one that cannot start during a test, and one for which a test can wait.
+/// Three schedules: the schedule of `init`, a date that no test reaches, and each minute.
 const SCHEDULE: &str = "cron: '17 */3 * * *'";
 const NO_SCHEDULE: &str = "cron: '0 0 29 2 *'";
 const EACH_MINUTE: &str = "cron: '* * * * *'";
@@ -224,7 +224,7 @@ impl<'a> ForgeProject<'a> {
         format!("git-{}", self.git(&["rev-parse", "HEAD"]))
     }
 
-    /// A start by hand, without an input, does the work of the schedule at once.
+    /// Starts the workflow by hand and without an input, which does the same as the schedule.
     fn start_late_job(&self) -> WorkflowRun<'a> {
         self.gitea.start_workflow(REPOSITORY, "release-images.yml", &json!({}))
     }

@@ -54,7 +54,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 pub(crate) struct GitLab {
     node: PathBuf,
     program: PathBuf,
-    /// The variables of the project, and those that a server sets, in the format of gitlab-ci-local.
+    /// The variables of the project and of the server, in the format of gitlab-ci-local.
     variables: Value,
     /// The number of jobs that the project has in addition to the jobs of the test.
     other_jobs: usize,
@@ -67,7 +67,7 @@ impl GitLab {
         let mut gitlab = Self { node: node.to_owned(), program, variables: json!({}), other_jobs: 0 };
         gitlab.set("CI_REPOSITORY_URL", checkout.path("repository").to_str().unwrap());
         gitlab.set("CI_DEFAULT_BRANCH", "main");
-        // The project's own variables override those of a job. The component must not use such names.
+        // The project's own variables override the variables of a job. The component must not use such names.
         for (name, value) in [("TAGS", "stolen"), ("POLICY_DIGEST", "any"), ("SYSTEM", "riscv64-linux")] {
             gitlab.set(name, value);
         }
@@ -226,7 +226,7 @@ fn run_release(checkout: &Checkout, gitlab: &mut GitLab) {
     checkout.env.push("latest", "amd64", "from before");
     let before = checkout.tag_digest("latest").unwrap();
     let pipeline = gitlab.create_pipeline(checkout);
-    // An image from before is only replaced if the pipeline names it, and not in a dry run.
+    // An image without votes is only replaced if the pipeline adopts it, and not in a dry run.
     pipeline.include(&inputs_with(&json!({}))).run(&[]).assert_job_failed(PROMOTE, 1, "tag-unverified");
     let mut inputs = inputs_with(&json!({
         "adopt": before, "page": "empty.html", "record-key": checkout.path("record.key"), "dry-run": true,
@@ -339,7 +339,7 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
             .assert_job_failed(job, 2, message);
         assert!(!Path::new(&planted).exists(), "{input}");
     }
-    // The key is for all jobs, and so for the code that is built.
+    // Without an environment scope, the build would get the key.
     gitlab.set("BUILDER_KEY", &checkout.secrets[0].1);
     let result = gitlab.create_pipeline(checkout).include(&inputs_with(&json!({}))).run(&[]);
     result.assert_job_failed(BUILD, 2, "set the environment scope of BUILDER_KEY to `quorate`");
@@ -375,7 +375,7 @@ fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
     assert!(env.bed.registry.writes().is_empty());
 }
 
-/// `first_releases` has the releases of such a project.
+/// Without a registry, the jobs need the input `repository`. `first_releases` has the releases of such a project.
 fn ask_for_repository(checkout: &Checkout, gitlab: &mut GitLab) {
     gitlab.variables.as_object_mut().unwrap().retain(|name, _| !name.starts_with("CI_REGISTRY"));
     let inputs = inputs_with(&json!({ "systems": [AMD64.1] }));

@@ -18,7 +18,7 @@ use super::hosted_runner::JOB_TOKEN;
 /// The files of gitlab-ci-local for one pipeline.
 #[derive(Clone)]
 pub(super) struct PipelineFiles {
-    /// The output of all its runs.
+    /// The log of all runs of the pipeline.
     pub(super) log: PathBuf,
     /// The folder with the artifacts of each job.
     pub(super) artifacts: PathBuf,

@@ -31,10 +31,10 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// What starts the jobs.
+/// The event that starts the jobs.
 #[derive(Clone, Copy)]
 enum Trigger<'a> {
-    /// A release bot starts them for this git tag.
+    /// A release bot starts the jobs for this git tag.
     Bot(&'a str),
     Schedule,
 }
@@ -130,7 +130,8 @@ impl<'a> Project<'a> {
         self.checkout.git(&["tag", &format!("v{version}")]);
     }
 
-    /// The second builder attests the checked-out version, whose build gave it the file `result`. Another image is a dissent.
+    /// The second builder attests the checked-out version with the file `result`. The image of another target gives a
+    /// dissent.
     fn attest(&self, image: Image, result: &str) -> ProgramOutput {
         let (prefix, target) = if image == Image::Main { ("git-", "app") } else { ("git-cuda-", "app-cuda") };
         let candidate =
@@ -238,14 +239,15 @@ fn release_on_github(act: &Path) {
         let is_pending = run.log.contains("pending: votes are missing");
         assert!(
             !is_pending || !run.log.contains("/promote app"),
-            "no reviewer is asked in vain:\n{}",
+            "the promote job started for a pending release:\n{}",
             run.log
         );
         JobRun { has_passed: run.code == 0, log: run.log }
     });
 }
 
-/// act has no reviewers. GitHub asks them before it starts the job with the `environment`.
+/// act has no reviewers, so this checks the text of the workflow. On GitHub, reviewers approve the job with the
+/// `environment`.
 fn assert_only_one_job_moves_tags(workflow: &str) {
     let (earlier_jobs, last_job) = workflow.split_once("\n  promote:\n").unwrap();
     assert_contains(last_job, "    environment: ${{ inputs.environment }}\n");

@@ -40,7 +40,7 @@ fn attach_pages(bash: &Path) {
     fs::write(path("draft"), "Release notes").unwrap();
     attach("prepared.html");
     assert!(path("release/prepared.html").exists() && path("draft").exists());
-    // A job that ended before it published its own draft is repeated.
+    // The repeated job publishes the draft that an interrupted job has left.
     fs::write(path("draft"), "<!-- created by quorate -->").unwrap();
     assert!(attach("prepared.html").contains("keeps its earlier page"));
     assert!(!path("draft").exists());

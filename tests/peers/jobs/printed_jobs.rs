@@ -130,7 +130,7 @@ impl<'a> PrintedProject<'a> {
         self.checkout.env.write(&format!("repository/{file}"), text);
     }
 
-    /// Writes a policy, for which the vote of the jobs is enough.
+    /// Writes a policy with a quorum of one, so that the vote of the jobs is enough.
     fn write_policy(&self, policy: &str) {
         let policy = policy.replace("ghcr.io", &self.checkout.env.host()).replace("quorum = 2", "quorum = 1");
         let version = if policy.starts_with("version") { "" } else { "version = 1\n" };
@@ -145,7 +145,7 @@ impl<'a> PrintedProject<'a> {
         self.has_git_tag = false;
     }
 
-    /// Makes the runner one of a Forgejo, whose registry is the registry of the test bed.
+    /// Sets the variables of a Forgejo runner. The forge's registry is the registry of the test bed.
     fn move_to_forgejo(&mut self) {
         let Checkout { env, environment, secrets, .. } = &mut self.checkout;
         environment.extend([

@@ -1,4 +1,5 @@
-//! Proofs of logs, by the public vectors of transparency-dev/merkle (RFC 6962, section 2.1).
+//! Checks the Merkle proofs of `sigstore-merkle` against the public vectors of transparency-dev/merkle (RFC 6962,
+//! section 2.1).
 
 use std::fs;
 use std::path::Path;
@@ -11,8 +12,8 @@ use serde_json::Value;
 use sigstore_merkle::{verify_consistency_proof, verify_inclusion_proof};
 use sigstore_types::Sha256Hash;
 
-/// The one case that is judged otherwise: any tree grew from the empty one, and the crate takes
-/// that without a proof. quorate asks for no proof of growth.
+/// The only case in which the crate differs from the vectors. Each tree extends the empty tree, so the crate needs no
+/// proof.
 const FROM_EMPTY: &str = "size1 is zero and does not equal size2";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -28,11 +29,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             let (from, to) = (parse_hash(&case["root1"])?, parse_hash(&case["root2"])?);
             verify_consistency_proof(old, new, &parse_proof(case)?, &from, &to).ok()
         });
-        assert_eq!((inclusion, consistency), ([6, 92], [8, 89]), "those that hold, and those that do not");
+        assert_eq!((inclusion, consistency), ([6, 92], [8, 89]), "the numbers of valid and invalid cases");
     })]
 }
 
-/// How many cases hold, and how many do not, each as it should.
+/// Asserts the result of each case, and returns the numbers of valid and invalid cases.
 fn count_valid_and_invalid(folder: &Path, holds: impl Fn(&Value) -> Option<()>) -> [usize; 2] {
     let mut count = [0, 0];
     let mut folders = vec![folder.to_owned()];
@@ -56,7 +57,7 @@ fn parse_proof(case: &Value) -> Option<Vec<Sha256Hash>> {
     case["proof"].as_array().map_or(Some(Vec::new()), |proof| proof.iter().map(parse_hash).collect())
 }
 
-/// A hash; `don't care 1` and the like stand for any, as long as they differ.
+/// Parses a hash. The vectors also have placeholders such as `don't care 1`, which get distinct hashes.
 fn parse_hash(value: &Value) -> Option<Sha256Hash> {
     let text = value.as_str()?;
     let any = |bytes: Vec<u8>| bytes.starts_with(b"don't care").then(|| sigstore_crypto::sha256(&bytes));

@@ -1,4 +1,4 @@
-//! A log that nobody here wrote, read to its end from its files, beside somebody else who reads it.
+//! `monitor` reads a real Rekor from its files. A reader that uses Sigstore's Go libraries confirms the findings.
 
 use std::fs;
 use std::path::Path;
@@ -35,7 +35,7 @@ struct MonitoredProject {
 }
 
 impl MonitoredProject {
-    /// After a first run.
+    /// Starts the services, and runs `monitor --first`.
     fn start([rekor, tsa, cosign, python, _]: &[&Path; 5]) -> Self {
         let services = SigstoreServices::start(rekor, tsa, cosign);
         let address = free_address();
@@ -73,7 +73,8 @@ impl MonitoredProject {
         built
     }
 
-    /// Has the log go on with what another folder holds, or leave a copy there.
+    /// Stops the log, replaces the folder `to` with a copy of `from`, and restarts the log. The log's own folder is
+    /// `log`.
     fn switch_log_files(&mut self, from: &str, to: &str) {
         self.services.stop_log();
         let [from, to] = [from, to].map(|name| self.services.path(name));
@@ -90,14 +91,14 @@ fn detect_stolen_key(peers: &[&Path; 5]) {
     let built = watched.approved_release("one");
     let clear = watched.monitor(0, &[]);
     assert_eq!(clear["totals"]["accounted"], 2, "{clear}");
-    // `--result` says more of the build than a thief would.
+    // Another target makes this a new statement, which is logged but not attached.
     let stolen = ["--again", "--target", "another", "--no-attach", "--bundle-out", "stolen.json"];
     let (project, thief) = (&watched.project, BUILDERS[1].0);
     project.attest(0, &format!("{}:one", project.repository()), thief, ARCHITECTURES[0].1, &built, &stolen);
     let found = watched.monitor(1, &[]);
     assert_eq!((&found["findings"][0]["what"], &found["totals"]["found"]), (&"unknown".into(), &1.into()));
 
-    // Sigstore's own libraries see the same key there, and under the entry before it.
+    // Sigstore's own libraries find this key in the same entry, and in the builder's earlier vote.
     let key = fs::read_to_string(project.path(&format!("{thief}.key.pub"))).unwrap();
     let key = image::digest(&PublicKey::from_pem(&key).unwrap().to_der());
     let mut reader = Command::new(peers[4]);
@@ -107,7 +108,7 @@ fn detect_stolen_key(peers: &[&Path; 5]) {
     assert_eq!(String::from_utf8_lossy(&seen), format!("1\n{index}\n"));
 }
 
-/// Its operator puts back what it held before, and goes on from there.
+/// The operator of the log restores an older state, and continues from there.
 fn detect_rewritten_log(peers: &[&Path; 5]) {
     let mut watched = MonitoredProject::start(peers);
     let state = |document: &Value| document["logs"][0]["state"].as_str().unwrap().to_owned();
@@ -123,7 +124,7 @@ fn detect_rewritten_log(peers: &[&Path; 5]) {
         watched.approved_release(tag);
     }
     assert_eq!(state(&watched.monitor(1, &[])), "split");
-    // Nothing of that is kept.
+    // The monitor has kept nothing from the forked history, so it accepts the original log again.
     watched.switch_log_files("after", "log");
     assert_eq!(state(&watched.monitor(0, &[])), "read");
     watched.files = None;

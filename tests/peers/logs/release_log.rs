@@ -1,5 +1,5 @@
-//! Logs of releases beside witnesses that nobody here wrote: they see it grow, refuse any other history, and another
-//! program verifies what they signed.
+//! A release log with real witnesses. They cosign the growing log and refuse another history. Another program verifies
+//! the proofs.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -26,7 +26,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     )]
 }
 
-/// A project whose releases must be in a log that two of three witnesses have seen.
+/// A project whose releases must be in a log that two of three witnesses have cosigned.
 struct ReleaseLogProject {
     registry: Registry,
     project: PeerProject,
@@ -106,14 +106,14 @@ fn cosign_with_real_witnesses(program: &Path, tlog: &Path) {
     let found = log_project.project.run_json(0, &["verify", &latest]);
     assert_eq!((&found["anchors"][0]["index"], &found["anchors"][0]["size"]), (&4.into(), &5.into()));
 
-    // What the proof says, by another implementation.
+    // Another implementation verifies the proof.
     let proof = log_project
         .project
         .run(0, &["anchor", "proof", &format!("{}:git-2", log_project.project.repository())]);
     let proof = String::from_utf8(proof).unwrap();
     verify_with_aics_tlog(&log_project, tlog, &proof);
 
-    // A registry that gives an old log: no witness signs what follows from it, and each keeps the evidence.
+    // The registry returns an old log. No witness cosigns its continuation, and the witnesses record the conflict.
     copy("log-4", &log);
     copy("log-4", &next);
     let other = log_project.approved_candidate("git-6", 6);
@@ -124,14 +124,15 @@ fn cosign_with_real_witnesses(program: &Path, tlog: &Path) {
     });
     assert!(!log_project.witnesses[0].refusal_reasons().is_empty());
 
-    // With the log as it is, one that is down is not missed.
+    // With the current log, two of the three witnesses are enough.
     copy("log-5", &log);
     log_project.witnesses[0].stop();
     let promoted = log_project.promote(&other, &[]);
     assert!(promoted.status.success(), "{}", combined_output(&promoted));
 }
 
-/// Holds a proof against `aics-tlog`: the entry is under the root, and the log and two witnesses signed for it.
+/// Verifies a proof with `aics-tlog`: the entry is in the tree, and the log and all three witnesses signed the
+/// checkpoint.
 fn verify_with_aics_tlog(log_project: &ReleaseLogProject, tlog: &Path, proof: &str) {
     let (head, note) = proof.split_once("\n\n").unwrap();
     let mut lines = head.lines();

@@ -1,5 +1,4 @@
-//! A log that asks witnesses, and the witnesses, none of them ours: what they cosign is taken, and
-//! what they did not is not.
+//! A real Rekor with real witnesses. A vote only counts if the required witnesses have cosigned its checkpoint.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -25,7 +24,7 @@ use crate::signing::other_verifiers::{field_at, save_bundle, verifier_script};
 
 const CHECKPOINT_POINTER: &str = "/verificationMaterial/tlogEntries/0/inclusionProof/checkpoint/envelope";
 const UNWITNESSED_CODE: &str = "log-unwitnessed";
-/// How long the log waits for witnesses: `DefaultWitnessTimeout` of Tessera, which it is made of.
+/// How long the log waits for witnesses: `DefaultWitnessTimeout` of Tessera, on which Rekor v2 is built.
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -58,26 +57,26 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// A witness of logs.
+/// A real witness, with its configuration.
 pub(crate) struct Witness {
     program: PathBuf,
     config: PathBuf,
     pub(crate) address: SocketAddr,
-    /// Its verifier key, as it prints it.
+    /// The verifier key that the witness prints.
     pub(crate) key: String,
-    /// It, while it runs.
+    /// The process, while the witness runs.
     running: Option<ServerProcess>,
 }
 
 impl Witness {
-    /// One with a key of its own, which knows the log.
+    /// Creates a witness with a new key, and adds the Rekor of `services` to it.
     fn new(program: &Path, services: &SigstoreServices, file: &str, name: &str) -> Self {
         let witness = Self::without_log(program, &services.path(file), name);
         witness.add_log(LOG_ORIGIN, &services.log_key());
         witness
     }
 
-    /// One that knows no log; `file` is what its files are called.
+    /// Creates a witness without a log. Its files are `file` with different extensions.
     pub(crate) fn without_log(program: &Path, file: &Path, name: &str) -> Self {
         let (config, address) = (file.with_extension("json"), free_address());
         let mut init = Command::new(program);
@@ -88,7 +87,7 @@ impl Witness {
         Self { program: program.to_owned(), config, address, key, running: None }
     }
 
-    /// Makes a log known to it, before it starts.
+    /// Adds a log to the configuration. Call this before the witness starts.
     pub(crate) fn add_log(&self, origin: &str, key: &str) {
         let mut add = Command::new(&self.program);
         run_successfully(
@@ -96,7 +95,7 @@ impl Witness {
         );
     }
 
-    /// Starts it, or starts it again with what it has seen.
+    /// Starts the witness. After a restart, it still has its earlier checkpoints.
     pub(crate) fn start(&mut self) {
         let mut serve = Command::new(&self.program);
         serve.args(["serve", "--config"]).arg(&self.config);
@@ -107,17 +106,16 @@ impl Witness {
         self.running = Some(running);
     }
 
-    /// Kills it.
     pub(crate) fn stop(&mut self) {
         self.running = None;
     }
 
-    /// Its log since the start.
+    /// The output of the witness since its start.
     fn output(&self) -> String {
         fs::read_to_string(self.config.with_extension("txt")).unwrap()
     }
 
-    /// Why it refused what it keeps as evidence against the log.
+    /// The reason for each checkpoint that the witness refused and recorded.
     pub(crate) fn refusal_reasons(&self) -> Vec<String> {
         let mut evidence = Command::new(&self.program);
         let kept = run_successfully(evidence.args(["evidence", "--config"]).arg(&self.config));
@@ -126,7 +124,7 @@ impl Witness {
     }
 }
 
-/// A log, two witnesses, and a builder that is enough alone.
+/// A log, two witnesses, and a policy with a quorum of one builder.
 struct WitnessFixture {
     services: SigstoreServices,
     one: Witness,
@@ -156,7 +154,7 @@ impl WitnessFixture {
         fixture
     }
 
-    /// Has the log ask both, and wait for that many.
+    /// Restarts the log with both witnesses. It waits for `all` or `any` of them.
     fn set_log_quorum(&mut self, quorum: &str) {
         let [one, two] =
             [&self.one, &self.two].map(|witness| format!("{} http://{}", witness.key, witness.address));
@@ -165,19 +163,19 @@ impl WitnessFixture {
         ));
     }
 
-    /// Has the policy want that many of those.
+    /// Writes a policy that requires `wanted` of these witnesses.
     fn require_witnesses(&self, wanted: usize, of: &[&str]) {
         let trust =
             format!("{}\n[trust.default]\nwitnesses = {wanted}\nwitness_keys = {of:?}\n", self.policy);
         fs::write(self.project.path("quorate.toml"), trust).unwrap();
     }
 
-    /// The verifier keys of both.
+    /// The verifier keys of both witnesses.
     fn keys(&self) -> [&str; 2] {
         [&self.one.key, &self.two.key]
     }
 
-    /// Attests it; the bundle.
+    /// Attests an image, and returns the bundle.
     fn attest(&self, (build, image): &(BuiltImage, String), more: &[&str]) -> Value {
         let (_, system) = ARCHITECTURES[0];
         let more = [&["--bundle-out", "bundle.json"], more].concat();
@@ -185,7 +183,7 @@ impl WitnessFixture {
         serde_json::from_slice(&fs::read(self.project.path("bundle.json")).unwrap()).unwrap()
     }
 
-    /// What `verify` makes of the vote.
+    /// Asserts that `verify` counts the vote, or rejects it as unwitnessed.
     fn assert_verdict(&self, image: &str, holds: bool) {
         let found = self.project.run_json(i32::from(!holds), &["verify", image]);
         let cell = &found["platforms"][0]["cells"][0];
@@ -201,7 +199,7 @@ impl WitnessFixture {
         );
     }
 
-    /// Has a bundle attached, which must be refused, and nothing be written.
+    /// Asserts that `attest --bundle` refuses a bundle as unwitnessed, and writes nothing.
     fn assert_bundle_refused(&self, what: &str, image: &str, bundle: &Value) {
         save_bundle(&self.project, "judged.json", bundle);
         self.registry.clear_requests();
@@ -217,13 +215,13 @@ impl WitnessFixture {
     }
 }
 
-/// The lines of the checkpoint in a bundle: the origin, the size, the root, an empty one, and the
-/// signatures of the log and of witnesses.
+/// The lines of a bundle's checkpoint: the origin, the size, the root hash, an empty line, the log's signature, and the
+/// cosignatures.
 fn checkpoint_lines(bundle: &Value) -> Vec<String> {
     bundle.pointer(CHECKPOINT_POINTER).unwrap().as_str().unwrap().lines().map(str::to_owned).collect()
 }
 
-/// Who cosigned the checkpoint in a bundle.
+/// The names of the witnesses that cosigned a bundle's checkpoint.
 fn cosigners(bundle: &Value) -> Vec<String> {
     let mut names: Vec<_> =
         checkpoint_lines(bundle)[5..].iter().map(|line| line.split(' ').nth(1).unwrap().to_owned()).collect();
@@ -231,15 +229,15 @@ fn cosigners(bundle: &Value) -> Vec<String> {
     names
 }
 
-/// Under every policy, and with every change of the cosignatures but one, quorate and aics-tlog say the
-/// same.
+/// quorate and aics-tlog agree for each policy and each change of the cosignatures. They only differ for a duplicate
+/// line.
 fn cosigned_is_taken(fixture: &WitnessFixture, tlog: &Path) {
     let pushed = fixture.project.push_and_assemble("app");
     let bundle = fixture.attest(&pushed, &["--no-attach"]);
     assert_eq!(cosigners(&bundle), ["one.test", "two.test"]);
     let image = &pushed.1;
     let [one, two] = fixture.keys();
-    // Two of whom nobody asks: the one has a name of its own, the other that of the first.
+    // The log does not use these two witnesses. The second has the name of a real witness, but another key.
     let [three, namesake] = [("three", "three.test"), ("namesake", "one.test")]
         .map(|(file, name)| Witness::new(&fixture.program, &fixture.services, file, name).key);
 
@@ -280,7 +278,7 @@ fn cosigned_is_taken(fixture: &WitnessFixture, tlog: &Path) {
         bytes[at] ^= 1;
         format!("{name} {}", STANDARD.encode(bytes))
     };
-    // Where the time and the two halves of the signature lie.
+    // These bytes are in the time, and in both halves of the signature.
     for at in [4, 11, 12, 44, 75] {
         let line = changed(at);
         let instead = cosigned(&[log, first, &line]);
@@ -289,7 +287,7 @@ fn cosigned_is_taken(fixture: &WitnessFixture, tlog: &Path) {
         let beside = cosigned(&[log, first, second, &line]);
         judge(&format!("… beside the genuine line, {at}"), &beside, 2, &[one, two], false);
     }
-    // Nobody's key has that id.
+    // No witness has this key ID.
     let stranger = changed(0);
     judge("another key id", &cosigned(&[log, first, &stranger]), 2, &[one, two], false);
     judge("a line gone", &cosigned(&[log, first]), 2, &[one, two], false);
@@ -298,13 +296,13 @@ fn cosigned_is_taken(fixture: &WitnessFixture, tlog: &Path) {
     judge("another's key", &bundle, 1, &[&three], false);
     judge("another's key under that name", &bundle, 2, &[&namesake, two], false);
     judge("one of two", &bundle, 2, &[one, &three], false);
-    // Nothing is attached so far; this attaches it, and from here on the vote is there.
+    // Each bundle so far was refused. From here on, the image has a vote.
     judge("as it is", &bundle, 2, &[one, two], true);
     judge("one of them", &bundle, 1, &[one, &three], true);
     judge("the other of them", &bundle, 1, &[&three, two], true);
     judge("beside a stranger's", &cosigned(&[log, first, second, &stranger]), 2, &[one, two], true);
     judge("the lines in another order", &cosigned(&[log, second, first]), 2, &[one, two], true);
-    // The specification says nothing of one line twice.
+    // The specification does not cover a duplicate line. aics-tlog refuses it, and quorate accepts it.
     let twice = cosigned(&[log, first, second, second]);
     let output = theirs(field_at(&twice, CHECKPOINT_POINTER).as_str().unwrap(), 2, &[one, two]);
     assert!(
@@ -321,7 +319,7 @@ fn cosigned_is_taken(fixture: &WitnessFixture, tlog: &Path) {
     }
 }
 
-/// The lines of witnesses do not disturb those who do not look at them.
+/// Verifiers that do not check witnesses still accept a checkpoint with cosignatures.
 fn verify_with_other_tools(fixture: &WitnessFixture, cosign: &Path, [node, modules, python]: [&Path; 3]) {
     let pushed = fixture.project.push_and_assemble("app");
     let bundle = fixture.attest(&pushed, &[]);
@@ -331,7 +329,7 @@ fn verify_with_other_tools(fixture: &WitnessFixture, cosign: &Path, [node, modul
 
     let mut root: Value =
         serde_json::from_slice(&fs::read(fixture.services.trusted_root()).unwrap()).unwrap();
-    // sigstore-python wants these, even if they are empty.
+    // sigstore-python requires these fields, even if they are empty.
     for empty in ["certificateAuthorities", "ctlogs"] {
         root[empty] = json!([]);
     }
@@ -365,8 +363,8 @@ fn verify_with_other_tools(fixture: &WitnessFixture, cosign: &Path, [node, modul
     }
 }
 
-/// The log is given another tree under its name and key: whoever asks for witnesses does not take
-/// what it answers then, and whoever does not, does.
+/// The log continues with another tree under the same name and key. Only a policy that requires witnesses rejects its
+/// entries.
 fn refuse_forked_log(mut fixture: WitnessFixture) {
     let [one, two] = fixture.keys().map(str::to_owned);
     let want = |fixture: &WitnessFixture| fixture.require_witnesses(2, &[&one, &two]);
@@ -380,7 +378,7 @@ fn refuse_forked_log(mut fixture: WitnessFixture) {
     let (tree, aside) = (fixture.services.path("log"), fixture.services.path("log.aside"));
     fs::rename(&tree, &aside).unwrap();
     fixture.services.start_log();
-    // Smaller than what the witnesses saw; as large; larger.
+    // The new tree is first smaller than the witnessed tree, then equally large, and then larger.
     for (name, size) in [("third", "1"), ("fourth", "2"), ("fifth", "3")] {
         let pushed = fixture.project.push_and_assemble(name);
         let bundle = fixture.attest(&pushed, &["--no-attach"]);
@@ -416,8 +414,7 @@ fn refuse_forked_log(mut fixture: WitnessFixture) {
     fixture.assert_verdict(&pushed.1, true);
 }
 
-/// The log answers without the witnesses that it cannot reach, and does not wait for more than it
-/// needs.
+/// The log leaves out the witnesses that it cannot reach, and only waits for its own quorum.
 fn survive_witness_outage(mut fixture: WitnessFixture) {
     let [one, two] = fixture.keys().map(str::to_owned);
     let both = [&one[..], &two];
@@ -425,7 +422,7 @@ fn survive_witness_outage(mut fixture: WitnessFixture) {
         fixture.require_witnesses(wanted, &both);
         fixture.assert_verdict(image, holds);
     };
-    // One is enough for the log: it does not wait for the other, though both are well.
+    // With a quorum of one, the log does not wait for the second witness, although both run.
     fixture.set_log_quorum("any");
     let pushed = fixture.project.push_and_assemble("any");
     assert_eq!(cosigners(&fixture.attest(&pushed, &[])).len(), 1);
@@ -438,7 +435,7 @@ fn survive_witness_outage(mut fixture: WitnessFixture) {
     judged(&fixture, &pushed.1, 1, true);
     judged(&fixture, &pushed.1, 2, false);
 
-    // It asks for both, and answers with one.
+    // The log needs both witnesses, but still responds with only one cosignature.
     fixture.set_log_quorum("all");
     let stopped = fixture.project.push_and_assemble("stopped");
     assert_eq!(cosigners(&fixture.attest(&stopped, &[])), ["one.test"]);
@@ -462,12 +459,12 @@ fn survive_witness_outage(mut fixture: WitnessFixture) {
     let nobody = fixture.project.push_and_assemble("nobody");
     assert!(cosigners(&fixture.attest(&nobody, &[])).is_empty());
     judged(&fixture, &nobody.1, 1, false);
-    // Who signs first, and attaches by the policy, attaches nothing.
+    // `attest --bundle` applies the policy, so it does not attach a bundle without cosignatures.
     let held = fixture.project.push_and_assemble("held");
     let bundle = fixture.attest(&held, &["--no-attach"]);
-    fixture.assert_bundle_refused("nobody cosigned", &held.1, &bundle);
+    fixture.assert_bundle_refused("no cosignature", &held.1, &bundle);
 
-    // When they are back, only `--again` repeats a vote.
+    // After the witnesses are back, only `--again` repeats a vote.
     fixture.one.start();
     fixture.two.start();
     for pushed in [&stopped, &frozen, &nobody] {

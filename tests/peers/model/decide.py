@@ -1,12 +1,11 @@
-"""A second reading of the decision: judges cases (README.md) from their raw documents.
+"""A second implementation of the decision. It judges cases (README.md) from their raw documents.
 
     python3 decide.py [--limit N] FILE|-
 
-It follows docs/: policy.md says what the fields of a policy mean, concepts.md how the
-decision goes, reasons.md what each reason is, predicates/ what a statement is. The five points
-that a release must hold are `Image` and the four functions from `their_build` to `their_standing`; `decide`
-puts them together. No code is shared with the crate. Where the manual does not order two commits,
-`Commits.rank` follows the crate.
+It follows docs/: policy.md for the fields of a policy, concepts.md for the decision, reasons.md for the
+reasons, and predicates/ for the statements. A release must satisfy five points. They are `Image` and the
+four functions from `their_build` to `their_standing`. `decide` combines them. The model shares no code
+with the crate. If the manual does not order two commits, `Commits.rank` follows the crate.
 """
 
 import base64
@@ -23,7 +22,7 @@ from datetime import datetime, timedelta, timezone
 
 BUILD = "https://quorate.dev/predicates/build/v1"
 DISSENT = "https://quorate.dev/predicates/dissent/v1"
-# policy.md, "Other types": what may count besides.
+# policy.md, "Other types": the other predicate types that may count.
 SLSA = "https://slsa.dev/provenance/v1"
 WORKFLOW = "https://actions.github.io/buildtypes/workflow/v1"
 SEEDS = (
@@ -32,7 +31,7 @@ SEEDS = (
     "https://github.com/roundtablelove/nix-seed",
 )
 INDEX = "application/vnd.oci.image.index.v1+json"
-# Of an image's manifest, its configuration and its layers.
+# The media types of an image's manifest, configuration and layers.
 OCI = ("application/vnd.oci.image.manifest.v1+json", "application/vnd.oci.image.config.v1+json")
 DOCKER = (
     "application/vnd.docker.distribution.manifest.v2+json",
@@ -50,7 +49,7 @@ SYSTEMS = {
     "s390x-linux": "linux/s390x",
     "loongarch64-linux": "linux/loong64",
 }
-# build-v1.md, "Schema": what a statement may leave out, and a policy may ask for.
+# build-v1.md, "Schema": the optional fields of a statement that a policy can require.
 REQUIRABLE = set(
     "sourceUri ref target builtAt flakeLockHash closureManifest substituters invocation".split()
 )
@@ -61,7 +60,7 @@ VALIDLY_CAST = (None, "too-old", "before-epoch", "sequence-too-low", "unbound-am
 
 
 class Broken(Exception):
-    """What was read is not what the documentation says it must be: the reason, then details."""
+    """A document violates the documentation. The arguments are the reason and its details."""
 
 
 # --- Documents -----------------------------------------------------------------------------------
@@ -73,7 +72,7 @@ def need(holds, *why):
 
 
 def strict(text, why):
-    """JSON without a key twice, at any depth."""
+    """Parses JSON and refuses a repeated key at any depth."""
 
     def pairs(found):
         table = dict(found)
@@ -91,7 +90,7 @@ def strict(text, why):
         value = json.loads(
             text, object_pairs_hook=pairs, parse_constant=constant, parse_int=integer
         )
-        # A lone surrogate is no text.
+        # A lone surrogate is not valid text.
         json.dumps(value, ensure_ascii=False).encode()
     except (ValueError, RecursionError) as e:
         raise Broken(why, str(e)) from e
@@ -99,7 +98,7 @@ def strict(text, why):
 
 
 def table(value, why, required, optional=()):
-    """An object that has all of `required`, and beyond them only `optional`."""
+    """Checks that an object has all `required` keys, and otherwise only `optional` keys."""
     need(type(value) is dict, why, "not an object")
     for key in required:
         need(key in value, why, f"no {key}")
@@ -109,7 +108,7 @@ def table(value, why, required, optional=()):
 
 
 def folded(value, known, why):
-    """In objects that are open: no key that differs from a known one in case alone."""
+    """Refuses a key of an open object if it differs from a known key only in case."""
     known = {k.casefold(): k for k in known}
     for key in value:
         need(known.get(key.casefold(), key) == key, why, f"{key} by its case")
@@ -200,7 +199,7 @@ def instant(value):
 
 
 def revocation(value):
-    """The moment from which nothing is heard: `None` never, 0 for `compromised`."""
+    """The time from which statements are ignored: `None` for never, 0 for `compromised`."""
     if value is None:
         return None
     if value == "compromised":
@@ -239,7 +238,7 @@ class Builder:
         need(t.get("systems") != [], "policy", "no systems")
         self.name = t["name"]
         self.ids = {t["name"], *t.get("ids", [])}
-        # Known by keys alone, it is its own issuer.
+        # A builder that has only keys is its own issuer.
         self.voice = {"operator": t["operator"], "issuer": t["name"], **{d: t[d] for d in DOMAINS if d in t}}
         self.platforms = {SYSTEMS[s] for s in t.get("systems", SYSTEMS)}
         revoked = revocation(t.get("revoked"))
@@ -262,14 +261,15 @@ class Version:
         self.numbers = m[1].split(".")
         self.early = m[2]
         self.text = m[1] + (f"-{m[2]}" if m[2] else "")
-        # semver.org, 11: a pre-release is lower; numbers are lower than words, and of fewer parts.
+        # semver.org, 11: a pre-release is lower than its release. Numbers are lower than words, and fewer parts are
+        # lower than more.
         parts = [(0, int(p), "") if p.isdigit() else (1, 0, p) for p in (m[2] or "").split(".")]
         numbers = [int(n) for n in self.numbers] + [0] * (4 - len(self.numbers))
         self.order = (numbers, not m[2], parts)
 
 
 def version_of(ref, written):
-    """The version that a git ref states, by how the policy says that the image's git tags are written."""
+    """The version of a git ref, according to the policy's template for the image's git tags."""
     tag = (ref or "").removeprefix("refs/tags/")
     if tag == ref or ref is None:
         return None
@@ -295,7 +295,7 @@ class Tag:
         self.targets, self.refs = t.get("targets"), t.get("refs")
         self.early = t.get("prereleases", False)
         self.by_version = "{" in self.name
-        # How much of a tag it says: all of it, so many letters, or nothing at all.
+        # The number of literal characters in the name.
         self.text = len(re.sub(r"\{\w+\}|\*", "", self.name))
         if self.name == "a version":
             self.text = 0
@@ -332,7 +332,7 @@ class Tag:
         return re.sub(r"\{(\w+)\}", lambda m: numbers[m[1]], self.name)
 
 
-# An image without rules for tags has these.
+# The default rules of an image without tag rules.
 DEFAULT_TAGS = [{"name": "latest", "rule": "newest"}, {"name": "a version", "rule": "immutable"}]
 
 
@@ -396,7 +396,7 @@ class Rule:
         self.unruled = "tag" not in t
 
     def matches(self, repository):
-        """How well: the length of what matched, an exact name above all; or nothing."""
+        """The length of the matching pattern, infinity for an exact name, or 0 for no match."""
         if self.repository == repository:
             return float("inf")
         if self.repository.endswith("/*") and repository.startswith(self.repository[:-1]):
@@ -407,7 +407,7 @@ class Rule:
         return self.environments.get(tag.environment, self.strictest)
 
     def own(self, tag, short):
-        """The first of its rules that matches; of two names by version, the one with more text."""
+        """The first tag rule that matches. Among version templates, the one with the most literal text wins."""
         found = [t for t in self.tags if t.matches(tag, short)]
         if found and found[0].by_version:
             return max((t for t in found if t.by_version), key=lambda t: t.text)
@@ -447,14 +447,14 @@ class Policy:
 
 
 def ruled(rules, tag):
-    """The image that a tag is of, and the rule for it: of two, the one that says more. A short
-    version is a whole one where no other rule of its image has it."""
+    """The image and the rule for a tag. Of two matching rules, the more specific one wins. A short version
+    counts as a full version if no other rule of its image matches it."""
     found = [(r, r.own(tag, False) or r.own(tag, True)) for r in rules]
     return max(((r, t) for r, t in found if t), key=lambda pair: pair[1].text, default=(None, None))
 
 
 def quorum(rules, rule, expect):
-    """policy.md, "Environments": of several tags, the strictest; `--quorum` only raises it."""
+    """policy.md, "Environments": the strictest quorum of the tags. `--quorum` can only raise it."""
     n = rule.to_run
     if expect["purpose"] == "promote":
         found = [ruled(rules, tag) for tag in expect["tags"]]
@@ -472,7 +472,7 @@ def apart(row):
 
 
 def voices(builders, distinct):
-    """The most builders of whom no two share an operator, nor what else they must differ in."""
+    """The largest number of builders that pairwise differ in operator and in each `distinct` attribute."""
     if len(distinct) == 1:
         return len({b.voice["operator"] for b in builders})
     if len(distinct) > 2:
@@ -500,7 +500,7 @@ def voices(builders, distinct):
 
 
 class Statement:
-    """What was signed, as it stands there."""
+    """The fields of a signed statement."""
 
     def __init__(self, text):
         t = strict(text, "statement-malformed")
@@ -554,8 +554,8 @@ class Statement:
 
 
 class Provenance:
-    """What a statement of another type says (policy.md, "Other types"): which manifest came of which
-    commit. What it leaves open is `None`."""
+    """A statement of another type (policy.md, "Other types"). It links a manifest to a commit. A field that
+    the statement omits is `None`."""
 
     dissents = False
     sequence = target = None
@@ -599,7 +599,7 @@ class Provenance:
 
 
 def named(t, why):
-    """A repository and a digest: a subject, or what is disputed."""
+    """The repository and the digest of a subject or of a disputed image."""
     table(t, why, ["name", "digest"])
     need(type(t["name"]) is str and "/" in t["name"], why, "name")
     need(type(t["digest"]) is dict and set(t["digest"]) == {"sha256"}, "subject-ambiguous")
@@ -624,14 +624,14 @@ def statement(text):
 
 
 class SignedStatement:
-    """A proven statement by a builder of the policy, and what the policy makes of it."""
+    """A verified statement by a builder of the policy, with its status under the policy."""
 
     def __init__(self, st, builder, key, times):
         self.st, self.builder, self.key, self.times = st, builder, key, times
-        self.heard = True  # may disagree
+        self.heard = True  # the statement may disagree
         self.waived = False
         self.foreign = False  # is about another build, or another platform than its manifest's
-        self.reason = None  # why it does not count
+        self.reason = None  # the reason why it does not count
 
     def counts(self, manifest):
         return not self.reason and not self.st.dissents and self.st.manifest == manifest
@@ -669,8 +669,8 @@ def index_children(image):
 
 
 def the_child(child, declared, manifests, configs, rule):
-    """The manifest and configuration behind a descriptor; gives the platform and the
-    configuration's digest. Of one image without an index the configuration says the platform."""
+    """Reads the manifest and the configuration of a descriptor. Returns the platform and the configuration's
+    digest. For an image without an index, the platform comes from the configuration."""
     why = "child-malformed"
     text = manifests.get(child["digest"])
     need(text is not None, "child-absent", child["digest"])
@@ -752,10 +752,9 @@ def is_what(d, text, why):
 
 
 class Image:
-    """Point 1: every required platform once, beyond them optional ones, once each; each child's
-    configuration says the same platform. `refusals` is what refuses the image, `found` has
-    {platform: (manifest, configuration)} as far as they are known, `has` what the image has, in good
-    order or not."""
+    """Point 1: the index has each required platform once, and each optional platform at most once. Each
+    child's configuration names the same platform. `refusals` are the reasons against the image. `found` maps
+    each known platform to (manifest, configuration). `has` are the image's platforms, valid or not."""
 
     def __init__(self, rule, image, manifests, configs, expect):
         self.refusals, self.found, self.has = [], {}, set()
@@ -804,14 +803,14 @@ class Image:
             self.refusals.append(("platform-extra", p))
 
     def lacks(self, sequence):
-        """What a release of this sequence must have besides."""
+        """The missing platforms that a release of this sequence must have."""
         since = self.rule.since.items()
         return [p for p, s in since if self.whole and s <= sequence and p not in self.has]
 
 
 def their_build(rule, repository, expect, declared):
-    """Point 2: is it this build? What this refuses is about another build, and disagrees with
-    nothing here (policy.md, "Rules on time")."""
+    """Point 2: checks that a statement is about this build. A statement about another build is no
+    disagreement (policy.md, "Rules on time")."""
     st = declared.st
     if st.name not in (rule.names or [repository]):
         return "name-mismatch"
@@ -831,8 +830,8 @@ def their_build(rule, repository, expect, declared):
 
 
 def two_things(own, backed, manifest):
-    """Whether a builder says two things of one platform, in one group: by full statements, of
-    whatever manifests, or of one manifest by statements of other types."""
+    """Whether a builder states two contents for one platform in one group. Full statements conflict across
+    manifests. Statements of other types conflict only for the same manifest."""
     own = [s.st for s in own if s.heard]
     nars = {}
     for st in own:
@@ -843,7 +842,7 @@ def two_things(own, backed, manifest):
 
 
 def they_are_ambiguous(groups, backings, found):
-    """policy.md, "Other types": what speaks of one of several builds or platforms does not count."""
+    """policy.md, "Other types": a statement that fits several builds or platforms does not count."""
     builds = {s.st.group for declared in groups.values() for s in declared if s.heard}
     for b in backings:
         of = [g for g in builds if (g[0], g[3]) == (b.st.name, b.st.commit)]
@@ -853,9 +852,9 @@ def they_are_ambiguous(groups, backings, found):
 
 
 def their_agreement(here, backed, manifest, config):
-    """Point 3: the content that most builders voted for, of those that fit the manifest; none if
-    two have equally many (concepts.md, "How the decision goes", 4). Then whether anybody voted."""
-    # Who says two things supports neither.
+    """Point 3: the content with the most votes among those that fit the manifest, or none after a tie
+    (concepts.md, "How the decision goes", 4). The second value tells whether there is a voted content."""
+    # A builder with two conflicting statements supports neither.
     liars = {
         b
         for b in {s.builder for s in here}
@@ -869,8 +868,8 @@ def their_agreement(here, backed, manifest, config):
     if most:
         content = most[0][0] if len(most) == 1 or most[0][1] > most[1][1] else None
         return content, content is not None, here
-    # Nobody votes. Then one content alone differs from nothing, unless it is stated of this manifest
-    # and does not fit it.
+    # No vote counts. A single stated content then is no disagreement, unless it is stated for this manifest and does
+    # not fit it.
     declared = [s.st for s in here]
     if len({st.content for st in declared}) == 1:
         st = declared[0]
@@ -880,14 +879,14 @@ def their_agreement(here, backed, manifest, config):
 
 
 def their_objections(own, backed, manifest, agreed, voted, honest, disputes):
-    """Point 4: what a builder says against the release: by its statements on one platform, in one
-    group, and by those that dispute what the index has there. No reason not to count silences
-    them; only a revocation and a waiver do that."""
+    """Point 4: a builder's objections to the release. They come from its statements on one platform in one
+    group, and from its dissents against that platform's manifest. Only a revocation or a waiver removes an
+    objection."""
     contents = {s.st.content for s in own if s.heard}
     if two_things(own, backed, manifest):
         return "equivocation"
-    # policy.md, "Other types": a narHash that is not that of what is agreed, or where nobody votes,
-    # of what is stated. Of another manifest than the index's it says nothing.
+    # policy.md, "Other types": a narHash disagrees if it differs from the agreed one or, without votes, from the stated
+    # one. A narHash for a manifest outside the index is ignored.
     backed = [b for b in backed if b.st.manifest == manifest]
     others = {agreed[0]} if voted else {s.st.content[0] for s in honest}
     if any(b.st.nar is not None and others - {b.st.nar} for b in backed):
@@ -898,8 +897,8 @@ def their_objections(own, backed, manifest, agreed, voted, honest, disputes):
 
 
 def their_standing(policy, rule, expect, now, declared):
-    """Point 5: time, revocation, waivers, and who may vote. Only a revocation and a waiver take
-    away the voice to disagree."""
+    """Point 5: checks the time, revocations, waivers, and whether the builder may vote. Only a revocation or
+    a waiver removes the right to disagree."""
     st, key, times = declared.st, declared.key, declared.times
     if key.revoked == 0:
         declared.heard, declared.reason = False, "key-compromised"
@@ -943,7 +942,7 @@ def their_standing(policy, rule, expect, now, declared):
 
 
 class Group:
-    """What is stated of one build, held against the index."""
+    """The statements about one build, compared with the index."""
 
     def __init__(self, policy, rule, n, raised, image, group, declared, backings):
         found = image.found
@@ -957,7 +956,7 @@ class Group:
         self.group, self.commit, self.sequence, self.backings = group, commit, sequence, backings
         self.order = (sequence, commit, name, source or "", target or "")
         self.cells, self.have, self.full = {}, {}, {}
-        # By platform, who counts, with the git ref that is stated.
+        # For each platform, the builders that count, each with its stated git ref.
         self.ballots, self.n, self.distinct = {}, n, rule.distinct
         about = [s for s in declared + self.backings if s.heard]
         votes = [s for s in about if not s.st.dissents and s.reason in VALIDLY_CAST]
@@ -985,8 +984,8 @@ class Group:
                 if b.st.platform == p or b.st.platform is None and b.st.manifest == manifest
             ]
             agreed, voted, honest = their_agreement(here, backed, manifest, config)
-            # What disputes a manifest of the index stands there, whatever system it names. A
-            # platform that was left out of the index can still be disputed.
+            # A dissent against a manifest of the index applies to that manifest's platform, whatever system it names. A
+            # platform that is missing from the index can still be disputed.
             disputes = [
                 s
                 for s in declared
@@ -1024,7 +1023,7 @@ class Group:
                 short |= self.have[p] < n
                 self.full[p] = voices(full, rule.distinct)
                 self.ordered &= self.full[p] >= n
-        # A group that nobody may speak in is none, and statements of other types make none.
+        # A group exists only if it has a full statement that may disagree. Statements of other types create no group.
         self.speaks = any(s.heard for s in declared)
         self.word = next((w for w in WORDS if w in objections), "short" if short or silent else "met")
         self.lacks = image.lacks(self.sequence)
@@ -1052,14 +1051,14 @@ class Group:
         return group
 
     def states(self, wanted, n=None):
-        """Whether n voices state such a git ref, for every platform."""
+        """Whether n independent builders state such a git ref on every platform."""
         return all(
             voices([b for b, ref in declared if wanted(ref)], self.distinct) >= (n or self.n)
             for declared in self.ballots.values()
         )
 
     def enough(self, rule, tag):
-        """policy.md, "Environments": a tag asks for the votes of its own environment, and `--quorum` for more."""
+        """policy.md, "Environments": a tag needs the quorum of its own environment. `--quorum` can raise it."""
         return min(self.n, max(rule.bar(tag), self.raised))
 
     def versions(self, rule, n=None):
@@ -1183,8 +1182,8 @@ class Commits:
         )
 
     def rank(self, g: Group) -> tuple:
-        """promote.md, "Which release is promoted". If none is approved, the worst is reported, and of several the
-        one in which most agree."""
+        """promote.md, "Which release is promoted". If no release is approved, the worst one is reported. A
+        tie goes to the release with the most agreement."""
         met = g.word == "met"
         fitting = [(tag, name) for tag, name in self.requested if met and not self.refusal(g, tag, name)]
         ready = met and fitting == self.requested
@@ -1283,8 +1282,8 @@ def decide(case):
     rules = pol.of(case["repository"])
     if not rules:
         return answer("refused", note="no-rule")
-    # policy.md, "Several images in one repository": the tag tells which one a release is under, else
-    # what the votes say was built.
+    # policy.md, "Several images in one repository": the tag selects the image. Without a tag, the target in the votes
+    # selects it.
     tags = [*expect["tags"], *filter(None, [expect.get("tag")])]
     named = [r for r in rules if any(r is ruled(rules, tag)[0] for tag in tags)]
     answers = [decide_under(case, pol, rules, rule) for rule in named or rules]
@@ -1300,7 +1299,7 @@ def decide(case):
 def they_withdrew(everywhere, rule, found, groups):
     """policy.md, "Withdrawn releases"."""
     configs = {config for _, config in found.values()}
-    # Of all images of the policy, not of this repository alone.
+    # The withdrawals of all images of the policy apply, also those of other repositories.
     if any(configs & set(w["configs"]) for r in everywhere for w in r.withdrawn):
         return True
     index = {manifest for manifest, _ in found.values()}
@@ -1381,8 +1380,8 @@ def decide_under(case, pol, rules, rule):
 
 
 def otherwise(rejected, pol, proven, best, p, child, b):
-    """The cell of a builder that neither counts nor objects: from what it says of this platform in
-    the reported group, of its manifest in others, and from what proves nothing."""
+    """The cell of a builder that neither counts nor objects. It comes from its statements on this platform in
+    the reported group, on this manifest in other groups, and from its unverified statements."""
     if child is None:
         return "missing"
     own = [

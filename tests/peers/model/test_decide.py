@@ -1,4 +1,4 @@
-"""Tests of the model itself, by hand from docs/: `python3 test_decide.py`."""
+"""Tests of the model itself, derived by hand from docs/: `python3 test_decide.py`."""
 
 import hashlib
 import json
@@ -26,7 +26,7 @@ def digest(name):
 
 
 class Release:
-    """An index and what the registry has of it. Content `A` is what was pushed."""
+    """An index and its documents in the registry. The pushed content is `A`."""
 
     def __init__(self, *platforms):
         self.manifests, self.configs, self.children, self.of = {}, {}, [], {}
@@ -61,7 +61,7 @@ class Release:
 
 
 def policy(rule="", builders=THREE, quorum=2, platforms=("linux/amd64",), **of):
-    """One rule and builders, each its own operator; `of` has further lines for some of them."""
+    """A policy with one rule. Each builder is its own operator. `of` adds lines to some builders."""
     n = f"quorum = {quorum}\n" if quorum else ""
     lines = f'version = 1\n[[image]]\nrepository = "{APP}"\n'
     lines += f"platforms = {json.dumps(platforms)}\n{n}{rule}\n"
@@ -80,7 +80,7 @@ class Case(unittest.TestCase):
         self.expect = {"commit": None, "quorum": None, "purpose": "verify", "tags": []}
 
     def say(self, who, content="A", at="linux/amd64", times=(SIGNED,), **fields):
-        """A vote for what the index has at a platform; `A` fits it, any other content does not."""
+        """Adds a vote for the index's manifest of a platform. Only content `A` fits that manifest."""
         self.statements.append(self.statement(who, content, at, times, **fields))
 
     def statement(
@@ -256,7 +256,7 @@ class Index(Case):
 
 
 class Build(Case):
-    """Point 2: another build disagrees with nothing here."""
+    """Point 2: a statement about another build is no disagreement."""
 
     def setUp(self):
         super().setUp()
@@ -398,7 +398,7 @@ class Platforms(Case):
         self.policy = policy('since = { "linux/arm64" = 5 }')
         verdict = self.check("refused")
         self.assertEqual(verdict["platforms"]["linux/arm64"]["have"], 0)
-        # The older of two releases of one index is met.
+        # The index has two releases, and only the older one reaches the quorum.
         self.say("one", commit=OTHER_COMMIT, sequence=4)
         self.check("refused")
         self.say("two", commit=OTHER_COMMIT, sequence=4)
@@ -648,7 +648,7 @@ class Standing(Case):
         self.say("two")
         self.say("three", "C")
         self.check("met", three="rejected")
-        # Some of its times before, some after: counts not, and still disagrees.
+        # The statement has times before and after the revocation. It does not count, but it still disagrees.
         self.say("three", "C", times=("2025-12-01T00:00:00Z", SIGNED))
         self.check("dissent", three="dissent")
 

@@ -1,6 +1,6 @@
-# Evaluates the flake module with the little of nixpkgs, flake-parts and nix2container that it
-# needs: `settings` as in a user's flake, `perSystem` a function of the system. What nix2container
-# would be asked to build comes out as it was asked, unless `real` has what builds it.
+# Evaluates the flake module with stand-ins for nixpkgs, flake-parts and nix2container. `settings` are as in a user's
+# flake, and `perSystem` is a function of the system. The stand-in for nix2container returns its arguments, unless
+# `real` provides a builder.
 {
   settings ? { },
   perSystem ? _: { },
@@ -44,7 +44,7 @@ let
       );
   };
 
-  # Every option with what was set, or its default.
+  # The value of every option, or its default.
   fill =
     options: given:
     builtins.mapAttrs (
@@ -111,7 +111,7 @@ let
           system
           ;
       };
-      # Which attributes a module sets is known before any option is: there it may not depend on one.
+      # Nix evaluates the attribute names of a module before any option, so they must not depend on an option.
       config = builtins.seq (builtins.attrNames per.config) (fill per.options (perSystem system));
     in
     {

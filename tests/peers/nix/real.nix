@@ -1,5 +1,6 @@
-# What the module asks of nix2container and nixpkgs, so that images are really built: by the program of
-# nix2container, and by the shell, jq and musl-gcc of this machine, for there is no nixpkgs. `tools` is their PATH.
+# The functions of nix2container and nixpkgs that the module calls, implemented so that they build real images. The
+# tests have no nixpkgs, so these use nix2container's program and this machine's shell, jq and musl-gcc. `tools` is
+# their PATH.
 { system, tools }:
 let
   run =
@@ -9,7 +10,8 @@ let
         inherit name system;
         builder = "/bin/bash";
         PATH = tools;
-        # The shell is to end last: Nix kills what goes on without its outputs, as others do for a moment.
+        # The shell must exit last. Nix kills a builder that has closed its outputs, and some programs close them before
+        # they exit.
         args = [
           "-euc"
           "${script}\nexit"
@@ -17,7 +19,7 @@ let
       }
       // attributes
     );
-  # With structured attributes there are no variables but these.
+  # With structured attributes, Nix does not pass the attributes as variables.
   runCommand =
     name: attributes: script:
     if attributes ? __structuredAttrs then
@@ -26,7 +28,7 @@ let
       run name attributes script;
   file = name: text: builtins.toFile name (builtins.unsafeDiscardStringContext text);
 
-  # With what each path refers to, as nix2container reads it.
+  # The closure with the references of each path, in the format that nix2container reads.
   closure =
     paths: ignore:
     runCommand "closure.json"
@@ -68,7 +70,7 @@ let
         --max-layers ${toString maxLayers} --rewrites $rewritesPath --perms $permsPath ${toString layers}
     '';
 
-  # The database of Nix, with all that the layers have.
+  # The Nix database, with all store paths of the layers.
   database =
     layers:
     run "database" { } ''
@@ -92,7 +94,7 @@ in
       }:
       let
         configuration = run "config.json" { text = builtins.toJSON config; } ''printf %s "$text" >$out'';
-        # What the configuration names is in the image.
+        # The image contains the store paths that its configuration names.
         named = buildLayer {
           copyToRoot = copyToRoot ++ (if initializeNixDatabase then [ (database layers) ] else [ ]);
           inherit perms;
@@ -142,17 +144,17 @@ in
       '';
     inherit runCommand;
     jq = "/usr";
-    # That of this machine, with its libraries, which a program of its own starts it with.
+    # This machine's Nix with its libraries. A small launcher starts it with them.
     nix = run "nix" { } ''
       mkdir -p $out/bin $out/lib
       cp -L "$(command -v nix)" $(ldd "$(command -v nix)" | grep -o '/[^ ]*') $out/lib
       loader="$(cd $out/lib && echo ld-linux*)"
       musl-gcc -static -DLOADER="\"$loader\"" ${./start.c} -o $out/bin/nix
-      # Nix asks this one whether another machine builds.
+      # Nix runs this program to find out whether another machine takes the build.
       cp $out/bin/nix $out/bin/build-remote
       ln -s nix $out/lib/build-remote
     '';
-    # A program that needs nothing else.
+    # A program without dependencies.
     program =
       name: code:
       run name { source = file "${name}.c" code; } ''

@@ -1,4 +1,4 @@
-# Evaluates the NixOS module with the little of nixpkgs that it needs. `settings` are the values of its options.
+# Evaluates the NixOS module with a stand-in for nixpkgs. `settings` are the values of its options.
 settings:
 let
   lib = {

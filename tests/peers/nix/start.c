@@ -1,4 +1,4 @@
-/* Starts the program of its own name that lies in ../lib, with the libraries there. */
+/* Starts the program of the same name in ../lib, with the libraries of that folder. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-//! The manual pages and the completions, as those see them who read them.
+//! Checks the manual pages with mandoc, and the completions with bash.
 
 use std::fs;
 use std::path::Path;
@@ -22,7 +22,7 @@ fn lint_man_pages(mandoc: &Path) {
     assert!(files.len() > 15, "{files:?}");
     assert_eq!(run_successfully(Command::new(mandoc).args(["-T", "lint", "-W", "error"]).args(&files)), b"");
     let page = run_successfully(Command::new(mandoc).args(["-T", "utf8", "-O", "width=100"]).arg(files[0]));
-    // The version is at the left of the last line, where one looks for it.
+    // By convention, the last line of a manual page begins with the version.
     let page = String::from_utf8(page).unwrap();
     let last = page.trim_end().lines().next_back().unwrap();
     assert!(last.starts_with(concat!("quorate ", env!("CARGO_PKG_VERSION"))), "{last}");
@@ -31,7 +31,7 @@ fn lint_man_pages(mandoc: &Path) {
 fn bash_completes(bash: &Path) {
     let script =
         String::from_utf8(run_successfully(quorate_command().args(["completions", "bash"]))).unwrap();
-    // It is longer than an argument may be.
+    // The script is too long for an argument.
     let file = tempfile::NamedTempFile::new().unwrap();
     for (typed, offered) in [
         (&["quorate", "pro"][..], "promote"),

@@ -1,5 +1,6 @@
-//! The scripts that release quorate itself, run as `.github/workflows/publish.yml` runs them, against
-//! servers on loopback. What is released are the smallest programs of both architectures.
+//! Runs the scripts that release quorate as `.github/workflows/publish.yml` does, with servers on loopback.
+//!
+//! Minimal programs for both architectures replace the real program.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -67,7 +68,7 @@ fn release_own_image(crane: &Path) {
     let image = format!("{}/acme/quorate", env.host());
     let tag = format!("v{VERSION}");
 
-    // What a job of the tag `git_tag` does.
+    // Runs `.ci/publish` as a job for `git_tag` does.
     let publish = |git_tag: &str, words: &[&str]| {
         let git_ref = format!("refs/tags/{git_tag}");
         let job = github_job(PROJECT, "publish.yml", &git_ref, &commit);
@@ -81,7 +82,7 @@ fn release_own_image(crane: &Path) {
             .env("GITHUB_SHA", &commit)
             .env("QUORATE_IDENTITY_TOKEN", env.path("job.token"))
             .env("QUORATE_FULCIO_URL", fulcio.url())
-            // In a job, the checkout and the runner say these.
+            // In a real job, quorate infers these values from the checkout and the runner.
             .env("QUORATE_NO_INFER", "true")
             .env("QUORATE_COMMIT", &commit)
             .env("QUORATE_SEQUENCE", "1763700000")
@@ -94,21 +95,21 @@ fn release_own_image(crane: &Path) {
         (run.code == 0).then(|| run.stdout.trim().to_owned())
     };
 
-    // A tag that is not the version: nothing is asked of anybody.
+    // If the git tag is not the version, the script stops before any request.
     let run = publish("v99.0.0", &["candidate", "."]).exits(2);
     assert!(run.stderr.contains(&format!("the tag is v99.0.0, and Cargo.toml has version {VERSION}")));
     assert!(env.bed.registry.requests().is_empty());
 
-    // A candidate is no release.
+    // A candidate gets no release tag.
     let run = publish(&tag, &["candidate", "."]).exits(0);
-    assert!(run.stdout.contains("quorum-below-two"), "the policy is named weak: {}", run.stdout);
+    assert!(run.stdout.contains("quorum-below-two"), "no warning about the weak policy: {}", run.stdout);
     let candidate = named(&format!("git-{commit}")).unwrap();
     assert_eq!((named("latest"), named(VERSION)), (None, None));
 
     publish(&tag, &["promote"]).exits(0);
     assert_eq!((named("latest"), named(VERSION)), (Some(candidate.clone()), Some(candidate)));
 
-    // Once more: the candidate is written again, by tag and by digest, and nothing else; no vote is signed anew.
+    // A repeated job only writes the candidate again, by tag and by digest. It signs no second vote.
     env.bed.registry.clear_requests();
     publish(&tag, &["candidate", "."]).exits(0);
     let (candidate, logged) = (format!("/manifests/git-{commit}"), env.bed.registry.writes());
@@ -118,7 +119,7 @@ fn release_own_image(crane: &Path) {
     publish(&tag, &["promote"]).exits(0);
     assert!(env.bed.registry.writes().is_empty(), "{:?}", env.bed.registry.writes());
 
-    // Whoever votes as another workflow of the same project has no say.
+    // The vote of another workflow of the same project does not count.
     let policy = fs::read_to_string(format!("{ROOT}/.ci/release.toml")).unwrap();
     let policy = policy.replace("@IMAGE@", &image).replace("@REPOSITORY@", PROJECT);
     env.write("quorate.toml", policy.replace("publish.yml", "other.yml"));
@@ -163,7 +164,7 @@ fn same_packages() {
     assert_eq!([" quorate_oci-", " quorate-oci-"].map(|name| one.matches(name).count()), [4, 5], "{one}");
 }
 
-/// A stand-in for npm has one package published and one staged, and prints what it is asked to stage.
+/// A stand-in for npm has one published and one staged package. It prints each further package that the script stages.
 fn stage_on_npm() {
     let env = TestEnv::start();
     make_packages(env.folder());
@@ -239,7 +240,7 @@ fn build_previous_release() {
         git.args(["-c", "user.name=a", "-c", "user.email=a@r.example"]).args(words);
         run_successfully(git.current_dir(env.path("project")).env("HOME", env.folder()));
     };
-    // A stand-in for cargo: the program is the version of its source.
+    // A stand-in for cargo installs the file `version` as the program.
     fs::create_dir(env.path("tools")).unwrap();
     env.write(
         "tools/cargo",
@@ -286,7 +287,7 @@ fn check_deterministic_images() {
     assert!(env.bed.registry.requests().is_empty());
 }
 
-/// An image has no C library, and a node starts programs of its own architecture.
+/// The image has no C library, so its program must be static, and for the right architecture.
 fn check_startable_programs() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| folder.path().join(name);
@@ -309,8 +310,7 @@ fn check_startable_programs() {
     assert!(image(&file("arm64"), "arm64").status.success());
 }
 
-/// The archive of each target that the workflow builds has the name and the folder in it that
-/// `cargo binstall` is told of.
+/// Each archive of the workflow has the name and the folder that the metadata for `cargo binstall` states.
 fn check_binstall_names() {
     let manifest: toml::Table = fs::read_to_string(format!("{ROOT}/Cargo.toml")).unwrap().parse().unwrap();
     let told = &manifest["package"]["metadata"]["binstall"];

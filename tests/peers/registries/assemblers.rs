@@ -1,4 +1,4 @@
-//! The index of `assemble` beside those of other clients, and what these make of ours.
+//! Compares the index of `assemble` with the indexes of other clients, and lets these clients read it.
 
 use std::path::Path;
 
@@ -10,10 +10,10 @@ use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
-/// Starts a registry.
+/// Starts a registry from the path of its program.
 pub(crate) type StartRegistry = fn(&Path) -> RealRegistry;
 
-/// A registry of the distribution project that anyone may write to.
+/// Starts distribution without authentication.
 pub(crate) const START_OPEN_REGISTRY: StartRegistry =
     |program| RealRegistry::start_distribution(program, &RegistryAccess::Open);
 
@@ -45,7 +45,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-/// Pushes the image of each architecture under the candidate's name and the architecture.
+/// Pushes an image for each architecture, under the candidate tag with the architecture as its suffix.
 pub(crate) fn push_builds(project: &PeerProject, registry: &RealRegistry) -> Vec<BuiltImage> {
     let push = |(architecture, _): (&str, &str)| {
         let build = BuiltImage::new(&project.path(""), architecture, "hello");
@@ -64,20 +64,20 @@ fn tag_of(reference: &str) -> &str {
     reference.rsplit_once(':').unwrap().1
 }
 
-/// Assembles those images.
+/// Assembles the images of [`push_builds`] into an index.
 pub(crate) fn assemble(project: &PeerProject, target: &str) -> Value {
     let sources = ARCHITECTURES.map(|(architecture, _)| format!("{}-{architecture}", project.candidate()));
     project.run_json(0, &["assemble", target, &sources[0], &sources[1]])
 }
 
-/// What an index says of each child: its digest, size, media type and platform.
+/// The digest, size, media type and platform of each entry of an index.
 fn list_children(index: &[u8]) -> Vec<[Value; 4]> {
     let index: Value = serde_json::from_slice(index).unwrap();
     let children = index["manifests"].as_array().unwrap_or_else(|| panic!("{index:#}")).iter();
     children.map(|child| ["digest", "size", "mediaType", "platform"].map(|key| child[key].clone())).collect()
 }
 
-/// A client makes of the same images an index of the same children and platforms.
+/// From the same images, a client assembles an index with the same entries as ours.
 fn same_index(registry: &RealRegistry, client: Peer, program: &Path) {
     let project = PeerProject::logged_in_to(registry);
     push_builds(&project, registry);
@@ -116,7 +116,7 @@ fn index_is_read(registry: &RealRegistry, client: Peer, program: &Path) {
     }
 }
 
-/// A client finds the bundles of two builders, and nothing on the image that nobody attested.
+/// A client finds the bundles of two builders, and no bundle on the image without votes.
 fn bundles_are_found(registry: &RealRegistry, client: Peer, program: &Path) {
     let project = PeerProject::logged_in_to(registry);
     let builds = push_builds(&project, registry);

@@ -1,5 +1,5 @@
-//! Images that are elsewhere: layouts that other clients write and read, other registries, other
-//! repositories of a registry.
+//! Sources of `assemble` outside its repository: OCI layouts of other clients, other registries, and other
+//! repositories.
 
 use std::path::Path;
 
@@ -53,12 +53,12 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-/// A repository that no policy speaks of.
+/// A repository that the policy does not cover.
 fn mirror_repository(registry: &RealRegistry) -> String {
     format!("{}/mirror/app", registry.host())
 }
 
-/// `assemble` of sources that the policy says nothing of; the digest of the index.
+/// Runs `assemble` without a policy, and returns the digest of the index.
 fn assemble_at(project: &PeerProject, target: &str, source: &str) -> String {
     let mut command = project.command(&["assemble", target, source, "-o", "json"]);
     let report: Value =
@@ -66,7 +66,7 @@ fn assemble_at(project: &PeerProject, target: &str, source: &str) -> String {
     report["image"]["digest"].as_str().unwrap().to_owned()
 }
 
-/// A tag, its images and all of their blobs are in the repository `mirror/app`, to the byte.
+/// Asserts that `mirror/app` has the exact bytes of the index, its images and their blobs.
 fn assert_complete(registry: &RealRegistry, tag: &str, index: &[u8], builds: &[BuiltImage]) {
     let get = |path: &str| {
         let answer = client::get(registry.host(), &format!("/v2/mirror/app/{path}"), None).unwrap();
@@ -86,7 +86,7 @@ fn assert_complete(registry: &RealRegistry, tag: &str, index: &[u8], builds: &[B
     }
 }
 
-/// The candidate of a project, assembled: its digest and bytes.
+/// Assembles the candidate, and returns the digest and the bytes of its index.
 fn assemble_candidate(project: &PeerProject, registry: &RealRegistry) -> (String, Vec<u8>) {
     let report = assemble(project, &project.candidate());
     let digest = report["image"]["digest"].as_str().unwrap().to_owned();
@@ -95,8 +95,8 @@ fn assemble_candidate(project: &PeerProject, registry: &RealRegistry) -> (String
     (digest, index)
 }
 
-/// The image of each architecture under the candidate's name, its layers compressed: buildah
-/// leaves no others as they are.
+/// Pushes the candidate's images with compressed layers. buildah would compress plain layers, and so change the
+/// digests.
 fn push_compressed_builds(project: &PeerProject, registry: &RealRegistry) -> Vec<BuiltImage> {
     let mut builds = push_builds(project, registry);
     for (BuiltImage { image, .. }, (architecture, _)) in builds.iter_mut().zip(ARCHITECTURES) {
@@ -106,7 +106,7 @@ fn push_compressed_builds(project: &PeerProject, registry: &RealRegistry) -> Vec
     builds
 }
 
-/// What a client writes as a layout makes the index that it was made of, in another registry.
+/// A client copies an index to a layout. From this layout, `assemble` creates the same index in another registry.
 fn their_layout_is_a_source(registry: &Path, peer: Peer, program: &Path) {
     let [here, there] = [(); 2].map(|()| RealRegistry::start_distribution(registry, &RegistryAccess::Open));
     let project = PeerProject::logged_in_to(&here);
@@ -120,7 +120,10 @@ fn their_layout_is_a_source(registry: &Path, peer: Peer, program: &Path) {
         run_successfully(&mut command);
     }
     let layout = format!("oci:{}", folder.display());
-    // oras lists the images of the index beside it, crane gives no name, buildah makes another index.
+    // Each of three clients rules out one form of the source:
+    // - oras lists the images next to the index, so the layout has several entries.
+    // - crane writes no name.
+    // - buildah writes another index, so the digest differs.
     let sources = [
         ("only", layout.clone(), peer != Peer::Oras),
         ("named", format!("{layout}:app"), peer != Peer::Crane),
@@ -133,7 +136,7 @@ fn their_layout_is_a_source(registry: &Path, peer: Peer, program: &Path) {
     }
 }
 
-/// A client reads the layout that we write, and pushes what is in it.
+/// A client reads the layout that `assemble` writes, and pushes its content.
 fn our_layout_is_pushed(registry: &Path, peer: Peer, program: &Path) {
     let [here, there] = [(); 2].map(|()| RealRegistry::start_distribution(registry, &RegistryAccess::Open));
     let project = PeerProject::logged_in_to(&here);
@@ -153,7 +156,7 @@ fn our_layout_is_pushed(registry: &Path, peer: Peer, program: &Path) {
         run_successfully(&mut command);
     }
     if peer == Peer::Buildah {
-        // Of the same images, with bytes of its own.
+        // buildah writes its own index for the same images.
         let digest = assemble_at(&project, &format!("{}:ours", mirror_repository(&there)), &target);
         assert_eq!(digest, image::digest(&index));
         assert_complete(&there, "ours", &index, &builds);
@@ -162,7 +165,7 @@ fn our_layout_is_pushed(registry: &Path, peer: Peer, program: &Path) {
     }
 }
 
-/// From one registry to another, the images of a release make the same index.
+/// `assemble` copies the images to another registry, and creates the same index there.
 fn copy_between_registries(from: &RealRegistry, to: &RealRegistry) {
     let project = PeerProject::logged_in_to(from);
     let builds = push_builds(&project, from);
@@ -174,7 +177,7 @@ fn copy_between_registries(from: &RealRegistry, to: &RealRegistry) {
     }
 }
 
-/// The registry gives one repository the blobs of another; none of them passes through here.
+/// Within one registry, `assemble` mounts the blobs instead of transferring them.
 fn mount_between_repositories(program: &Path, start: StartRegistry) {
     let registry = start(program);
     let project = PeerProject::logged_in_to(&registry);
@@ -189,7 +192,7 @@ fn mount_between_repositories(program: &Path, start: StartRegistry) {
     assert_complete(&registry, "c", &index, &builds);
     let lines =
         |all: &[&str]| printed.lines().filter(|line| all.iter().all(|part| line.contains(part))).count();
-    // Each image has a configuration and a layer. 201: it is there; 202 would ask for its bytes.
+    // Each image has a configuration and a layer. 201 confirms a mount, and 202 would begin an upload.
     assert_eq!(lines(&["POST http", "/v2/mirror/app/blobs/uploads/", " 201"]), 4, "{printed}");
     assert_eq!(lines(&["POST http"]), 4, "{printed}");
     assert_eq!(lines(&["PUT http", "/blobs/"]), 0, "{printed}");
@@ -198,7 +201,7 @@ fn mount_between_repositories(program: &Path, start: StartRegistry) {
     }
 }
 
-/// Layers that skopeo compresses are read: programs of another machine are found in them.
+/// `--check-content` finds programs of another architecture in layers that skopeo has compressed.
 fn content_is_checked(registry: &RealRegistry, skopeo: &Path) {
     let project = PeerProject::logged_in_to(registry);
     let skopeo = Skopeo::new(skopeo, registry, &project);
@@ -223,7 +226,8 @@ fn content_is_checked(registry: &RealRegistry, skopeo: &Path) {
     });
     let target = format!("{}:checked", project.repository());
     for format in ["gzip", "zstd"] {
-        // Other content, for skopeo pushes no layer again that it compressed otherwise before.
+        // Each format gets its own content, because skopeo would reuse a layer that it has compressed in another
+        // format.
         let files: [(&str, &[u8], u32); 2] =
             [("bin/app", &minimal_elf("amd64"), 0o755), ("format", format.as_bytes(), 0o644)];
         let image = Image::build("linux", "arm64", None, &files);

@@ -1,4 +1,4 @@
-//! What quorate writes to a registry, held to the JSON schemas of the image specification.
+//! Validates the manifests that quorate writes against the JSON schemas of the image specification.
 
 use std::fs;
 use std::path::Path;
@@ -18,8 +18,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     })]
 }
 
-/// The index of `assemble` and the bundle manifest and fallback index of `attest` are valid; the
-/// same with one thing broken are not.
+/// The index of `assemble`, the manifest of a bundle and the referrers index are valid. With one broken field, they are
+/// not.
 fn valid_by_the_image_spec(check: &Path) {
     let registry = Registry::start(RegistryOptions { referrers: false, ..RegistryOptions::default() });
     let host = registry.host();
@@ -74,7 +74,7 @@ fn valid_by_the_image_spec(check: &Path) {
     }
 }
 
-/// What the schemas say of each document, a line each.
+/// Validates the documents, and returns one line for each.
 fn validate(check: &Path, folder: &Path, documents: &[(&str, &[u8])]) -> Vec<String> {
     fs::create_dir(folder).unwrap();
     let mut command = Command::new(check);

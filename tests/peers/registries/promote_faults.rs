@@ -26,7 +26,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             scenario(&|_| {
                 let registry = RealRegistry::start_distribution(program, &RegistryAccess::Open);
                 let opened = (Front::proxy_to(registry.host()), registry.has_referrers_api);
-                // They end with the trial.
+                // The registries must run until the test ends.
                 registries.lock().unwrap().push(registry);
                 opened
             });

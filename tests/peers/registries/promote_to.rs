@@ -1,5 +1,4 @@
-//! A release goes from one registry to another that nobody here wrote, with the votes on
-//! it, and as a proof pack.
+//! Promotes a release with its votes from one real registry to another, and verifies it there online and offline.
 
 use std::fs;
 
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::assemblers::{START_OPEN_REGISTRY, StartRegistry, assemble, push_builds};
 
-/// Each is the source of a release once, and once where it goes.
+/// Each registry is the source once, and the target once.
 const REGISTRY_PAIRS: [(Peer, StartRegistry, Peer, StartRegistry); 4] = [
     (Peer::DockerRegistry, START_OPEN_REGISTRY, Peer::Gitea, RealRegistry::start_gitea),
     (Peer::Gitea, RealRegistry::start_gitea, Peer::Distribution, START_OPEN_REGISTRY),

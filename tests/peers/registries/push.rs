@@ -1,4 +1,4 @@
-//! `quorate push` of golden data of nix2container to a registry, and what other clients make of it.
+//! Pushes the golden data of nix2container with `quorate push`, and reads the images with other clients.
 
 use std::fs;
 use std::path::Path;
@@ -33,7 +33,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![pushed, guarded, forge]
 }
 
-/// As it is and compressed, to a registry that asks who is there.
+/// Pushes plain and compressed layers to a registry that requires a login.
 fn push_with_login(golden: &Path, registry: &RealRegistry) {
     let project = PeerProject::logged_in_to(registry);
     let store = GoldenStore::new(golden, &project);
@@ -70,13 +70,13 @@ impl<'a> GoldenStore<'a> {
 }
 
 impl Drop for GoldenStore<'_> {
-    /// Store paths are read-only, which only root can remove as it is.
+    /// Store paths are read-only, so only root could remove them otherwise.
     fn drop(&mut self) {
         let _ = Command::new("chmod").args(["-R", "u+w"]).arg(&self.root).status();
     }
 }
 
-/// Configuration and layers are the golden ones to the byte; skopeo and buildah take the image.
+/// The pushed configuration and layers have exactly the golden bytes. skopeo and buildah accept the image.
 fn push_golden_images(golden: &Path, registry: &RealRegistry, skopeo: &Path, buildah: &Path) {
     let project = PeerProject::logged_in_to(registry);
     let store = GoldenStore::new(golden, &project);

@@ -1,5 +1,4 @@
-//! Registries that ask who is there: what becomes of those they do not know, and of tokens that
-//! run out.
+//! Registries that require a login or TLS: wrong passwords, untrusted certificates, and expiring tokens.
 
 use std::fs;
 use std::path::Path;
@@ -77,7 +76,7 @@ impl<'a> Publisher<'a> {
         Self { registry, project, skopeo, builds }
     }
 
-    /// `assemble` to a tag.
+    /// The `assemble` command for a tag.
     fn assemble_command(&self, tag: &str) -> Command {
         let target = format!("{}:{tag}", self.project.repository());
         let sources =
@@ -90,7 +89,7 @@ impl<'a> Publisher<'a> {
     }
 }
 
-/// The error of a run that ended without a decision.
+/// Runs a command that must exit with code 3, and returns its error.
 fn undecided_error(command: &mut Command) -> Value {
     let output = command.output().unwrap();
     assert_eq!(output.status.code(), Some(3), "{}", combined_output(&output));
@@ -143,8 +142,8 @@ fn loopback_over_tls(publisher: &Publisher) {
     assert!(publisher.tags().contains(&"wished".to_owned()));
 }
 
-/// A token is good for no more than two seconds, whatever is claimed, and the log takes longer:
-/// what `attest` asked for when it read the image is of no use when it attaches the bundle.
+/// A token expires after two seconds, while its service announces `claimed` seconds. The log takes longer than two
+/// seconds, so `attest` needs a new token to attach the bundle.
 fn a_token_may_run_out(registry: &Path, skopeo: &Path, claimed: u64) {
     let service = start_token_service(2, claimed);
     let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Token(&service));
@@ -160,8 +159,8 @@ fn a_token_may_run_out(registry: &Path, skopeo: &Path, claimed: u64) {
     let attested = publisher.project.attest(0, &candidate, "github", system, &publisher.builds[0], &[]);
     assert_eq!(attested["outcome"], "attested");
     let asked = service.requests();
-    assert!(asked.len() >= 2, "a new token was asked for: {asked:#?}");
+    assert!(asked.len() >= 2, "no second token was requested: {asked:#?}");
     assert!(asked.iter().all(|request| request.status == Some(200)));
     let again = publisher.project.attest(0, &candidate, "github", system, &publisher.builds[0], &[]);
-    assert_eq!(again["outcome"], "already", "the bundle is where it belongs");
+    assert_eq!(again["outcome"], "already", "the bundle was not attached");
 }

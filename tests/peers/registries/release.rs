@@ -30,7 +30,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         (Peer::Olareg, RealRegistry::start_olareg, "removed"),
         (Peer::Distribution, START_OPEN_REGISTRY, "removed"),
         (Peer::Gitea, RealRegistry::start_gitea, "removed"),
-        // It removes manifests alone.
+        // distribution 2.8 can only delete manifests, not tags.
         (Peer::DockerRegistry, START_OPEN_REGISTRY, "kept"),
     ];
     let untag = untag.into_iter().map(|(peer, start, becomes)| {
@@ -119,8 +119,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     jobs.into_iter().chain(untag).collect()
 }
 
-/// From two pushed images to a promoted release, its refusal when it is replaced, and its end by a
-/// dissent. `how` tells skopeo how to push, which makes layers of `layer_type`.
+/// Promotes a release of two images. Then `verify` refuses a replaced tag, and a dissent blocks the next promotion.
+///
+/// `how` has the options for skopeo's push, which give layers of `layer_type`.
 fn run_whole_release(registry: &RealRegistry, skopeo: &Path, how: &[&str], layer_type: &str) {
     let project = PeerProject::logged_in_to(registry);
     let skopeo = Skopeo::new(skopeo, registry, &project);
@@ -216,10 +217,11 @@ fn run_whole_release(registry: &RealRegistry, skopeo: &Path, how: &[&str], layer
     let cells = [("counted", ""), ("counted", ""), ("dissent", "signed-dissent")];
     assert_eq!(vote_matrix(&blocked), same_for_both_platforms("2 of 2", cells));
     assert_eq!(release_tags(&skopeo, &project), ["1.0.0", "latest"], "`1.0.1` does not exist");
-    assert_eq!(skopeo.fetch_manifest(&latest), foreign, "nothing put `latest` back unasked");
+    assert_eq!(skopeo.fetch_manifest(&latest), foreign, "a refused promotion moved `latest`");
 }
 
-/// `promote --untag`: what becomes of the tags of the single images. The images stay.
+/// `promote --untag` removes the tags of the single images if the registry can, and the images stay. `becomes` is the
+/// expected action.
 fn tags_of_single_images(registry: &RealRegistry, skopeo: &Path, becomes: &str) {
     let project = PeerProject::logged_in_to(registry);
     let skopeo = Skopeo::new(skopeo, registry, &project);
@@ -254,7 +256,8 @@ fn tags_of_single_images(registry: &RealRegistry, skopeo: &Path, becomes: &str) 
     skopeo.pull(&latest, &project.path("pulled"));
 }
 
-/// skopeo looks back 4, 8 and 32 MiB at these levels, where a layer is no single block.
+/// At these levels, skopeo compresses a large layer with a window of 4, 8 and 32 MiB. quorate refuses the largest
+/// window.
 fn zstd_at_levels(registry: &RealRegistry, skopeo: &Path) {
     let project = PeerProject::logged_in_to(registry);
     let skopeo = Skopeo::new(skopeo, registry, &project);
@@ -264,7 +267,7 @@ fn zstd_at_levels(registry: &RealRegistry, skopeo: &Path) {
         ("3", 0, "outcome", "attested"),
         ("20", 1, "reason", "layer-malformed"),
     ] {
-        // Other content, for skopeo pushes no layer again that it compressed otherwise before.
+        // Each level gets its own content, because skopeo would reuse a layer that it has compressed at another level.
         let numbers: Vec<_> = (0..400_000).map(|n: u32| format!("{level}{n}")).collect();
         let numbers = numbers.join(" ");
         let files: [(&str, &[u8], u32); 1] = [("numbers", numbers.as_bytes(), 0o644)];
@@ -282,7 +285,7 @@ fn zstd_at_levels(registry: &RealRegistry, skopeo: &Path) {
     }
 }
 
-/// Every platform, built with a message in it: architecture, system, build.
+/// The architecture, the system and an image for each platform. The images contain `message`.
 fn build_all_platforms(
     project: &PeerProject,
     message: &str,
@@ -295,7 +298,7 @@ fn build_all_platforms(
         .collect()
 }
 
-/// One builder attests every platform, twice: the second time there is nothing to say.
+/// One builder attests each platform twice. The second run must find the first vote.
 fn attest(
     registry: &RealRegistry,
     project: &PeerProject,
@@ -321,8 +324,10 @@ fn attest(
     }
 }
 
-/// On each manifest, a bundle of each of these builders. With the referrers API, no tags; without,
-/// a tag for each builder, and the fallback index. No other tags besides those of the project.
+/// Asserts that each manifest has one bundle of each builder.
+///
+/// With the referrers API, there are no vote tags. Without it, there is one tag for each builder, and the referrers
+/// tag.
 fn assert_vote_locations(
     registry: &RealRegistry,
     skopeo: &Skopeo,
@@ -373,12 +378,12 @@ fn release_tags(skopeo: &Skopeo, project: &PeerProject) -> Vec<String> {
     tags.filter(|tag| !tag.starts_with("sha256-") && !tag.starts_with(&candidate_tag())).collect()
 }
 
-/// The tag that is derived from a digest.
+/// The referrers tag of a digest.
 fn referrers_tag(digest: &str) -> String {
     digest.replace(':', "-")
 }
 
-/// An index of images that nobody attested, for the same platforms; the layout `foreign` holds it.
+/// Writes an index of images without votes to the layout `foreign`, and returns the index.
 fn foreign_index(project: &PeerProject) -> Vec<u8> {
     let builds = build_all_platforms(project, "mine-now");
     let children: Vec<_> = builds
@@ -427,7 +432,7 @@ fn vote_matrix(document: &Value) -> Vec<Row> {
     .collect()
 }
 
-/// The matrix in which both platforms look alike; a cell for each of [`BUILDERS`].
+/// A matrix with the same row for both platforms. `cells` has one cell for each of [`BUILDERS`].
 fn same_for_both_platforms(votes: &str, cells: [(&str, &str); 3]) -> Vec<Row> {
     let cells: Vec<_> = BUILDERS
         .iter()

@@ -1,5 +1,6 @@
-//! Many builders that attest one image in the same moment, on a registry without the referrers
-//! API: where others keep one list that all of them rewrite.
+//! Many builders attest one image at the same time, on a registry without the referrers API.
+//!
+//! Other tools lose votes here, because all builders rewrite one list.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -28,7 +29,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 fn all_votes_are_found(registry: &RealRegistry, rounds: usize) {
     let project = PeerProject::logged_in_to(registry);
     let voters: Vec<_> = (0..VOTERS).map(|number| format!("voter-{number}")).collect();
-    // The quorum is everybody: one vote less, and it is short.
+    // The quorum needs all builders, so one lost vote fails the test.
     let mut policy = format!(
         "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\"]\nquorum = {VOTERS}\n",
         project.repository()

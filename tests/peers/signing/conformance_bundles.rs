@@ -1,7 +1,7 @@
-//! The DSSE bundles of the public conformance suite of Sigstore, made by its production, its
-//! staging and its testers, judged as evidence is: on ring, under the trusted root of each case.
+//! Verifies the DSSE bundles of Sigstore's public conformance suite, each with the trusted root of its case.
 //!
-//! What they say is no vote, so that the bundle is proven first and its statement read after.
+//! Their statements are not votes. So the tests verify the signature first, and then check that the statement is
+//! rejected.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -20,19 +20,19 @@ use sigstore_trust_root::SIGSTORE_PRODUCTION_TRUSTED_ROOT;
 const ISSUER: &str = "https://token.actions.githubusercontent.com";
 const SAN: &str = "https://github.com/sigstore-conformance/extremely-dangerous-public-oidc-beacon/.github/workflows/extremely-dangerous-oidc-beacon.yml@refs/heads/main";
 
-/// Every DSSE bundle of the suite, and what it comes to.
+/// Each DSSE bundle of the suite, with the expected result.
 const CASES: [(&str, Result<(), Reason>); 15] = [
-    // Rekor v1, `dsse`, of the public-good instance.
+    // From the public-good instance, with `dsse` entries in Rekor v1.
     ("happy-path-intoto-in-dsse-v3", Ok(())),
     ("dsse-invalid-sig_fail", Err(Reason::SignatureInvalid)),
     ("dsse-mismatch-envelope_fail", Err(Reason::LogEntry)),
     ("dsse-mismatch-sig_fail", Err(Reason::LogEntry)),
-    // Rekor v2, of staging.
+    // From the staging instance, with entries in Rekor v2.
     ("rekor2-dsse-happy-path", Ok(())),
     ("rekor2-dsse-invalid-sig_fail", Err(Reason::SignatureInvalid)),
     ("rekor2-dsse-mismatch-envelope_fail", Err(Reason::LogEntry)),
     ("rekor2-dsse-mismatch-sig_fail", Err(Reason::LogEntry)),
-    // Bundles of version 0.2 are none of ours, whatever else they are.
+    // quorate rejects bundles of version 0.2 before any other check.
     ("intoto-with-custom-trust-root", Err(Reason::BundleVersion)),
     ("intoto-expired-certificate_fail", Err(Reason::BundleVersion)),
     ("intoto-log-entry-mismatch_fail", Err(Reason::BundleVersion)),
@@ -42,7 +42,7 @@ const CASES: [(&str, Result<(), Reason>); 15] = [
     ("bundle-malformed-json_fail", Err(Reason::BundleMalformed)),
 ];
 
-/// Those of version 0.2 in the dress of 0.3: Rekor v1, `intoto`.
+/// The bundles of version 0.2 after a conversion to 0.3. They have `intoto` entries in Rekor v1.
 const AS_0_3: [(&str, Result<(), Reason>); 6] = [
     ("intoto-with-custom-trust-root", Ok(())),
     ("intoto-expired-certificate_fail", Err(Reason::CertificateTime)),
@@ -56,7 +56,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("dsse_bundles_of_the_conformance_suite", [Peer::ConformanceCases], |[suite]| {
             assert_cases(&CASES, |name| judge_case(suite, name, <[u8]>::to_vec));
-            // Those of signed files are refused for that alone; no DSSE case is left out.
+            // Each other case must be a signed file, which quorate rejects. So the table lacks no DSSE case.
             let listed: BTreeSet<&str> = CASES.iter().map(|(name, _)| *name).collect();
             let mut others = 0;
             for entry in fs::read_dir(suite).unwrap() {
@@ -96,7 +96,7 @@ fn assert_cases(cases: &[(&str, Result<(), Reason>)], judge: impl Fn(&str) -> Re
     for (name, expected) in cases {
         let found = judge(name);
         let code = found.as_ref().copied().map_err(|(reason, _)| *reason);
-        // What ring cannot do would pass for a refusal.
+        // An unsupported algorithm must not count as the expected refusal.
         let cannot = found.as_ref().is_err_and(|(_, why)| why.to_lowercase().contains("unsupported"));
         if code != *expected || cannot {
             wrong.push(format!("{name}: expected {expected:?}, found {found:?}"));
@@ -105,8 +105,8 @@ fn assert_cases(cases: &[(&str, Result<(), Reason>)], judge: impl Fn(&str) -> Re
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// One case, under its own trusted root and for the one identity of the suite; where it is proven,
-/// that its statement is no vote.
+/// Verifies one case for the identity of the suite. If the signature is valid, asserts that the statement is not a
+/// vote.
 fn judge_case(suite: &Path, name: &str, convert: impl Fn(&[u8]) -> Vec<u8>) -> Result<(), (Reason, String)> {
     let bytes = convert(&fs::read(suite.join(name).join("bundle.sigstore.json")).unwrap());
     let proven = prove_bundle(&bytes, &load_trust(suite, name), &suite_signer())?;
@@ -144,7 +144,7 @@ fn load_trust(suite: &Path, name: &str) -> SigstoreTrust {
     SigstoreTrust::from_json(&root).unwrap()
 }
 
-/// The same bundle with the version, and the one certificate, of 0.3.
+/// Converts a bundle to version 0.3, which has one certificate instead of a chain.
 fn to_version_0_3(bytes: &[u8]) -> Vec<u8> {
     let mut bundle: Value = serde_json::from_slice(bytes).unwrap();
     bundle["mediaType"] = "application/vnd.dev.sigstore.bundle.v0.3+json".into();

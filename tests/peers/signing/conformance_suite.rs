@@ -1,5 +1,6 @@
-//! The public suite sigstore-conformance, each case by path and by digest, run by the client in
-//! `sigstore_conformance.rs`: what the crates below quorate make of it, on ring.
+//! Runs the public suite sigstore-conformance with the client in `sigstore_conformance.rs`.
+//!
+//! This tests the `sigstore-*` crates with ring as their provider. Each case runs with a path and with a digest.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +10,7 @@ use libtest_mimic::Trial;
 use quorate_bed::image;
 use quorate_support::peers::{Peer, Peers};
 
-/// The subcommand by which this program becomes the client.
+/// The subcommand that makes this program act as the client.
 pub(crate) const COMMAND: &str = "verify-bundle";
 
 const IDENTITY: &str = "https://github.com/sigstore-conformance/extremely-dangerous-public-oidc-beacon/.github/workflows/extremely-dangerous-oidc-beacon.yml@refs/heads/main";
@@ -34,7 +35,7 @@ fn run_suite(suite: &Path) {
         for artifact in [path, image::digest(&fs::read(&artifact).unwrap())] {
             let output = run_client(case, &artifact);
             let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-            // What could not be judged is no refusal.
+            // An unsupported algorithm or a crash must not count as a refusal.
             let judged = !printed.contains("Unsupported")
                 && !printed.contains("Usage:")
                 && !printed.contains("panicked");
@@ -50,12 +51,12 @@ fn run_suite(suite: &Path) {
             }
         }
     }
-    eprintln!("sigstore-conformance: {right} of {} as the suite says", 2 * cases.len());
+    eprintln!("sigstore-conformance: {right} of {} results are as expected", 2 * cases.len());
     assert!(wrong.is_empty(), "{wrong:#?}");
     assert_eq!((right, cases.len()), (140, 70));
 }
 
-/// Runs the client as the suite's protocol says.
+/// Runs the client with the arguments that the suite's protocol defines.
 fn run_client(case: &Path, artifact: &str) -> Output {
     let text = |name: &str, default: &str| fs::read_to_string(case.join(name)).unwrap_or(default.to_owned());
     let mut command = Command::new(std::env::current_exe().unwrap());

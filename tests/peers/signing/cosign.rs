@@ -1,5 +1,8 @@
-//! cosign, with a Rekor and a timestamp authority of the Sigstore project: it takes what `attest`
-//! made, its attestations are votes, and what it refuses is refused.
+//! Tests with cosign, a real Rekor and a real timestamp authority.
+//!
+//! - cosign accepts the bundles of `attest`.
+//! - The attestations of cosign count as votes.
+//! - Both tools get the same changed bundles.
 
 use std::fs;
 use std::path::Path;
@@ -93,8 +96,7 @@ pub(crate) fn cosign_verify_command(
     command
 }
 
-/// Every attestation that three builders made of two platforms holds, for its key and type and
-/// under its trusted root; for no other.
+/// cosign accepts the votes of three builders for two platforms, but only with the right key, type and trusted root.
 fn attestations_hold(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let project = services.project(registry);
     let builds = push_builds(&project, registry);
@@ -108,7 +110,7 @@ fn attestations_hold(registry: &RealRegistry, services: &SigstoreServices, cosig
             cosign_verify_command(cosign, &project, root, &key, kind, &manifest).output().unwrap()
         };
         let nothing = judged("github", BUILD, &root);
-        assert!(!nothing.status.success(), "nobody has attested yet: {}", combined_output(&nothing));
+        assert!(!nothing.status.success(), "the image has no vote yet: {}", combined_output(&nothing));
         for builder in builders {
             project.attest(0, &project.candidate(), builder, system, build, &[]);
         }
@@ -126,7 +128,7 @@ fn attestations_hold(registry: &RealRegistry, services: &SigstoreServices, cosig
             assert_eq!(statement["predicate"]["configDigest"], build.image.config_digest);
         }
         project.run(0, &["key", "generate", &format!("{system}.key")]);
-        // The embedded log and authority.
+        // This root has the embedded log and timestamp authority, which signed none of the votes.
         let strangers = project.path("trusted_root.json");
         for (key, kind, root, why) in [
             (system, BUILD, &root, "a key that signed nothing"),
@@ -141,7 +143,7 @@ fn attestations_hold(registry: &RealRegistry, services: &SigstoreServices, cosig
     assert_eq!(tree.matches(BUILD).count(), builders.len(), "{tree}");
 }
 
-/// What `cosign tree` shows of an image.
+/// The output of `cosign tree` for an image.
 fn cosign_tree(cosign: &Path, project: &PeerProject, build: &BuiltImage) -> String {
     let mut tree = cosign_command(cosign, &project.path(""));
     tree.args(["tree", "--allow-http-registry"]);
@@ -149,15 +151,14 @@ fn cosign_tree(cosign: &Path, project: &PeerProject, build: &BuiltImage) -> Stri
     String::from_utf8(run_successfully(&mut tree)).unwrap()
 }
 
-/// What `cosign attest` signs, of our predicate, with a key of cosign, is a vote; the first vote
-/// beside it makes the quorum.
+/// `cosign attest` signs our predicate with its own key. This counts as a vote, and completes the quorum.
 fn attestations_are_votes(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let project = services.project(registry);
     let builds = push_builds(&project, registry);
     let candidate = project.candidate();
     assemble(&project, &candidate);
     run_successfully(cosign_command(cosign, &project.path("")).arg("generate-key-pair"));
-    // cosign keeps its private keys in a form of its own.
+    // cosign has its own format for private keys, so only the public key is shared.
     fs::rename(project.path("cosign.pub"), project.path("garnix.key.pub")).unwrap();
     let promote = ["promote", &candidate, "--tag", "1.0.0"];
     for (build, (_, system)) in builds.iter().zip(ARCHITECTURES) {
@@ -188,8 +189,7 @@ fn attestations_are_votes(registry: &RealRegistry, services: &SigstoreServices, 
     assert_eq!(verified["ignored"], json!([]));
 }
 
-/// The record of a promotion holds for the gate's key, on the index and on nothing else; what a
-/// builder signed does not hold as one.
+/// cosign accepts the record of a promotion only for the index, with the key and the type of the record.
 fn record_holds(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let project = services.project(registry);
     let builds = push_builds(&project, registry);
@@ -229,16 +229,20 @@ fn record_holds(registry: &RealRegistry, services: &SigstoreServices, cosign: &P
     }
 }
 
-/// A change of a bundle, given another one by the same builder.
+/// Changes a bundle. The second argument is another bundle of the same builder.
 type Change = fn(&mut Value, &Value);
 
 const ENTRY: &str = "/verificationMaterial/tlogEntries/0";
 const CHECKPOINT: &str = "/verificationMaterial/tlogEntries/0/inclusionProof/checkpoint/envelope";
 const TIMESTAMPS: &str = "/verificationMaterial/timestampVerificationData";
 
-/// What is done to a bundle, whether cosign takes it nevertheless, and what quorate says. cosign
-/// makes the log entry anew from the envelope and the key, takes size and root from the checkpoint,
-/// and asks for no timestamp of a key.
+/// Changes of a bundle: the description, the change, whether cosign accepts the bundle, and the result of quorate.
+///
+/// cosign accepts some changed bundles for these reasons:
+///
+/// - It rebuilds the log entry from the envelope and the key.
+/// - It takes the size and the root hash from the checkpoint.
+/// - It requires no timestamp for a signature with a key.
 #[rustfmt::skip]
 const BUNDLE_CHANGES: [(&str, Change, bool, &str); 24] = [
     ("nothing", |_, _| {}, true, "holds"),
@@ -264,10 +268,10 @@ const BUNDLE_CHANGES: [(&str, Change, bool, &str); 24] = [
     ("another checkpoint signature", |b, _| *b.pointer_mut(CHECKPOINT).unwrap() = forged_checkpoint(b, CHECKPOINT), false, "log-proof"),
     ("the timestamp of another bundle", |b, o| copy_field(b, o, TIMESTAMPS), true, "timestamp-invalid"),
     ("no timestamp", |b, _| remove_field(b, "/verificationMaterial", "timestampVerificationData"), true, "no-verified-time"),
-    ("a member that nobody knows", |b, _| b["extra"] = true.into(), false, "bundle-malformed"),
+    ("an unknown member", |b, _| b["extra"] = true.into(), false, "bundle-malformed"),
 ];
 
-/// Every bundle is attached to an image of its own, and judged there by both.
+/// Attaches each changed bundle to its own image, and verifies the image with both tools.
 fn bundles_are_judged(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let project = services.project(registry);
     let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();
@@ -310,8 +314,7 @@ fn bundles_are_judged(registry: &RealRegistry, services: &SigstoreServices, cosi
     assert!(differs.is_empty(), "{}", differs.join("\n\n"));
 }
 
-/// One bundle, logged to a second log: it holds where the trusted root names that log as well, and
-/// not where it names the first alone.
+/// Both tools accept a bundle from a second log only if the trusted root contains this log.
 fn logs_are_judged(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let mut project = services.project(registry);
     let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();

@@ -1,5 +1,5 @@
-//! The services of the Sigstore project for signers without a key: Fulcio, a certificate
-//! transparency log behind it, Rekor, a timestamp authority. The issuer of the tokens is ours.
+//! The real Sigstore services for keyless signing: Fulcio, a certificate transparency log, Rekor and a timestamp
+//! authority. Only the issuer of the tokens is a test server.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -16,41 +16,41 @@ use quorate_support::peers::registries::RealRegistry;
 use quorate_support::peers::services::{START_TIME_OPTION, SigstoreServices};
 use serde_json::Value;
 
-/// What [`KeylessServices::start`] needs, in its order.
+/// The peers for [`KeylessServices::start`], in the order of its argument.
 pub(crate) const KEYLESS_PEERS: [Peer; 5] =
     [Peer::Fulcio, Peer::CtLog, Peer::RekorServer, Peer::TimestampServer, Peer::Cosign];
-/// The source and the ref that the builders build.
+/// The source repository that the builders build.
 const SOURCE: &str = "git+https://github.com/acme/app";
 const MAIN: &str = "refs/heads/main";
-/// Builders, their operators, the repositories of their workflows, and what says which commit was
-/// built: two of them build what others wrote.
+/// Each builder with its operator, the repository of its workflow, and its `claims` setting. Two builders rebuild the
+/// source of another repository.
 const JOBS: [(&str, &str, &str, &str); 3] = [
     ("github", "GitHub", "acme/app", "source"),
     ("garnix", "Garnix", "rebuilders/acme", "workflow"),
     ("basement", "Acme", "basement/acme", "workflow"),
 ];
-/// What Fulcio makes of the claims of GitHub, from its own configuration (`config/identity`).
+/// Fulcio's mapping of GitHub's claims, based on its own configuration (`config/identity`).
 const CLAIMS: &str = include_str!("../fulcio.yaml");
 
-/// All of them, until this is dropped.
+/// The running services. They stop when this value is dropped.
 pub(crate) struct KeylessServices {
     /// Rekor and the timestamp authority.
     pub(crate) services: SigstoreServices,
-    /// Who gives the jobs their tokens.
+    /// The issuer of the jobs' identity tokens.
     pub(crate) issuer: Issuer,
     fulcio: SocketAddr,
     _authority: ServerProcess,
-    /// The log of certificates, while it runs.
+    /// The certificate transparency log, while it runs.
     log: Option<ServerProcess>,
 }
 
 impl KeylessServices {
-    /// Starts all, and has cosign write down whom to trust and where to sign.
+    /// Starts the services. cosign writes their trusted root and their signing configuration.
     pub(crate) fn start(peers: [&Path; 5]) -> Self {
         Self::start_with(peers, true)
     }
 
-    /// Starts all, with or without a certificate transparency log.
+    /// Starts the services, with or without a certificate transparency log.
     pub(crate) fn start_with([fulcio, ct_log, rekor, tsa, cosign]: [&Path; 5], is_logged: bool) -> Self {
         let services = SigstoreServices::start(rekor, tsa, cosign);
         let issuer = Issuer::start_discoverable();
@@ -76,9 +76,9 @@ impl KeylessServices {
         command.args(["serve", "--host=127.0.0.1", "--grpc-host=127.0.0.1", "--ca=fileca"]);
         command.arg(format!("--port={}", http.port())).arg(format!("--grpc-port={}", grpc.port()));
         command.arg("--fileca-cert").arg(file("fulcio.pem")).arg("--fileca-key").arg(file("fulcio.key"));
-        // It wants a password, and takes a key without one.
+        // Fulcio requires this option, even if the key has no password.
         command.args(["--fileca-key-passwd=none", "--fileca-watch=false"]);
-        // Metrics are for every interface, and the socket has one name for all on the machine.
+        // By default, each Fulcio on a machine uses the same metrics port and the same socket.
         command.args(["--metrics-port=0", "--legacy-unix-domain-socket"]).arg(file("fulcio.socket"));
         command.arg(if is_logged {
             format!("--ct-log-url=http://{log}/test")
@@ -117,17 +117,15 @@ impl KeylessServices {
         self.services.configure(cosign, &trusted, &named);
     }
 
-    /// Kills the log of certificates. It cannot come back: its key was its own.
+    /// Kills the certificate transparency log. It cannot restart, because its key was only in memory.
     pub(crate) fn stop_certificate_log(&mut self) {
         self.log = None;
     }
 
-    /// Where Fulcio listens.
     pub(crate) fn fulcio_address(&self) -> SocketAddr {
         self.fulcio
     }
 
-    /// The base URL of Fulcio.
     fn fulcio_url(&self) -> String {
         format!("http://{}", self.fulcio)
     }
@@ -137,7 +135,7 @@ impl KeylessServices {
         self.make_keyless(PeerProject::logged_in_to(registry))
     }
 
-    /// Makes the builders of a project workflows, which sign with these services.
+    /// Replaces the builders of a project with workflows that sign with these services.
     pub(crate) fn make_keyless(&self, mut project: PeerProject) -> PeerProject {
         project.environment.extend(self.services.environment());
         project.environment.push(("QUORATE_FULCIO_URL", self.fulcio_url().into()));
@@ -146,14 +144,14 @@ impl KeylessServices {
         project
     }
 
-    /// A new token of a builder's job, in a file.
+    /// Writes a new identity token for a builder's job, and returns the file.
     pub(crate) fn write_token(&self, project: &PeerProject, builder: &str) -> PathBuf {
         let file = project.path(&format!("{builder}.token"));
         fs::write(&file, self.issuer.token(&job_claims(builder))).unwrap();
         file
     }
 
-    /// The command by which a builder attests what it built for one system.
+    /// The `attest` command of a builder for one system.
     pub(crate) fn attest_command(
         &self,
         project: &PeerProject,
@@ -169,7 +167,7 @@ impl KeylessServices {
     }
 }
 
-/// The policy of a project, with builders that these names and this issuer make.
+/// The policy of a project, with builders that have this issuer and these certificate names.
 pub(crate) fn keyless_policy(project: &PeerProject, san: impl Fn(&str) -> String, issuer: &str) -> String {
     let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();
     let mut policy = policy.split("\n[[builder]]").next().unwrap().to_owned();
@@ -184,7 +182,7 @@ pub(crate) fn keyless_policy(project: &PeerProject, san: impl Fn(&str) -> String
     policy
 }
 
-/// What a builder says of a build, but for the result.
+/// The options of `attest` that describe a build, except `--result`.
 pub(crate) fn build_arguments<'a>(built: &'a BuiltImage, system: &'a str) -> [&'a str; 13] {
     let config = &built.image.config_digest;
     #[rustfmt::skip]
@@ -209,12 +207,12 @@ fn repository(builder: &str) -> &'static str {
     JOBS.iter().find(|(name, ..)| *name == builder).unwrap().2
 }
 
-/// The builders.
+/// The names of the builders.
 pub(crate) fn builders() -> [&'static str; 3] {
     JOBS.map(|(builder, ..)| builder)
 }
 
-/// Every system with each builder.
+/// Each pair of system and builder, with the position of the system in `ARCHITECTURES`.
 pub(crate) fn all_builder_systems() -> impl Iterator<Item = (usize, &'static str, &'static str)> {
     let systems = ARCHITECTURES.iter().enumerate();
     systems.flat_map(|(at, (_, system))| builders().map(|builder| (at, *system, builder)))

@@ -1,5 +1,5 @@
-//! Bundles that `attest` made without a key, before two verifiers that nobody here wrote; and one
-//! that another signer made without a key, as a vote.
+//! sigstore-js and sigstore-python verify the keyless bundles of `attest`. A keyless bundle of sigstore-python counts
+//! as a vote.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -60,7 +60,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-/// A project whose one builder is its own CI job.
+/// A project whose only builder is its own CI job.
 struct KeylessProject {
     registry: Registry,
     project: PeerProject,
@@ -99,14 +99,14 @@ impl KeylessProject {
         if version == 1 { self.rekor.url() } else { self.project.log.url() }
     }
 
-    /// A token of the job, in a file.
+    /// Writes an identity token of the job, and returns the file.
     fn write_token(&self) -> PathBuf {
         let file = self.project.path("token");
         fs::write(&file, self.issuer.token(&github_job("acme/app", "build.yml", MAIN, COMMIT))).unwrap();
         file
     }
 
-    /// The bundle that the job attaches, logged to that version of Rekor.
+    /// Attests a new image with this version of Rekor, and returns the bundle.
     fn attest(&self, version: u8, name: &str) -> Value {
         let (build, image) = self.project.push_and_assemble(name);
         let rekor = self.rekor_url(version);
@@ -119,14 +119,14 @@ impl KeylessProject {
     }
 }
 
-/// Six bundles of the job, logged to that version of Rekor.
+/// Six keyless bundles, logged to this version of Rekor.
 pub(crate) fn make_keyless_bundles(version: u8) -> SampleBundles {
     let keyless_project = KeylessProject::new();
     let bundles = (0..6).map(|number| keyless_project.attest(version, &format!("hello-{number}"))).collect();
     SampleBundles { registry: keyless_project.registry, project: keyless_project.project, bundles }
 }
 
-/// What the builder says, but for the result.
+/// The options of `attest` that describe a build, except `--result`.
 fn build_arguments(build: &BuiltImage) -> [&str; 12] {
     let (_, system) = ARCHITECTURES[0];
     let config = &build.image.config_digest;
@@ -146,7 +146,9 @@ fn build_arguments(build: &BuiltImage) -> [&str; 12] {
     ]
 }
 
-/// A verifier, run on a trusted root, a SAN, an issuer and bundles, prints a line for each bundle.
+/// Checks that a verifier accepts valid bundles, and rejects changed bundles and other identities.
+///
+/// `verifier` gets a trusted root, a SAN, an issuer and bundles. Its command prints one line for each bundle.
 fn check_with_verifier(version: u8, verifier: impl Fn(&Path, &str, &str, &[PathBuf]) -> Command) {
     let keyless_project = KeylessProject::new();
     let project = &keyless_project.project;
@@ -189,7 +191,7 @@ fn check_with_verifier(version: u8, verifier: impl Fn(&Path, &str, &str, &[PathB
     }
 }
 
-/// sigstore-python signs what `quorate predicate` says, with the token of the job.
+/// sigstore-python signs the output of `quorate predicate` with the token of the job. The bundle counts as a vote.
 fn count_python_signature(python: &Path, version: u8) {
     let keyless_project = KeylessProject::new();
     let project = &keyless_project.project;

@@ -1,6 +1,6 @@
-//! The decision, beside a second model of it in another language, written from docs/policy.md and
-//! docs/concepts.md alone, without a look at crates/verify/src/policy: `model/decide.py` judges random cases that
-//! the crate's own tests write.
+//! Compares the decision with a second model in Python, on random cases from the unit tests of the verifier.
+//!
+//! `model/decide.py` is based only on docs/policy.md and docs/concepts.md, and not on the Rust code.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 use libtest_mimic::Trial;
 use quorate_support::peers::{Peer, Peers};
 
-/// How many streams of cases, and how many cases in each.
+/// Each seed gives one stream of `CASES` cases.
 const SEEDS: [u64; 2] = [1, 2];
 const CASES: usize = 8_000;
 
@@ -33,7 +33,7 @@ fn script(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/peers/model").join(name)
 }
 
-/// One program writes the cases into a pipe, the other reads them.
+/// The unit test writes the cases into a pipe, and the model reads them.
 fn compare(python: &Path, writer: &Path, seed: u64) {
     let folder = tempfile::tempdir().unwrap();
     let pipe = folder.path().join("cases");

@@ -1,8 +1,9 @@
-//! Genuine bundles, mutated at random, before quorate and before sigstore-python: what both say of
-//! each kind of mutation stands in `mutations/`, a file for each kind of bundle, and nothing else may
-//! be stated. Bundles that only quorate accepts come first there.
+//! Gives randomly mutated bundles to quorate and to sigstore-python.
 //!
-//! `QUORATE_SEED` is a number above 0; each makes other mutants.
+//! `mutations/` has a table for each kind of bundle, with the results of both verifiers for each mutation. Any other
+//! result fails the test. Mutants that only quorate accepts come first in a table.
+//!
+//! `QUORATE_SEED` selects other mutants. It must be above 0.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
@@ -24,10 +25,10 @@ use serde_json::{Value, json};
 use super::keyless;
 use super::other_verifiers::{SampleBundles, make_key_bundles, verifier_script};
 
-/// How many different mutants there must be at least of each kind of bundle.
+/// The minimum number of different mutants for each kind of bundle.
 const MIN_MUTANTS: usize = 10_000;
 /// The kinds of bundles: whether a certificate names the signer, the version of Rekor, and the table.
-/// Its rows are a mutation, what quorate says, and what the other says, with ` | ` between them.
+/// A row of a table has a mutation, the result of quorate and the result of sigstore-python, separated by ` | `.
 const BUNDLE_KINDS: [(bool, u8, &str); 4] = [
     (false, 1, "key_in_rekor_v1"),
     (false, 2, "key_in_rekor_v2"),
@@ -36,8 +37,8 @@ const BUNDLE_KINDS: [(bool, u8, &str); 4] = [
 ];
 /// How often each mutation is tried. Some have only one mutant of each genuine bundle.
 const TRIES: usize = 120;
-/// How many mutants of one kind the other is asked about that quorate refuses for one reason. It is slow, and
-/// asked about each that quorate takes.
+/// sigstore-python is slow, so it only gets this many of the mutants that quorate refuses, for each mutation and
+/// reason. It gets each mutant that quorate accepts.
 const MAX_SIMILAR_MUTANTS: usize = 4;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -71,7 +72,7 @@ impl Random {
     }
 }
 
-/// Where bytes stand in base64.
+/// The fields with bytes in base64.
 const BASE64_FIELDS: [&str; 9] = [
     "/dsseEnvelope/payload",
     "/dsseEnvelope/signatures/0/sig",
@@ -83,7 +84,7 @@ const BASE64_FIELDS: [&str; 9] = [
     "/verificationMaterial/tlogEntries/0/inclusionProof/rootHash",
     "/verificationMaterial/tlogEntries/0/inclusionProof/hashes/0",
 ];
-/// Where text stands.
+/// The fields with text.
 const TEXT_FIELDS: [&str; 6] = [
     "/mediaType",
     "/verificationMaterial/publicKey/hint",
@@ -92,14 +93,14 @@ const TEXT_FIELDS: [&str; 6] = [
     "/dsseEnvelope/payloadType",
     "/dsseEnvelope/signatures/0/keyid",
 ];
-/// Where numbers stand, as strings.
+/// The fields with a number in a string.
 const NUMBER_FIELDS: [&str; 4] = [
     "/verificationMaterial/tlogEntries/0/logIndex",
     "/verificationMaterial/tlogEntries/0/integratedTime",
     "/verificationMaterial/tlogEntries/0/inclusionProof/logIndex",
     "/verificationMaterial/tlogEntries/0/inclusionProof/treeSize",
 ];
-/// Where objects and lists stand.
+/// The fields with an object or a list.
 const CONTAINER_FIELDS: [&str; 16] = [
     "/verificationMaterial",
     "/verificationMaterial/publicKey",
@@ -123,14 +124,14 @@ const TIMESTAMPS: &str = "/verificationMaterial/timestampVerificationData/rfc316
 const CERTIFICATE: &str = "/verificationMaterial/certificate/rawBytes";
 const PROMISE: &str = "/verificationMaterial/tlogEntries/0/inclusionPromise/signedEntryTimestamp";
 const CHECKPOINT: &str = "/verificationMaterial/tlogEntries/0/inclusionProof/checkpoint/envelope";
-/// Stands for what JSON values cannot hold, such as a member twice, until the text is written.
+/// A placeholder for the name of a duplicate member, which a `Value` cannot contain.
 const MARK: &str = "@mark@";
 
-/// Makes a mutant of a bundle, given another one by the same builder; `None` where it cannot.
+/// Makes a mutant from a bundle and a second bundle of the same builder. `None` if the mutation does not apply.
 type Mutate = Box<dyn Fn(&mut Random, &Value, &Value) -> Option<Vec<u8>>>;
-/// Changes bytes, given those of another bundle.
+/// Changes the bytes of a field. The last argument is the same field of another bundle.
 type ChangeBytes = fn(&mut Random, Vec<u8>, Vec<u8>) -> Option<Vec<u8>>;
-/// Changes a text, given that of another bundle.
+/// Changes the text of a field. The last argument is the same field of another bundle.
 type ChangeText = fn(&mut Random, Vec<char>, Option<String>) -> Option<String>;
 
 /// Mutations by name.
@@ -159,7 +160,7 @@ impl Mutations {
     }
 }
 
-/// Bytes in base64, and how they are written.
+/// Changes the bytes of each base64 field, or only their encoding.
 fn add_byte_mutations(all: &mut Mutations) {
     for pointer in BASE64_FIELDS {
         let mut bytes = |what: &str, change: ChangeBytes| {
@@ -227,7 +228,7 @@ fn add_byte_mutations(all: &mut Mutations) {
     );
 }
 
-/// Texts.
+/// Changes the characters of each text field.
 fn add_text_mutations(all: &mut Mutations) {
     for pointer in TEXT_FIELDS {
         let mut text = |what: &str, change: ChangeText| {
@@ -256,7 +257,7 @@ fn add_text_mutations(all: &mut Mutations) {
     }
 }
 
-/// Numbers.
+/// Changes the value or the spelling of each number.
 fn add_number_mutations(all: &mut Mutations) {
     for pointer in NUMBER_FIELDS {
         let mut number = |what: &str, change: fn(&mut Random, i128) -> Option<Value>| {
@@ -282,7 +283,7 @@ fn add_number_mutations(all: &mut Mutations) {
     }
 }
 
-/// Any member or item.
+/// Removes, empties, renames or duplicates each member and list item.
 fn add_member_mutations(all: &mut Mutations) {
     for pointer in BASE64_FIELDS
         .iter()
@@ -343,7 +344,7 @@ fn add_member_mutations(all: &mut Mutations) {
     }
 }
 
-/// Parts that come from elsewhere, or are too many.
+/// Takes parts from another bundle, adds parts, and replaces signatures with their ECDSA twins.
 fn add_part_mutations(all: &mut Mutations) {
     for pointer in CONTAINER_FIELDS[1..].iter().chain(&[CHECKPOINT]) {
         all.add(
@@ -420,7 +421,7 @@ fn add_part_mutations(all: &mut Mutations) {
     );
 }
 
-/// The checkpoint, which is a signed note.
+/// Changes the text and the signature lines of the checkpoint.
 fn add_checkpoint_mutations(all: &mut Mutations) {
     let mut note = |what: &str, change: fn(&mut Random, [&str; 3]) -> String| {
         all.add(
@@ -463,7 +464,7 @@ fn add_checkpoint_mutations(all: &mut Mutations) {
     });
 }
 
-/// The text of the JSON.
+/// Changes the JSON text of the whole bundle.
 fn add_file_mutations(all: &mut Mutations) {
     all.add(
         "space where JSON allows it".to_owned(),
@@ -537,9 +538,9 @@ fn decode_field(bundle: &Value, pointer: &str) -> Option<Vec<u8>> {
     Some(STANDARD.decode(bundle.pointer(pointer)?.as_str()?).unwrap())
 }
 
-/// Where a `TimeStampResp` of the test's authority (RFC 3161, section 2.4.2) says what its signature
-/// does not cover, and what one does not need who knows the authority's certificate: the status,
-/// versions, certificates, names of algorithms. Nowhere in other bytes.
+/// The offsets in a `TimeStampResp` of the test authority (RFC 3161, section 2.4.2) that its signature does not
+/// cover: the status, versions, certificates and names of algorithms. A verifier that knows the authority's
+/// certificate does not need them. Empty if `bytes` is not such a response.
 fn unsigned_offsets(bytes: &[u8]) -> Vec<usize> {
     const SIGNED_DATA: [u8; 11] = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 2];
     const ECDSA_SHA256: [u8; 10] = [6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 2];
@@ -560,7 +561,7 @@ fn unsigned_offsets(bytes: &[u8]) -> Vec<usize> {
         .collect()
 }
 
-/// Where the content of the DER element lies that begins there.
+/// The range of the content of the DER element at the offset `element`.
 fn der_content_range(bytes: &[u8], element: usize) -> Range<usize> {
     let first = usize::from(bytes[element + 1]);
     let more = first.saturating_sub(0x80);
@@ -569,7 +570,7 @@ fn der_content_range(bytes: &[u8], element: usize) -> Range<usize> {
     start..start + if more == 0 { first } else { long }
 }
 
-/// The DER of an ECDSA signature on P-256 with n - s for s: it holds as well.
+/// Replaces s with n - s in a DER-encoded ECDSA signature on P-256. The result is also a valid signature.
 fn malleate_signature(der: &[u8]) -> Vec<u8> {
     const N: [u8; 32] = [
         0xff, 0xff, 0xff, 0xff, 0x00, 0x00, 0x00, 0x00, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xbc,
@@ -605,12 +606,12 @@ fn compare_on_mutants(python: &Path, keyless: bool, rekor: u8, table: &str) {
     let mut mutants = Vec::new();
     for (name, mutate) in &mutations {
         let mut seen = HashSet::new();
-        // There, the same mutation can have many outcomes, and some of them are rare.
+        // In these fields, one mutation can have many results, and some of them are rare.
         let often = [BASE64_FIELDS[0], TIMESTAMP, CERTIFICATE]
             .iter()
             .any(|part| name.starts_with(&format!("{part}: b")));
         for _ in 0..if often || name.ends_with("longer") { 5 * TRIES } else { TRIES } {
-            // The first has no hashes in its proof.
+            // The first bundle has no hashes in its proof.
             let (bundle, other) = (random.pick(&bundles[1..]), random.pick(&bundles[1..]));
             if bundle != other
                 && let Some(mutant) = mutate(&mut random, bundle, other)
@@ -651,7 +652,7 @@ fn compare_on_mutants(python: &Path, keyless: bool, rekor: u8, table: &str) {
         .collect();
     let lines: String = asked.iter().map(|(.., mutant)| STANDARD.encode(mutant) + "\n").collect();
     fs::write(project.path("mutants"), lines).unwrap();
-    // To a file, for a pipe would be full long before it is read.
+    // The results go to a file, because a pipe would fill up before it is read.
     let answers = project.path("answers");
     let mut peer = Command::new(python);
     peer.args(["-I", "-W", "ignore"]);
@@ -681,7 +682,7 @@ fn compare_on_mutants(python: &Path, keyless: bool, rekor: u8, table: &str) {
         seen.insert(format!("{name} | {ours} | {theirs}"));
         both += usize::from((*ours, *theirs) == ("holds", "holds"));
     }
-    eprintln!("{table}: {} mutants, {} asked about, {both} hold for both", mutants.len(), asked.len());
+    eprintln!("{table}: {} mutants, {} compared, {both} valid for both", mutants.len(), asked.len());
     assert!(both >= 100);
     let table = format!("tests/peers/mutations/{table}.txt");
     let rows = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(&table)).unwrap();

@@ -1,4 +1,5 @@
-//! The lines and policies of `docs/other-tools.md` with cosign and Kyverno, and attachments of cosign and oras.
+//! Runs the commands and policies of `docs/other-tools.md` with cosign and Kyverno. Also copies attachments of cosign
+//! and oras.
 
 use std::fs;
 use std::path::Path;
@@ -94,7 +95,7 @@ impl<'a> Kyverno<'a> {
         Self { program, project, policy: policy.replace("        keyless:", &own_sigstore), _tuf: tuf }
     }
 
-    /// Whether the policy admits a pod. Each image comes with the list of containers that has it.
+    /// Whether the policy admits a Pod. Each entry of `images` has a field such as `initContainers`, and an image.
     fn admits(&self, images: &[(&str, &str)]) -> bool {
         let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app"}, "spec": {}});
         for (number, (list, image)) in images.iter().enumerate() {
@@ -183,7 +184,7 @@ fn check_record(registry: &RealRegistry, keyless: &KeylessServices, cosign: &Pat
     run_cosign(&with_key).unwrap();
 }
 
-/// cosign and oras find at the target what they attached at the source.
+/// After `promote --to`, cosign and oras find their attachments in the target repository.
 fn copy_attachments(source: &RealRegistry, target: &RealRegistry, cosign: &Path, oras: &Path) {
     let project = PeerProject::logged_in_to(source);
     let builds = prepare_release(&project, source);

@@ -1,4 +1,4 @@
-//! Bundles that `attest` made, verified by two implementations of Sigstore that nobody here wrote.
+//! sigstore-js and sigstore-python verify the bundles that `attest` signs with a key.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -33,7 +33,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                     check_with_verifier(rekor, verifier, if rekor == 1 { &JS_V1 } else { &JS_V2 });
                 },
             ),
-            // Its verifier takes certificates only: all but that is asked of its parts.
+            // The verifier of sigstore-python requires a certificate, so the script calls its single checks.
             peers.trial(
                 &format!("parts_of_bundles_hold_for_sigstore_python_from_rekor_v{rekor}"),
                 [Peer::PythonSigstore],
@@ -58,7 +58,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-/// Why its parts are asked one by one.
+/// sigstore-python rejects each bundle with a key. If that changes, `verify.py` can use its whole verifier.
 fn takes_no_key(python: &Path) {
     for rekor in [1, 2] {
         let SampleBundles { project, bundles, .. } = make_key_bundles(rekor);
@@ -73,23 +73,23 @@ fn takes_no_key(python: &Path) {
     }
 }
 
-/// What a verifier calls its refusals.
+/// The error codes of a verifier for each kind of changed bundle.
 struct RefusalCodes {
-    /// The payload is not what was signed.
+    /// The payload was changed after signing.
     payload: &'static str,
-    /// The signature is of another bundle.
+    /// The signature is from another bundle.
     signature: &'static str,
-    /// The time is: that of the authority, or in Rekor v1 that of the log.
+    /// The timestamp, or the signed time of Rekor v1, is from another bundle.
     time: &'static str,
-    /// The log entry is.
+    /// The log entry is from another bundle.
     entry: &'static str,
-    /// The body of the log entry alone is.
+    /// Only the body of the log entry is from another bundle.
     body: &'static str,
-    /// The log entry is not proven to be in the log.
+    /// The inclusion proof is invalid.
     proof: &'static str,
-    /// The key is not the one that signed.
+    /// The verifier has another key than the signer's.
     another_key: &'static str,
-    /// Nothing in the trusted root is known to the bundle.
+    /// The trusted root has other logs and authorities than the bundle.
     another_root: &'static str,
 }
 
@@ -123,8 +123,8 @@ const PYTHON_V2: RefusalCodes = RefusalCodes {
 const PYTHON_V1: RefusalCodes =
     RefusalCodes { signature: "signature", time: "log", another_root: "log", ..PYTHON_V2 };
 
-/// A verifier, run on a trusted root, a public key and bundles, prints a line for each bundle.
-/// All of quorate's must hold; with any part changed or exchanged, none.
+/// Checks that a verifier accepts the bundles of quorate, and rejects each changed bundle. `verifier` gets a trusted
+/// root, a public key and bundles. Its command prints one line for each bundle.
 fn check_with_verifier(
     rekor: u8,
     verifier: impl Fn(&Path, &Path, &[PathBuf]) -> Command,
@@ -191,15 +191,15 @@ fn check_with_verifier(
     assert!(another_root[0].starts_with(&format!("{}: ", codes.another_root)), "{another_root:?}");
 }
 
-/// Bundles that one builder made, and where.
+/// The bundles of one builder, with their registry and project.
 pub(crate) struct SampleBundles {
     pub(crate) registry: Registry,
     pub(crate) project: PeerProject,
     pub(crate) bundles: Vec<Value>,
 }
 
-/// Six bundles, signed with a key: logged to Rekor v1, whose time counts, or logged to Rekor v2 and
-/// stamped. The log grows from one to the next: the proof of the first is empty.
+/// Six bundles that are signed with a key, and logged to this version of Rekor. With Rekor v2, they also have a
+/// timestamp. The first bundle is the first entry of the log, so its proof has no hashes.
 pub(crate) fn make_key_bundles(rekor: u8) -> SampleBundles {
     let registry = Registry::start(RegistryOptions::default());
     let mut project = PeerProject::new(&registry.host());
@@ -219,7 +219,7 @@ pub(crate) fn make_key_bundles(rekor: u8) -> SampleBundles {
     SampleBundles { registry, project, bundles }
 }
 
-/// Pushes an image, attests it, and returns the bundle as the registry holds it.
+/// Pushes an image, attests it, and returns the bundle from the registry.
 fn attest_new_image(
     project: &PeerProject,
     host: &str,
@@ -272,7 +272,7 @@ pub(crate) fn save_bundle(project: &PeerProject, name: &str, bundle: &Value) -> 
     file
 }
 
-/// One of the programs that ask another verifier.
+/// The path of a script that calls another verifier.
 pub(crate) fn verifier_script(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/peers/sigstore").join(name)
 }

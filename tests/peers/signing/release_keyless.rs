@@ -1,5 +1,6 @@
-//! A whole release without a key: three workflows attest through the services of the Sigstore
-//! project, others' verifiers take what they signed, and what cosign signs is a vote.
+//! A whole keyless release, in which three workflows attest through real Sigstore services.
+//!
+//! cosign and sigstore-python accept their votes, and an attestation of cosign counts as a vote.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -56,7 +57,7 @@ fn sign_without_ct_log(registry: &RealRegistry, keyless: &KeylessServices) {
     assert_eq!(builder_statuses(&project.run_json(0, &["verify", &image])), [["counted"; 3]; 2]);
 }
 
-/// From pushed images to a promoted release, and its end by a dissent.
+/// Attests, promotes and verifies a release. Then a dissent blocks a second release.
 fn run_whole_release(registry: &RealRegistry, keyless: &KeylessServices, python: &Path, cosign: &Path) {
     let project = keyless.project(registry);
     let (image, builds) = assemble_candidate(&project, registry, "one");
@@ -65,7 +66,7 @@ fn run_whole_release(registry: &RealRegistry, keyless: &KeylessServices, python:
     assert_eq!((&refused["verdict"], &refused["outcome"]), (&json!("short"), &json!("refused")));
     assert!(!has_tag(registry, "1.0.0"), "nothing was promoted");
 
-    // All of them at once, each in a process of its own.
+    // All builders attest at the same time, each in its own process.
     let attesting = all_builder_systems().map(|(at, system, builder)| {
         let mut command = keyless.attest_command(&project, &image, builder, system, &builds[at]);
         command.arg("--bundle-out").arg(bundle_path(&project, builder, system));
@@ -103,7 +104,7 @@ fn run_whole_release(registry: &RealRegistry, keyless: &KeylessServices, python:
     assert!(!has_tag(registry, "1.0.1"), "nothing was promoted");
 }
 
-/// Pushes and assembles images with a message in them.
+/// Pushes and assembles images that contain `message`.
 fn assemble_candidate(
     project: &PeerProject,
     registry: &RealRegistry,
@@ -120,12 +121,12 @@ fn assemble_candidate(
     (image, builds.into())
 }
 
-/// Where the bundle of a builder is kept.
+/// The file for the bundle of a builder and a system.
 fn bundle_path(project: &PeerProject, builder: &str, system: &str) -> PathBuf {
     project.path(&format!("{builder}-{system}.json"))
 }
 
-/// cosign and sigstore-python take every attestation, by its identity and issuer and no other.
+/// cosign and sigstore-python accept each vote, but only for its own identity and issuer.
 fn verify_with_other_tools(
     keyless: &KeylessServices,
     project: &PeerProject,
@@ -169,7 +170,7 @@ fn verify_with_other_tools(
     }
 }
 
-/// Workflows of another name, and tokens of another issuer, are nobody's votes.
+/// The votes do not count under a policy with other workflows, or with another issuer.
 fn strangers_do_not_count(keyless: &KeylessServices, project: &PeerProject, released: &str) {
     let other: fn(&str) -> String = |builder| san(builder).replace("build.yml", "test.yml");
     for (what, san, issuer) in [
@@ -187,8 +188,8 @@ fn strangers_do_not_count(keyless: &KeylessServices, project: &PeerProject, rele
     }
 }
 
-/// What `cosign attest` signs with the token of a job, of our predicate, makes the quorum of another
-/// release, which is returned.
+/// `cosign attest` signs our predicate with the token of a job, and completes the quorum of a second release. Returns
+/// this release.
 fn cosign_votes(
     registry: &RealRegistry,
     keyless: &KeylessServices,

@@ -1,7 +1,7 @@
-//! Hard conditions: a log that is frozen, slow or dead, tokens that run out on the way, registries
-//! that die in the middle of a push, a network that is far and loses what it carries. What cannot be
-//! finished says so, nothing is allowed that should not be, and the same command, run again,
-//! finishes.
+//! Faults of real services: a frozen, slow or stopped log, expiring tokens, killed registries, and a lossy network.
+//!
+//! A command that cannot finish must report this, and must approve nothing. The same command must succeed after the
+//! fault.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -56,7 +56,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-/// Runs a command: its exit code, and its document.
+/// Runs a command, and returns its exit code and its JSON output.
 fn run_for_outcome(command: &mut Command) -> (i32, Value) {
     let output = command.output().unwrap();
     let document = serde_json::from_slice(&output.stdout);
@@ -121,7 +121,7 @@ impl GatedProxy {
     }
 }
 
-/// Fulcio, Rekor and the authority are needed to sign, and for nothing else.
+/// Signing needs Fulcio, Rekor and the timestamp authority. A promotion works without Fulcio and Rekor.
 fn signing_services(registry: &RealRegistry, mut keyless: KeylessServices) {
     let front = Front::proxy_to(registry.host());
     let project = keyless.make_keyless(PeerProject::new(&front.host()));
@@ -175,7 +175,7 @@ fn signing_services(registry: &RealRegistry, mut keyless: KeylessServices) {
     });
     attested(attest(&keyless, "garnix", amd64));
 
-    // Without a log nothing is signed; what was signed is judged all the same.
+    // Without the log, signing fails, but existing votes are still verified.
     keyless.services.stop_log();
     assert_eq!(
         assert_fails(&front, &mut attest(&keyless, "garnix", arm64)),
@@ -187,7 +187,7 @@ fn signing_services(registry: &RealRegistry, mut keyless: KeylessServices) {
     assert!(front.writes().is_empty(), "nothing was promoted");
     keyless.services.start_log();
     attested(attest(&keyless, "garnix", arm64));
-    // Fulcio waits for the log of its certificates, and gives none without.
+    // Fulcio issues no certificate while its certificate transparency log is down.
     keyless.stop_certificate_log();
     GatedProxy::open(FULCIO_URL, keyless.fulcio_address())
         .assert_times_out(&front, || attest(&keyless, "basement", arm64));
@@ -195,14 +195,14 @@ fn signing_services(registry: &RealRegistry, mut keyless: KeylessServices) {
     let met = project.run_json(0, &promote);
     assert_eq!((&met["verdict"], &met["outcome"]), (&json!("met"), &json!("moved")));
     for row in met["platforms"].as_array().unwrap() {
-        assert_eq!((&row["have"], &row["need"]), (&json!(2), &json!(2)), "no vote was lost or came twice");
+        assert_eq!((&row["have"], &row["need"]), (&json!(2), &json!(2)), "a vote was lost or counted twice");
     }
 }
 
-/// The arguments with which a registry keeps what it is given in a folder, and listens.
+/// Builds the command that starts a registry, from its program, its data folder and its address.
 type RegistryCommand = fn(&Path, &Path, SocketAddr) -> Command;
 
-/// A registry on disk that can be killed, and started again with what it has; a wire leads to it.
+/// A registry on disk that can be killed, and restarted with its data.
 struct KillableRegistry {
     address: SocketAddr,
     folder: TempDir,
@@ -240,7 +240,7 @@ impl KillableRegistry {
         command
     }
 
-    /// Runs it, with what it has.
+    /// Starts the registry with its existing data.
     fn restart(&self) {
         let (process, ()) =
             ServerProcess::start(&mut self.command.lock().unwrap(), &self.folder.path().join("log"), |_| {
@@ -249,13 +249,12 @@ impl KillableRegistry {
         *self.process.lock().unwrap() = Some(process);
     }
 
-    /// Kills it, without a chance to finish anything.
+    /// Kills the registry without a graceful shutdown.
     fn kill(&self) {
         *self.process.lock().unwrap() = None;
         repair_empty_links(self.folder.path());
     }
 
-    /// Sends it a signal.
     fn send_signal(&self, name: &str) {
         self.process.lock().unwrap().as_ref().unwrap().send_signal(name);
     }
@@ -279,8 +278,8 @@ impl KillableRegistry {
     }
 }
 
-/// distribution empties a link file before it writes it. If it is killed in between, it answers each read of that
-/// manifest with 500 (distribution/distribution#4489). So this repairs the file, as the registry's operator must.
+/// distribution empties a link file before it writes it. If it is killed in between, it returns 500 for this manifest
+/// (<https://github.com/distribution/distribution/issues/4489>). This repairs the file, as an administrator must.
 fn repair_empty_links(folder: &Path) {
     for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
         if path.is_dir() {
@@ -299,7 +298,7 @@ struct Release<'a> {
     project: &'a PeerProject,
     /// The tag of the candidate.
     name: String,
-    /// The tag that it is promoted to.
+    /// The tag for the promotion.
     tag: String,
     build: BuiltImage,
 }
@@ -308,10 +307,10 @@ struct Release<'a> {
 const STEPS: [&str; 5] = ["push", "assemble", "github", "garnix", "promote"];
 
 impl<'a> Release<'a> {
-    /// A new one, with this much in its layer.
+    /// A release with a layer of this size.
     fn new(project: &'a PeerProject, name: &str, tag: &str, kilobytes: u32) -> Self {
         let mut build = BuiltImage::new(&project.path(""), "amd64", name);
-        // Each kilobyte is another.
+        // Each kilobyte has another content.
         let parts: Vec<u8> = (0..kilobytes).flat_map(|part| part.to_be_bytes().repeat(256)).collect();
         build.image = Image::build("linux", "amd64", None, &[(name, &parts, 0o644)]);
         build.write_layout(&project.path(name));
@@ -336,7 +335,7 @@ impl<'a> Release<'a> {
         command
     }
 
-    /// Asserts that the step is done, and is not to be done again.
+    /// Runs a step, and asserts its result in the registry. A repeated `attest` must find its vote.
     #[track_caller]
     fn assert_done(&self, killable: &KillableRegistry, step: &str) {
         let (code, document) = run_for_outcome(&mut self.command(step));
@@ -352,7 +351,7 @@ impl<'a> Release<'a> {
     }
 }
 
-/// A project on that registry with one platform.
+/// A project for one platform on this registry.
 fn new_project(host: &str) -> PeerProject {
     let project = PeerProject::new(host);
     let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();
@@ -382,7 +381,7 @@ impl Outage {
         }
     }
 
-    /// Runs a command. It waits this many seconds for a frozen registry.
+    /// Runs a command. If the registry is frozen, the command gets a timeout of `seconds`.
     fn outcome(self, mut command: Command, seconds: u64) -> (i32, Value) {
         if let Self::Frozen = self {
             command.args(["--timeout", &seconds.to_string()]);
@@ -409,7 +408,7 @@ struct Traffic {
 /// the same command completes the step.
 fn fails_in_mid_push(killable: &Arc<KillableRegistry>) {
     let traffic = Arc::new(Mutex::new(Traffic::default()));
-    // The wire lasts longer than the trial; the registry must not.
+    // The relay outlives the test. A weak reference lets the registry stop with the test.
     let (counted, registry) = (traffic.clone(), Arc::downgrade(killable));
     let host = proxy::start_lossy_relay(killable.address, move || {
         let Traffic { pieces, outage } = &mut *counted.lock().unwrap();
@@ -464,12 +463,13 @@ fn fails_in_mid_push(killable: &Arc<KillableRegistry>) {
             });
         }
     }
-    assert!(undone > STEPS.len(), "{undone} runs were left undone");
+    assert!(undone > STEPS.len(), "only {undone} runs were interrupted");
 }
 
-/// Every piece takes 20 ms, and every twentieth is lost for good with its connection, on the way to
-/// the registry, the log and the authority. (A kernel could delay and drop packets, if it has netem;
-/// those of many CI machines do not.)
+/// Releases through a relay that delays each piece of data by 20 ms, and drops the connection at each twentieth piece.
+///
+/// The relay is in front of the registry, the log and the timestamp authority. It replaces netem, which many CI
+/// machines lack.
 fn release_over_lossy_network(killable: &Arc<KillableRegistry>) {
     let carried = Arc::new(AtomicUsize::new(0));
     let far = |server: SocketAddr| {
@@ -487,7 +487,7 @@ fn release_over_lossy_network(killable: &Arc<KillableRegistry>) {
     project.environment =
         vec![(REKOR_URL, by_wire(project.log.url())), ("QUORATE_TSA_URL", by_wire(project.tsa.url()))];
     let release = Release::new(&project, "one", "1.0.0", 64);
-    // A job that is run again until it has an answer.
+    // Repeats a step while its exit code is 3, as a user would repeat the job.
     let decided = |step: &str| {
         for _ in 0..10 {
             let (code, document) = run_for_outcome(&mut release.command(step));
@@ -496,7 +496,7 @@ fn release_over_lossy_network(killable: &Arc<KillableRegistry>) {
             }
             assert!(document["error"]["hint"].is_string() || !document["tags"].is_null(), "{document:#}");
         }
-        panic!("{step}: no answer in ten runs");
+        panic!("{step}: still undecided after ten runs");
     };
     for step in &STEPS[..3] {
         let (code, document) = decided(step);
@@ -512,5 +512,5 @@ fn release_over_lossy_network(killable: &Arc<KillableRegistry>) {
     killable.assert_has_image(&release.build.image, "one-amd64");
     assert_eq!(killable.tag_digest("1.0.0"), killable.tag_digest("one"));
     assert!(killable.tag_digest("1.0.0").is_some());
-    assert!(carried.load(Ordering::SeqCst) > 100, "much was carried, and some of it lost");
+    assert!(carried.load(Ordering::SeqCst) > 100, "too little traffic passed the relay");
 }

@@ -28,7 +28,7 @@ fn install_program(env: &TestEnv, text: &str) {
     fs::set_permissions(env.path("sign"), fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-/// A candidate that lacks only the votes of the builder `github`.
+/// A candidate that only lacks the votes of the builder `github`.
 fn create_candidate(env: &TestEnv) -> Release {
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["garnix"]);

@@ -1,13 +1,13 @@
-//! The `sigstore-*` crates that quorate stands on, behind the command line of the public suite
-//! sigstore-conformance: exit code 0 if a bundle holds, 1 if it does not.
+//! A client for the public suite sigstore-conformance, built on the `sigstore-*` crates that quorate uses. The exit
+//! code is 0 for a valid bundle, and 1 otherwise.
 //!
 //! ```sh
 //! cargo run --release --example sigstore_conformance -- verify-bundle --bundle FILE \
 //!     --certificate-identity IDENTITY --certificate-oidc-issuer URL FILE_OR_DIGEST
 //! ```
 //!
-//! It asks no network: without `--trusted-root`, that of the public-good instance that is built
-//! into the crates is used, or with `--staging` that of the staging instance.
+//! It works offline. Without `--trusted-root`, it uses the built-in root of the public-good instance. With `--staging`,
+//! it uses the built-in root of the staging instance.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ enum Command {
     VerifyBundle(VerifyBundle),
 }
 
-/// Options as the suite's protocol has them.
+/// The options that the suite's protocol defines.
 #[derive(Parser)]
 struct VerifyBundle {
     #[arg(long)]
@@ -94,8 +94,8 @@ fn parse_digest(text: &str) -> Option<Sha256Hash> {
     Sha256Hash::from_hex(hex).ok()
 }
 
-/// ring, and for a signature over a digest, which ring does not verify, the crate `p256`. Statements
-/// need no such thing, and so quorate goes without.
+/// A provider that uses ring, and the crate `p256` for signatures over a digest, which ring cannot verify.
+/// Votes have no such signatures, so quorate itself only needs ring.
 #[derive(Debug)]
 struct RingAndP256;
 

@@ -1,10 +1,10 @@
-"""Bundles with certificates, by sigstore-python itself:
+"""Verifies and signs bundles with certificates, using sigstore-python:
 
     python keyless.py verify TRUSTED_ROOT SAN ISSUER BUNDLE…
     python keyless.py sign TRUST_CONFIG TOKEN STATEMENT
 
-The first prints one line for each bundle: `holds`, or what it says. Without a bundle, each line that
-is read is one, in base64. The second prints the bundle. All but SAN and ISSUER are files.
+`verify` prints one line per bundle: `holds`, or the error. Without a BUNDLE argument, it reads one
+base64 bundle per input line. `sign` prints the bundle. All arguments except SAN and ISSUER are files.
 """
 
 import base64

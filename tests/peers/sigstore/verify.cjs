@@ -1,10 +1,10 @@
-// Verifies bundles that were made with one key, or with certificates of one identity, by
+// Verifies bundles that were signed with one key, or with certificates of one identity, with
 // @sigstore/verify:
 //
 //     node verify.cjs NODE_MODULES TRUSTED_ROOT PUBLIC_KEY BUNDLE…
 //     node verify.cjs NODE_MODULES TRUSTED_ROOT SAN,ISSUER BUNDLE…
 //
-// One line for each bundle: `holds`, or the code of the error and what it says.
+// Prints one line per bundle: `holds`, or the code and the message of the error.
 "use strict";
 
 const { createHash, createPublicKey } = require("node:crypto");

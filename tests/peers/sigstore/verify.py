@@ -1,16 +1,18 @@
-"""Verifies bundles that were made with one key, by the parts of sigstore-python:
+"""Verifies bundles that were signed with one key, using parts of sigstore-python:
 
     python verify.py TRUSTED_ROOT PUBLIC_KEY BUNDLE…
 
-Without a bundle, each line that is read is one, in base64.
+Without a BUNDLE argument, it reads one base64 bundle per input line.
 
-Its `Verifier` takes certificates only, and refuses a bundle with a public key before it looks at
-anything else. Everything it checks besides the certificate is asked for here one by one, in its
-order: the time, of a timestamp or of the log; the log entry with its inclusion proof, checkpoint and
-promise; the signature of the envelope; and that the log entry speaks of that signature. The last is
-written out, since the original compares with a certificate.
+The `Verifier` of sigstore-python refuses every bundle that has a public key instead of a certificate.
+So this script calls its other checks one by one, in the same order:
 
-One line for each bundle: `holds`, or the part that does not and what it says.
+1. the time, from a timestamp or from the log;
+2. the log entry with its inclusion proof, checkpoint and promise;
+3. the signature of the envelope;
+4. that the log entry records this signature. This check is rewritten, because the original needs a certificate.
+
+Prints one line per bundle: `holds`, or the failed check and its error.
 """
 
 import base64
@@ -76,7 +78,7 @@ def dsse_entry(envelope, key, body):
         "apiVersion": "0.0.1",
         "kind": "dsse",
         "spec": {
-            # Of JSON that is not canonical: the original does not look at it either.
+            # This hash covers JSON that is not canonical. The original does not check it either.
             "envelopeHash": body["spec"]["envelopeHash"],
             "payloadHash": {
                 "algorithm": "sha256",

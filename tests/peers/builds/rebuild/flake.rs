@@ -124,7 +124,7 @@ fn check_with_fetched_input() {
     assert_eq!(project.take_steps(), "fetched compiled image compiled image");
 }
 
-/// The second release is of a compromised first builder.
+/// The first release is honest. A compromised first builder makes the second release.
 fn unstable_step_outside() {
     let project = FlakeProject::new();
     let write = |name: &str| {

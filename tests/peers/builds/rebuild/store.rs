@@ -90,7 +90,7 @@ fn unused_machine_store(account: TestAccount) {
     assert!(!project.upstream.env.path(".cache/nix").exists());
 }
 
-/// Releases an image that differs from all earlier ones, and uses the same library.
+/// Releases a new image that uses the same library as the earlier images.
 fn release_next(project: &FlakeProject, tag: &str) -> String {
     project
         .write_flake(&format!(r#"{LIBRARY} app = image "cat ${{library}} >program; echo {tag} >version";"#));
@@ -160,7 +160,7 @@ fn changed_input() {
     assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 already", "v1.1.0 differs"]);
 }
 
-/// The first release changes the library, has `linked` built from it, and restores the library.
+/// The first release changes the library, builds `linked` from it, and restores the library.
 fn undone_change() {
     let project = FlakeProject::new();
     let packages = r#"library = step "library" "mkdir $out; echo code >$out/file";
@@ -243,7 +243,7 @@ fn proven_paths() {
         assert!(project.upstream.is_approved(&commit));
     }
 
-    // A signature proves an input, but not the image. It must be of the allowed key, not only of its name.
+    // A signature proves an input, but not the image. Another key with the same name is not enough.
     let commit = release_next(&project, "v1.2.0");
     project.run_shell("nix store sign --key-file remote.secret ./origin#library ./origin#app");
     project.run_shell("nix-store --generate-binary-cache-key remote other.secret other.pub");

@@ -1,4 +1,4 @@
-# In the place of nix2container, for systems that its flake does not have.
+# Stand-in for nix2container, for the systems that its flake lacks.
 { pkgs }:
 {
   nix2container = {

@@ -1,4 +1,4 @@
-# In the place of nix2container: nothing of it is asked until somebody makes an image.
+# Stand-in for nix2container. Its outputs are only needed to build an image.
 {
   outputs = { self }: { };
 }

@@ -1,4 +1,4 @@
-# In the place of nixpkgs: what flake.nix asks of it, and nothing that could be built.
+# Stand-in for nixpkgs. It has the attributes that flake.nix reads, and it cannot build anything.
 {
   outputs =
     { self }:

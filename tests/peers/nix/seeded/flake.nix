@@ -1,4 +1,4 @@
-# What is built in a seed: `app`, of its source and a library that only the machine of the test can make.
+# The flake that is built in a seed. `app` needs its source and a library that only the test's machine can build.
 {
   inputs.tools = {
     url = "path:@TOOLS@";
@@ -7,7 +7,7 @@
   outputs =
     { self, tools }:
     let
-      # As `stdenv.mkDerivation` does: with a derivation beside it that has all that the build needs.
+      # As with `stdenv.mkDerivation`, a second derivation holds all inputs of the build.
       make =
         arguments:
         let

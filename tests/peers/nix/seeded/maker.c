@@ -1,4 +1,4 @@
-/* The builder of the flake beside it: puts the files of $parts together, or writes down all variables. */
+/* The builder of flake.nix in this folder. It concatenates the files of $parts, or writes all variables. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

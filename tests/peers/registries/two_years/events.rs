@@ -80,7 +80,7 @@ fn revoke_stolen_key(project: &mut Project<'_>) {
     project.vote_again("github-2");
 }
 
-/// The votes have log entries already. The first dissent has none.
+/// Requires log entries from now on. The votes already have them, but the first dissent does not.
 fn require_log(project: &mut Project<'_>) {
     project.env.write("before.toml", project.policy());
     project.edit_policy(r#"transparency = "timestamp""#, r#"transparency = "rekor""#);
@@ -141,7 +141,7 @@ fn dispute_release(project: &mut Project<'_>) {
     project.verify("latest").exits(1);
 }
 
-/// Without the auditor, its dispute ends, and the release is approved again.
+/// Removes the auditor from the policy. That ends its dispute, and the release is approved again.
 fn remove_builder(project: &mut Project<'_>) {
     let dispute = project.disputes.remove(0);
     let policy = project.policy();

@@ -28,7 +28,7 @@ pub(super) struct Project<'a> {
 #[derive(Clone)]
 pub(super) struct Build {
     pub(super) version: String,
-    /// The tag of the image: that of its candidate, or of its version.
+    /// The tag of the image: its candidate tag, or its version tag after the promotion.
     pub(super) tag: String,
     /// The options of `attest` that name the commit.
     origin: String,
@@ -179,7 +179,7 @@ impl<'a> Project<'a> {
         self.attest(build, key, &results.join(" "))
     }
 
-    /// Votes for all earlier releases. So only their dissents keep the disputed ones refused.
+    /// Votes for all earlier releases, including the disputed releases. So only the dissents can cause their refusal.
     pub(super) fn vote_again(&self, key: &str) {
         for build in self.releases.iter().chain(self.disputes.iter().map(|dispute| &dispute.build)) {
             self.vote(build, key).exits(0);

@@ -1,12 +1,12 @@
 name: Stand-in for actions/cache/restore
-description: Copies from the folder $ARTIFACTS what was kept last under a name that begins so
+description: Restores the newest matching entry from the folder $ARTIFACTS
 inputs:
   path: { description: A file or a folder, required: true }
   key: { description: The name, required: true }
-  restore-keys: { description: How others begin that do as well, default: "" }
+  restore-keys: { description: Prefixes of other acceptable names, default: "" }
 outputs:
   cache-matched-key:
-    description: The name of what was there
+    description: The name of the restored entry
     value: ${{ steps.restore.outputs.cache-matched-key }}
 runs:
   using: composite
