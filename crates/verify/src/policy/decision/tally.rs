@@ -115,6 +115,10 @@ impl<'a> PlatformTally<'a> {
         }
     }
 
+    fn is_counted(&self, builder: &Builder) -> bool {
+        self.results.get(builder.name.as_str()).is_some_and(|result| result.status == VoteStatus::Counted)
+    }
+
     fn count_agreeing_operators(&mut self, rule: &ImageRule) {
         let builders = self.counted_votes.iter().map(|vote| vote.builder);
         self.agreeing_operators = count_distinct_builders(builders, &rule.distinct_by);
@@ -253,111 +257,137 @@ fn tally_platform<'a>(
     images: &BTreeMap<Platform, PlatformImage>,
     rule: &ImageRule,
 ) -> PlatformTally<'a> {
-    let compared_content = |vote: &Vote<'_>| rule.agree.compared_part(vote.statement.build.content);
-    let image = images.get(&system.platform());
-    let is_disputing = |vote: &Vote<'_>| match vote.statement.claim {
-        // If the index does not have the platform, a dissent counts unless it is about another manifest of
-        // the index.
-        StatementClaim::Dissent { disputes } => match image {
-            Some(image) => image.digest == disputes,
-            None => images.values().all(|image| image.digest != disputes),
-        },
-        StatementClaim::Build => false,
-    };
-    let is_for_system = |vote: &Vote<'_>| vote.statement.build.system == system;
-
-    // A dissent about this manifest counts here, even if its builder states another system.
-    let is_foreign_dissent = |vote: &&Vote<'_>| image.is_some() && !is_for_system(vote) && is_disputing(vote);
-    let foreign_dissents: Vec<&Vote<'a>> = votes.iter().copied().filter(is_foreign_dissent).collect();
-    let system_votes: Vec<&Vote<'a>> = votes.iter().copied().filter(|vote| is_for_system(vote)).collect();
-
-    let manifest = image.map(|image| image.digest);
-    let provenances: Vec<&ProvenanceVote<'a>> = provenances
-        .iter()
-        .copied()
-        .filter(|provenance| provenance.is_about_system(system, manifest))
-        .collect();
-
-    let contents = collect_builder_contents(&system_votes, &provenances, manifest, rule.agree);
-    let has_conflict =
-        |builder: &Builder| contents.get(builder.name.as_str()).is_some_and(BuilderContents::has_conflict);
-    let nar_hash_conflict = |builder: &Builder| {
-        contents.get(builder.name.as_str()).and_then(BuilderContents::describe_nar_hash_conflict)
-    };
-
-    let agreed = find_agreed_content(&system_votes, image, &has_conflict, &compared_content);
-    let votes_without_conflict = system_votes.iter().filter(|vote| !has_conflict(vote.builder));
-    let consistent_contents: BTreeSet<ComparedContent> =
-        votes_without_conflict.map(|vote| compared_content(vote)).collect();
-
-    let approves_other_content = system_votes.iter().any(|vote| {
-        approves_image(vote, image)
-            && !has_conflict(vote.builder)
-            && !has_config_digest(image, compared_content(vote))
-    });
+    let platform = JudgedPlatform::new(system, images, rule.agree);
+    let statements = platform.select_statements(votes, provenances);
+    let comparison = ContentComparison::new(&platform, &statements);
 
     let mut tally = PlatformTally::default();
-    for vote in system_votes.iter().chain(&foreign_dissents) {
-        let content = vote.statement.build.content;
-        let is_different = match agreed {
-            Some(agreed) => compared_content(vote) != agreed,
-            // Without an agreed content, different contents are a dissent. So is a content that the manifest
-            // does not have, if some builder approves the manifest with such a content.
-            None => {
-                consistent_contents.len() > 1
-                    || (approves_other_content && !has_config_digest(image, compared_content(vote)))
-            }
-        };
-
-        let (status, reason, detail) = if has_conflict(vote.builder) {
-            (VoteStatus::Equivocation, Some(Reason::Equivocation), nar_hash_conflict(vote.builder))
-        } else if is_disputing(vote) {
-            (VoteStatus::Dissent, Some(Reason::SignedDissent), None)
-        } else if is_different {
-            let has_equal_images =
-                consistent_contents.iter().all(|content| has_config_digest(image, *content));
-            let detail = has_equal_images.then(|| "the image is equal, but the narHash differs".to_owned());
-            (VoteStatus::Dissent, Some(Reason::ContentDiffers), detail)
-        } else if let Some((reason, detail)) = &vote.rejection {
-            (VoteStatus::Rejected, Some(*reason), Some(detail.clone()))
-        } else if approves_image(vote, image) {
-            (VoteStatus::Counted, None, vote.note.map(str::to_owned))
-        } else {
-            (VoteStatus::Rejected, Some(Reason::OtherManifest), None)
-        };
-
-        let result = BuilderVoteResult { status, reason, detail, content: Some(content), is_full_vote: true };
-        tally.add_result(vote.builder, vote.payload_digest, result);
+    for vote in statements.votes.iter().chain(&statements.foreign_dissents) {
+        tally.add_result(vote.builder, vote.payload_digest, judge_vote(vote, &platform, &comparison));
     }
-
-    for provenance in &provenances {
-        let result = if has_conflict(provenance.builder) {
-            let status = VoteStatus::Equivocation;
-            let reason = Some(Reason::Equivocation);
-            let detail = nar_hash_conflict(provenance.builder);
-            BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
-        } else {
-            judge_provenance(provenance, system, manifest, agreed, &consistent_contents)
-        };
+    for provenance in &statements.provenances {
+        let result = judge_provenance(provenance, &platform, &comparison);
         tally.add_result(provenance.builder, provenance.payload_digest, result);
     }
 
-    let is_counted = |builder: &Builder| {
-        tally.results.get(builder.name.as_str()).is_some_and(|found| found.status == VoteStatus::Counted)
-    };
-    let full_votes = system_votes
-        .iter()
-        .filter(|vote| vote.rejection.is_none() && approves_image(vote, image) && is_counted(vote.builder));
-    let supporting_provenances = provenances.iter().filter(|provenance| {
-        agreed.is_some() && provenance.approves_manifest(system, manifest) && is_counted(provenance.builder)
-    });
-
-    tally.counted_votes = full_votes
-        .map(|vote| CountedVote::from_vote(vote))
-        .chain(supporting_provenances.map(|provenance| CountedVote::from_provenance(provenance)))
-        .collect();
+    tally.counted_votes = list_counted_votes(&statements, &platform, &comparison, &tally);
     tally.count_agreeing_operators(rule);
     tally
+}
+
+/// The platform whose votes are counted.
+struct JudgedPlatform<'i> {
+    system: NixSystem,
+    /// `None` if only statements name the platform, and the index does not have it.
+    image: Option<&'i PlatformImage>,
+    images_of_index: &'i BTreeMap<Platform, PlatformImage>,
+    agree: AgreementLevel,
+}
+
+/// The statements of a group that are about one platform.
+struct PlatformStatements<'a> {
+    /// The votes and dissents that state the system of the platform.
+    votes: Vec<&'a Vote<'a>>,
+    /// Dissents about the platform's image that state another system. A wrong system must not hide a dissent.
+    foreign_dissents: Vec<&'a Vote<'a>>,
+    provenances: Vec<&'a ProvenanceVote<'a>>,
+}
+
+impl<'i> JudgedPlatform<'i> {
+    fn new(system: NixSystem, images: &'i BTreeMap<Platform, PlatformImage>, agree: AgreementLevel) -> Self {
+        Self { system, image: images.get(&system.platform()), images_of_index: images, agree }
+    }
+
+    fn select_statements<'a>(
+        &self,
+        votes: &[&'a Vote<'a>],
+        provenances: &[&'a ProvenanceVote<'a>],
+    ) -> PlatformStatements<'a> {
+        let (votes, mut foreign_dissents): (Vec<&Vote<'a>>, Vec<&Vote<'a>>) =
+            votes.iter().copied().partition(|vote| vote.statement.build.system == self.system);
+        foreign_dissents.retain(|vote| self.image.is_some() && self.is_disputed_by(vote));
+
+        let mut provenances = provenances.to_vec();
+        provenances.retain(|provenance| provenance.is_about_system(self.system, self.manifest()));
+        PlatformStatements { votes, foreign_dissents, provenances }
+    }
+
+    fn manifest(&self) -> Option<Digest> {
+        self.image.map(|image| image.digest)
+    }
+
+    fn compared_content(&self, vote: &Vote<'_>) -> ComparedContent {
+        self.agree.compared_part(vote.statement.build.content)
+    }
+
+    fn is_approved_by(&self, vote: &Vote<'_>) -> bool {
+        vote.statement.claim == StatementClaim::Build && self.manifest() == Some(vote.statement.subject)
+    }
+
+    fn is_disputed_by(&self, vote: &Vote<'_>) -> bool {
+        let StatementClaim::Dissent { disputes } = vote.statement.claim else { return false };
+        match self.image {
+            Some(image) => image.digest == disputes,
+            // Otherwise an index could drop the disputed platform to avoid its dissent.
+            None => self.images_of_index.values().all(|image| image.digest != disputes),
+        }
+    }
+
+    /// Whether the platform's image has the configuration of this content.
+    fn has_config_of(&self, (config_digest, _): ComparedContent) -> bool {
+        self.image.is_some_and(|image| image.config_digest == config_digest)
+    }
+}
+
+/// The contents that the builders signed for one platform, and the content on which they agree.
+struct ContentComparison<'a> {
+    by_builder: BTreeMap<&'a str, BuilderContents>,
+    /// The content of the image that most builders approve.
+    agreed: Option<ComparedContent>,
+    /// The contents in the full votes of builders without conflicting votes.
+    consistent_contents: BTreeSet<ComparedContent>,
+    /// Whether such a builder approves the image, but states another configuration than the image has.
+    has_approval_of_other_config: bool,
+}
+
+impl<'a> ContentComparison<'a> {
+    fn new(platform: &JudgedPlatform<'_>, statements: &PlatformStatements<'a>) -> Self {
+        let by_builder = collect_builder_contents(platform, statements);
+        let mut consistent_votes = statements.votes.clone();
+        consistent_votes.retain(|vote| {
+            !by_builder.get(vote.builder.name.as_str()).is_some_and(BuilderContents::has_conflict)
+        });
+
+        Self {
+            agreed: find_agreed_content(platform, &consistent_votes),
+            consistent_contents: consistent_votes
+                .iter()
+                .map(|vote| platform.compared_content(vote))
+                .collect(),
+            has_approval_of_other_config: consistent_votes.iter().any(|vote| {
+                platform.is_approved_by(vote) && !platform.has_config_of(platform.compared_content(vote))
+            }),
+            by_builder,
+        }
+    }
+
+    /// The contents of a builder, if it has conflicting votes.
+    fn find_conflict(&self, builder: &Builder) -> Option<&BuilderContents> {
+        self.by_builder.get(builder.name.as_str()).filter(|contents| contents.has_conflict())
+    }
+
+    /// Whether a vote with this content is a dissent.
+    fn is_different(&self, content: ComparedContent, platform: &JudgedPlatform<'_>) -> bool {
+        match self.agreed {
+            Some(agreed) => content != agreed,
+            // Without an agreed content, different contents are a dissent. So is a content that the manifest
+            // does not have, if some builder approves the manifest with such a content.
+            None => {
+                self.consistent_contents.len() > 1
+                    || (self.has_approval_of_other_config && !platform.has_config_of(content))
+            }
+        }
+    }
 }
 
 /// The part of a content that must be equal: the configuration, and the narHash if the rule compares builds.
@@ -393,38 +423,67 @@ impl BuilderContents {
 
 /// Collects the contents that each builder signed for one platform, by builder name.
 fn collect_builder_contents<'a>(
-    votes: &[&Vote<'a>],
-    provenances: &[&ProvenanceVote<'a>],
-    manifest: Option<Digest>,
-    agree: AgreementLevel,
+    platform: &JudgedPlatform<'_>,
+    statements: &PlatformStatements<'a>,
 ) -> BTreeMap<&'a str, BuilderContents> {
     let mut by_builder: BTreeMap<&str, BuilderContents> = BTreeMap::new();
 
-    for vote in votes {
-        let (config_digest, nar_hash) = agree.compared_part(vote.statement.build.content);
+    for vote in &statements.votes {
+        let (config_digest, nar_hash) = platform.compared_content(vote);
         let contents = by_builder.entry(&vote.builder.name).or_default();
         contents.contents.insert((config_digest, nar_hash));
-        let about = manifest.unwrap_or_else(|| vote.statement.manifest_digest());
+        let about = platform.manifest().unwrap_or_else(|| vote.statement.manifest_digest());
         contents.nar_hashes.entry(about).or_default().extend(nar_hash);
     }
 
-    for provenance in provenances {
+    for provenance in &statements.provenances {
         let contents = by_builder.entry(&provenance.builder.name).or_default();
-        let nar_hash = if agree == AgreementLevel::Build { provenance.statement.nar_hash } else { None };
+        let nar_hash =
+            if platform.agree == AgreementLevel::Build { provenance.statement.nar_hash } else { None };
         contents.nar_hashes.entry(provenance.statement.manifest).or_default().extend(nar_hash);
     }
 
     by_builder
 }
 
-/// How a provenance counts for one system, given the content that full votes agree on.
+/// How a full vote or a signed dissent counts for one platform.
+fn judge_vote(
+    vote: &Vote<'_>,
+    platform: &JudgedPlatform<'_>,
+    comparison: &ContentComparison<'_>,
+) -> BuilderVoteResult {
+    // Conflicts and dissents come first, because they also count in a vote that is rejected.
+    let (status, reason, detail) = if let Some(conflict) = comparison.find_conflict(vote.builder) {
+        (VoteStatus::Equivocation, Some(Reason::Equivocation), conflict.describe_nar_hash_conflict())
+    } else if platform.is_disputed_by(vote) {
+        (VoteStatus::Dissent, Some(Reason::SignedDissent), None)
+    } else if comparison.is_different(platform.compared_content(vote), platform) {
+        let has_equal_images =
+            comparison.consistent_contents.iter().all(|content| platform.has_config_of(*content));
+        let detail = has_equal_images.then(|| "the image is equal, but the narHash differs".to_owned());
+        (VoteStatus::Dissent, Some(Reason::ContentDiffers), detail)
+    } else if let Some((reason, detail)) = &vote.rejection {
+        (VoteStatus::Rejected, Some(*reason), Some(detail.clone()))
+    } else if platform.is_approved_by(vote) {
+        (VoteStatus::Counted, None, vote.note.map(str::to_owned))
+    } else {
+        (VoteStatus::Rejected, Some(Reason::OtherManifest), None)
+    };
+
+    let content = Some(vote.statement.build.content);
+    BuilderVoteResult { status, reason, detail, content, is_full_vote: true }
+}
+
+/// How a provenance counts for one platform. It can only support a content on which full votes agree.
 fn judge_provenance(
     provenance: &ProvenanceVote<'_>,
-    system: NixSystem,
-    manifest: Option<Digest>,
-    agreed: Option<ComparedContent>,
-    consistent_contents: &BTreeSet<ComparedContent>,
+    platform: &JudgedPlatform<'_>,
+    comparison: &ContentComparison<'_>,
 ) -> BuilderVoteResult {
+    let ContentComparison { agreed, consistent_contents, .. } = comparison;
+    let system = platform.system;
+    let manifest = platform.manifest();
+
     // A provenance for another manifest may be about another image of the commit, with another content.
     let is_same_manifest = manifest == Some(provenance.statement.manifest);
     let nar_hash = if is_same_manifest { provenance.statement.nar_hash } else { None };
@@ -433,7 +492,9 @@ fn judge_provenance(
         agreed.as_ref().map_or_else(|| consistent_contents.iter().any(differs), differs)
     });
 
-    let (status, reason, detail) = if let Some(signed_hash) = differing_nar_hash {
+    let (status, reason, detail) = if let Some(conflict) = comparison.find_conflict(provenance.builder) {
+        (VoteStatus::Equivocation, Some(Reason::Equivocation), conflict.describe_nar_hash_conflict())
+    } else if let Some(signed_hash) = differing_nar_hash {
         (
             VoteStatus::Dissent,
             Some(Reason::ContentDiffers),
@@ -453,33 +514,36 @@ fn judge_provenance(
     BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
 }
 
-fn approves_image(vote: &Vote<'_>, image: Option<&PlatformImage>) -> bool {
-    vote.statement.claim == StatementClaim::Build
-        && image.is_some_and(|image| image.digest == vote.statement.subject)
-}
+/// The statements that count towards the quorum. `tally` has the most severe result of each builder, so one dissent or
+/// conflict of a builder keeps all its statements from counting.
+fn list_counted_votes<'a>(
+    statements: &PlatformStatements<'a>,
+    platform: &JudgedPlatform<'_>,
+    comparison: &ContentComparison<'_>,
+    tally: &PlatformTally<'_>,
+) -> Vec<CountedVote<'a>> {
+    let full_votes = statements.votes.iter().filter(|vote| {
+        vote.rejection.is_none() && platform.is_approved_by(vote) && tally.is_counted(vote.builder)
+    });
+    let provenances = statements.provenances.iter().filter(|provenance| {
+        comparison.agreed.is_some()
+            && provenance.approves_manifest(platform.system, platform.manifest())
+            && tally.is_counted(provenance.builder)
+    });
 
-fn has_config_digest(image: Option<&PlatformImage>, content: ComparedContent) -> bool {
-    image.is_some_and(|image| image.config_digest == content.0)
+    full_votes
+        .map(|vote| CountedVote::from_vote(vote))
+        .chain(provenances.map(|provenance| CountedVote::from_provenance(provenance)))
+        .collect()
 }
 
 /// The content of the manifest that most builders approve. `None` if no builder approves it, or two contents
 /// have equally many builders.
-fn find_agreed_content(
-    system_votes: &[&Vote<'_>],
-    image: Option<&PlatformImage>,
-    has_conflict: &dyn Fn(&Builder) -> bool,
-    compared_content: &dyn Fn(&Vote<'_>) -> ComparedContent,
-) -> Option<ComparedContent> {
-    let image = image?;
-
+fn find_agreed_content(platform: &JudgedPlatform<'_>, votes: &[&Vote<'_>]) -> Option<ComparedContent> {
     let mut supporters: BTreeMap<ComparedContent, BTreeSet<&str>> = BTreeMap::new();
-    for vote in system_votes {
-        let content = compared_content(vote);
-        if approves_image(vote, Some(image))
-            && vote.rejection.is_none()
-            && !has_conflict(vote.builder)
-            && has_config_digest(Some(image), content)
-        {
+    for vote in votes {
+        let content = platform.compared_content(vote);
+        if platform.is_approved_by(vote) && vote.rejection.is_none() && platform.has_config_of(content) {
             supporters.entry(content).or_default().insert(&vote.builder.name);
         }
     }
