@@ -56,37 +56,59 @@ pub(crate) struct AwaitedVersion {
 }
 
 /// Sorts the releases of an image for a request. Earlier fields take precedence.
+///
+/// In each example, the releases have the same images, and all earlier fields are equal.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Preference<'a> {
+    /// 1.4.2 and 1.5.0 each have their own index. For the index under the tag `1.4.2`, 1.4.2 wins. Otherwise a
+    /// promotion of this index would get the tags of 1.5.0.
     can_own_index: bool,
+    /// With `promote --tag latest`, 1.4.2 wins over 1.5.0-rc.1, because `latest` accepts no pre-release.
     readiness: Readiness,
-    /// If no release is approved, the report shows a dissent, or else the release that is closest to its quorum.
+    /// If no release is approved, this selects the release for the report. A commit with a dissent wins over a commit
+    /// with too few votes. Then a commit with two of three votes wins over a commit with one vote.
     progress: (GroupOutcome, usize),
+    /// `None` for a release that is not approved.
     among_approved: Option<ApprovedPreference<'a>>,
+    /// If two builds of `main` are otherwise equal, the higher sequence wins, and then the higher commit hash. So the
+    /// order of the votes never matters.
     group: &'a VoteGroup,
 }
 
 /// Sorts approved releases. Earlier fields take precedence.
+///
+/// In each example, the releases share one index, and all earlier fields are equal.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ApprovedPreference<'a> {
+    /// With `promote app:1.4`, 1.4.2 wins over 1.5.0, because the tag `1.4` does not accept 1.5.0.
     fits_source_tag: bool,
+    /// With `--tag 1,1.4,2`, no release fits all tags. 1.4.2 fits two and wins over 2.0.0, so the refusal names only `2`.
     fitting_tags: usize,
+    /// If the index has the commit time of 1.4.2, then 1.4.2 wins over 1.5.0, because its job assembled the index.
     has_time_of_index: bool,
-    /// The position for each mutable tag of the request.
+    /// The position for each mutable tag of the request. For a `newest` tag, 1.5.0 wins over the later fix 1.4.3. For a
+    /// `forward` tag, the later commit wins.
     positions: Vec<ReleaseSortKey<'a>>,
+    /// `verify app@DIGEST` names no tag. Then 1.5.0 wins over 1.4.2, and both win over a commit without a version.
     version: Option<&'a ReleaseVersion>,
-    /// The highest version of a promoted release that still lacks votes.
+    /// The highest version of a promoted release that still lacks votes. If two commits are approved as builds of
+    /// `main`, the commit with a first vote for `v1.5.0` wins. The promotion can then wait for this version.
     awaited_version: Option<&'a ReleaseVersion>,
+    /// A commit with a quorum of full votes wins over a commit whose quorum needs provenances, which state no sequence.
     is_sequence_confirmed: bool,
 }
 
-/// How close a release is to the tags of a request.
+/// How close a release is to the tags of a request. The examples are for `promote --tag 1.5`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Readiness {
+    /// For example, a build of `main` with too few votes.
     Unapproved,
+    /// For example, an approved 1.4.2.
     ApprovedWithoutTags,
-    /// The release has a version, and would get the tags with more votes.
+    /// The release has a version, and would get the tags with more votes. For example, 1.5.0 with one of two votes. It
+    /// wins over an approved 1.4.2, so the promotion lacks votes instead of failing with `tag-version`.
     WaitingVersion,
+    /// For example, an approved 1.5.0.
     Ready,
 }
 
@@ -169,7 +191,8 @@ impl<'a> ReleaseSelector<'a> {
                 continue;
             }
 
-            // Several commits can state one version, after a git tag was moved, or in a false vote.
+            // Several commits can state one version, after a git tag was moved, or in a false vote. An approved
+            // commit comes first, so that one false vote for `v1.4.2` cannot block the real 1.4.2.
             let best = self.releases.iter().filter(|release| name.matches(release)).max_by_key(|release| {
                 let preference = self.rank_release(release);
                 let is_confirmed =
