@@ -29,7 +29,7 @@ const CONTRACT: &str = "docs/contract.md";
 
 /// These two pages are about several releases, with their own policy.
 const VERSIONS: &str = "docs/versions.md";
-const WITHDRAWAL: &str = "docs/withdraw.md";
+const WITHDRAWAL: &str = "docs/roll-back.md";
 /// This page changes the policy.
 const RELEASE_LOG: &str = "docs/release-log.md";
 /// This page blocks the release, so its command lines run last.
@@ -60,7 +60,8 @@ fn read(file: &str) -> String {
 /// The README, the index, and the pages in the order of the index. `cmd` checks the help pages.
 fn list_pages() -> Vec<String> {
     let index = read(INDEX);
-    let links = index.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(')'));
+    let (_, lists) = index.split_once("\n## ").unwrap();
+    let links = lists.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(')'));
     let pages = links.filter(|link| !link.starts_with("cli/")).map(|link| format!("docs/{link}"));
     [README, INDEX].map(str::to_owned).into_iter().chain(pages).collect()
 }
@@ -188,6 +189,12 @@ fn anchor(heading: &str) -> String {
         .replace(' ', "-")
 }
 
+/// Whether a heading or an HTML element of a page has this anchor.
+fn has_anchor(page: &str, name: &str) -> bool {
+    page.contains(&format!("<a id=\"{name}\">"))
+        || page.lines().any(|line| line.starts_with('#') && anchor(line) == name)
+}
+
 #[test]
 fn links_are_valid() {
     let moved = moved_pages();
@@ -204,8 +211,8 @@ fn links_are_valid() {
             let (file, place) = link.split_once('#').unwrap_or((link, ""));
             let there = if file.is_empty() { path(page) } else { path(page).parent().unwrap().join(file) };
             assert!(there.exists(), "{page}: {link}");
-            let headed = |text: &str| text.lines().any(|line| line.starts_with('#') && anchor(line) == place);
-            assert!(place.is_empty() || headed(&fs::read_to_string(&there).unwrap()), "{page}: {link}");
+            let has_place = || has_anchor(&fs::read_to_string(&there).unwrap(), place);
+            assert!(place.is_empty() || has_place(), "{page}: {link}");
         }
     }
 }
@@ -213,10 +220,20 @@ fn links_are_valid() {
 #[test]
 fn the_links_of_released_programs_keep_working() {
     for link in [
+        "anchor.md",
         "attest.md#what-attest-compares",
+        "commands.md",
+        "concepts.md#one-image-for-several-commits",
+        "dissent.md",
+        "github-actions.md",
+        "gitlab.md",
         "images.md#push-an-image",
+        "kubernetes.md",
+        "monitor.md",
+        "nix.md",
         "operations.md#a-builder-disagrees",
         "operations.md#log-in-to-registries",
+        "other-ci.md",
         "policy.md#anchor",
         "policy.md#other-types",
         "policy.md#platforms",
@@ -228,13 +245,16 @@ fn the_links_of_released_programs_keep_working() {
         "predicates.md#dissent",
         "predicates.md#vote",
         "promote.md#sign-a-record-for-other-tools",
+        "promotion-rules.md#a-tag-names-an-unapproved-image",
+        "rebuilder.md",
+        "registries.md#logins",
+        "reproducible.md",
+        "trust.md",
         "verify.md#publish-a-release-page",
     ] {
-        let (page, place) = link.split_once('#').unwrap();
-        assert!(
-            read(&format!("docs/{page}")).lines().any(|line| line.starts_with('#') && anchor(line) == place),
-            "{link}"
-        );
+        let (page, place) = link.split_once('#').unwrap_or((link, ""));
+        let text = read(&format!("docs/{page}"));
+        assert!(place.is_empty() || has_anchor(&text, place), "{link}");
     }
 }
 
@@ -406,9 +426,8 @@ impl Walk {
             folder: tempfile::tempdir().unwrap(),
             environment: BTreeMap::new(),
         };
-        // The variables that the quickstart prints.
+        // These services stand in for the public Sigstore. The pages must name all other settings.
         let variables = [
-            ("QUORATE_POLICY", "quorate.toml".to_owned()),
             ("QUORATE_TRUSTED_ROOT", "trusted_root.json".to_owned()),
             ("QUORATE_REKOR_URL", walk.bed.log.url()),
             ("QUORATE_TSA_URL", walk.bed.tsa.url()),
@@ -430,7 +449,7 @@ impl Walk {
         let policy = blocks(&read(FIRST_RELEASE), "toml").remove(0);
         fs::write(walk.folder.path().join("quorate.toml"), walk.real(&policy)).unwrap();
         // The first line of each of these files is its name.
-        for page in ["promote-to", "replace-key", "add-platform", "kubernetes", "nodes"] {
+        for page in ["promote-to", "replace-key", "change-policy", "kubernetes", "nodes"] {
             let text = read(&format!("docs/{page}.md"));
             for file in [blocks(&text, "toml"), blocks(&text, "yaml")].concat() {
                 let (name, content) =
@@ -465,6 +484,7 @@ impl Walk {
     fn real(&self, text: &str) -> String {
         text.replace("${IMAGE}", "ghcr.io/acme/app")
             .replace("ghcr.io/acme/", &format!("{}/acme/", self.bed.registry.host()))
+            .replace("registry.example/acme/", &format!("{}/moved/", self.bed.registry.host()))
             .replace("https://rekor.example", &self.bed.log.url())
             .replace("https://tsa.example/api/v1/timestamp", &self.bed.tsa.url())
             .replace("https://fulcio.example", &self.fulcio.url())
@@ -518,7 +538,10 @@ fn command_lines_print_what_the_pages_show() {
     let mut pages = list_pages();
     pages.retain(|page| ![README, COMMANDS, VERSIONS, WITHDRAWAL, RELEASE_LOG].contains(&page.as_str()));
     pages.sort_by_key(|page| page == DISSENT);
+    let services = walk.environment.clone();
     for page in &pages {
+        // A variable that one page exports does not reach the next page.
+        walk.environment.clone_from(&services);
         for block in blocks(&read(page), "console") {
             *run.entry(page.as_str()).or_insert(0) += walk.run(page, &block);
         }
@@ -544,7 +567,6 @@ fn the_release_commands_of_the_readme_work_in_a_job_of_github() {
 fn run_release_commands_of_readme(is_github_job: bool) {
     let mut walk = Walk::start();
     walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[0]);
-    walk.environment.remove("QUORATE_POLICY");
     walk.environment.insert("PATH".to_owned(), std::env::var("PATH").unwrap());
     let folder = walk.folder.path().to_owned();
     let section = chapter(README, "Release an image").0.replace("acme/app", "acme/new");

@@ -1,4 +1,4 @@
-//! Runs the settings in `CHANGELOG.md` that restore an old result.
+//! Runs the settings in `docs/upgrade.md` that restore an old result.
 //!
 //! `tests/peers/builds/nix_caches.rs` runs the line for the cache of a Forgejo job, because it needs Nix.
 
@@ -9,11 +9,11 @@ use quorate_support::webhook_client::{WebhookClient, pod_with_image};
 use quorate_support::{AMD64, ARM64, ProgramOutput, SOURCE, TestEnv, build_image};
 use serde_json::{Value, json};
 
-const CHANGELOG: &str = include_str!("../../../CHANGELOG.md");
+const UPGRADE_PAGE: &str = include_str!("../../../docs/upgrade.md");
 
 /// The code on the page that begins with this text.
-fn changelog_line(begins: &str) -> String {
-    let found = CHANGELOG.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
+fn printed_setting(begins: &str) -> String {
+    let found = UPGRADE_PAGE.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
     found.unwrap_or_else(|| panic!("the page has no line `{begins}`")).to_owned()
 }
 
@@ -48,7 +48,7 @@ fn a_repeated_push_compresses_a_tag_again() {
     };
     let (plain, compressed) = (push("git-a", "--compress none"), push("git-b", ""));
     assert_eq!(push("git-a", ""), plain);
-    assert_eq!(push("git-a", &changelog_line("--compress gzip")), compressed);
+    assert_eq!(push("git-a", &printed_setting("--compress gzip")), compressed);
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn latest_follows_every_build_again() {
     promote(&next, "latest");
     assert_eq!(env.tag_digest("latest"), newest);
 
-    let rules = changelog_line("tag = [{ name = \"latest\", rule = \"forward\"");
+    let rules = printed_setting("tag = [{ name = \"latest\", rule = \"forward\"");
     write_policy(&env, &rules);
     promote(&next, "latest").exits(0);
     assert_eq!(env.tag_digest("latest"), env.tag_digest("git-20"));
@@ -79,7 +79,7 @@ fn an_empty_variable_is_an_error_again() {
     let env = TestEnv::start();
     write_policy(&env, "");
     let release = push_and_attest(&env, "10", "refs/tags/v1.2.0");
-    let input = changelog_line("tags: ");
+    let input = printed_setting("tags: ");
     let input = input.trim_start_matches("tags: ").trim_matches('"');
     let tags = |variable: &str| format!("--tag={}", input.replace("${{ vars.TAGS }}", variable));
     env.quorate(&["promote", &release, &tags("")]).exits(2).fails_with("is not a tag");
@@ -91,7 +91,7 @@ fn an_empty_variable_is_an_error_again() {
 #[test]
 fn version_tags_begin_with_v_again() {
     let env = TestEnv::start();
-    write_policy(&env, &changelog_line("tag = [{ name = \"latest\", rule = \"newest\""));
+    write_policy(&env, &printed_setting("tag = [{ name = \"latest\", rule = \"newest\""));
     let release = push_and_attest(&env, "10", "refs/tags/v1.2.0");
     env.quorate(&["promote", &release]).exits(0);
     assert_eq!((env.tag_digest("latest"), env.tag_digest("1.2.0")), (env.tag_digest("v1.2.0"), None));
@@ -108,12 +108,12 @@ fn push_gives_the_old_digest_again() {
     let digest = |run: ProgramOutput| run.exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
     let push = ["push", "image.tar", "r.example/app", "--dry-run", "-o", "json"];
     assert_ne!(digest(env.quorate(&push)), UNCOMPRESSED_DIGEST);
-    let option = changelog_line("--compress none");
+    let option = printed_setting("--compress none");
     assert_eq!(
         digest(env.quorate(&[&push[..], &option.split(' ').collect::<Vec<_>>()].concat())),
         UNCOMPRESSED_DIGEST
     );
-    let variable = changelog_line("QUORATE_COMPRESS");
+    let variable = printed_setting("QUORATE_COMPRESS");
     assert_eq!(digest(env.quorate_with(&push, &[variable.split_once('=').unwrap()])), UNCOMPRESSED_DIGEST);
 }
 
@@ -139,7 +139,7 @@ fn a_dissent_by_another_spelling_is_waived() {
         cells.filter(|cell| cell["builder"] == "garnix").map(|cell| cell["statements"][0].clone());
     let statements: Vec<Value> = statements.collect();
     assert_eq!(statements.len(), 2, "{found:#}");
-    let waiver = changelog_line("waive = ");
+    let waiver = printed_setting("waive = ");
     let entry = waiver.trim_start_matches("waive = [").trim_end_matches(']');
     let waive = statements.iter().map(|one| entry.replace("sha256:…", one.as_str().unwrap()));
     let waive: Vec<String> = waive.collect();
@@ -154,7 +154,7 @@ fn only_the_refs_that_are_named_count() {
     let verify = || env.quorate(&["verify", &other]);
     write_policy(&env, "refs = [\"refs/heads/*\"]");
     verify().exits(0);
-    write_policy(&env, &changelog_line("refs = [\"refs/heads"));
+    write_policy(&env, &printed_setting("refs = [\"refs/heads"));
     verify().exits(1);
     let main = push_and_attest(&env, "20", "refs/heads/main");
     env.quorate(&["verify", &main]).exits(0);
@@ -168,7 +168,7 @@ fn names_that_look_alike_can_be_left_out() {
     let sources = format!("quorum = 2\nsources = [{SOURCE:?}]\n");
     env.write("quorate.toml", policy.replacen("quorum = 2\n", &sources, 1));
     env.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(1);
-    let line = changelog_line("quorate policy check quorate.toml");
+    let line = printed_setting("quorate policy check quorate.toml");
     let (command, filter) = line.split_once(" | jq -e ").unwrap();
     assert_eq!(filter, "'[.images[].weak[] | select(.code != \"alike\")] == []'");
     let words: Vec<&str> = command.split(' ').skip(1).collect();
@@ -187,15 +187,15 @@ fn a_local_registry_is_asked_without_tls_again() {
     env.write(&format!("{folder}/ca.crt"), TlsAuthority::generate("localhost").root_pem());
     let resolve = ["resolve", &release.reference];
     env.quorate(&[&resolve[..], &["--timeout", "2"]].concat()).exits(3);
-    let option = changelog_line("--plain-http").replace("localhost:5000", &env.host());
+    let option = printed_setting("--plain-http").replace("localhost:5000", &env.host());
     env.quorate(&[&resolve[..], &option.split(' ').collect::<Vec<_>>()].concat()).exits(0);
-    env.quorate_with(&resolve, &[(&changelog_line("QUORATE_PLAIN_HTTP"), &env.host())]).exits(0);
+    env.quorate_with(&resolve, &[(&printed_setting("QUORATE_PLAIN_HTTP"), &env.host())]).exits(0);
 }
 
 /// `tests/it/images/assemble.rs` runs this option.
 #[test]
 fn the_platforms_of_one_image_can_be_named() {
-    assert_eq!(changelog_line("--platforms"), "--platforms linux/amd64");
+    assert_eq!(printed_setting("--platforms"), "--platforms linux/amd64");
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn a_date_tag_fits_any_version_again() {
     let release = push_and_attest(&env, "10", "refs/tags/v1.4.2");
     let promote = || env.quorate(&["promote", &release, "--tag", "2026.01.05,1.4.2,latest"]);
     promote().exits(1).fails_with("tag-version");
-    write_policy(&env, &changelog_line("tag = [{ name = \"20*\""));
+    write_policy(&env, &printed_setting("tag = [{ name = \"20*\""));
     promote().exits(0);
     env.quorate(&["verify", &env.reference("2026.01.05")]).exits(0);
 }
@@ -220,7 +220,7 @@ fn a_strict_check_accepts_branches_again() {
         env.quorate(&["policy", "check", "quorate.toml", "--strict"])
     };
     assert!(check("").exits(1).stdout.contains("any-branch"));
-    check(&changelog_line("refs = [\"refs/*\"]")).exits(0);
+    check(&printed_setting("refs = [\"refs/*\"]")).exits(0);
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn a_workload_with_a_refused_image_gets_a_warning_again() {
         tokio::runtime::Runtime::new().unwrap().block_on(webhook.review("/validate", "shop", object))
     };
     assert_eq!(ask(&[], &deployment)["allowed"], false);
-    let option = changelog_line("--refuse-only-pods");
+    let option = printed_setting("--refuse-only-pods");
     let response = ask(&[&option], &deployment);
     assert!(
         response["allowed"] == true && response["warnings"].to_string().contains("missing"),
@@ -258,7 +258,7 @@ fn manifests_ignore_the_variables_of_other_commands_again() {
             .stdout;
         ["tuf.example", "acme/votes"].map(|value| objects.contains(value))
     };
-    assert_eq!((print(""), print(&changelog_line("env -u QUORATE_TUF_URL"))), ([true; 2], [false; 2]));
+    assert_eq!((print(""), print(&printed_setting("env -u QUORATE_TUF_URL"))), ([true; 2], [false; 2]));
 }
 
 #[test]
@@ -270,5 +270,5 @@ fn an_empty_list_of_manifests_is_an_error_again() {
         )
     };
     audit("$FILES").fails_with("no login for Kubernetes");
-    assert_ne!(audit(&changelog_line("${FILES")).notes("FILES: ").code, 0);
+    assert_ne!(audit(&printed_setting("${FILES")).notes("FILES: ").code, 0);
 }

@@ -93,9 +93,9 @@ impl Machine {
         (fs::read_to_string(self.path("source/result")).unwrap(), combined_output(&output))
     }
 
-    /// Whether a cache of Attic has the image, by the line of `CHANGELOG.md` for jobs that must not end without it.
+    /// Whether a cache of Attic has the image, by the line of `docs/upgrade.md` for jobs that must not end without it.
     fn is_kept(&self, attic: &str) -> bool {
-        let page = fs::read_to_string(Path::new(ROOT).join("CHANGELOG.md")).unwrap();
+        let page = fs::read_to_string(Path::new(ROOT).join("docs/upgrade.md")).unwrap();
         let line =
             page.split('`').find(|code| code.starts_with("nix ") && code.contains("path-info")).unwrap();
         let programs = [self.nix.parent().unwrap().to_owned()];

@@ -432,7 +432,7 @@ class Policy:
                 self.signers[k] = b
         # policy.md, "What is refused at load": a quorum that a platform cannot reach.
         for at, r in enumerate(self.rules):
-            # policy.md, "Several images in one repository": only the first can go without rules.
+            # policy.md, "Platforms": only the first can go without rules.
             if r.unruled and any(r.repository == other.repository for other in self.rules[:at]):
                 r.tags = []
             for p in r.required + r.optional:
@@ -454,7 +454,7 @@ def ruled(rules, tag):
 
 
 def quorum(rules, rule, expect):
-    """policy.md, "Environments": the strictest quorum of the tags. `--quorum` can only raise it."""
+    """promote-to.md, "Use environments": the strictest quorum of the tags. `--quorum` can only raise it."""
     n = rule.to_run
     if expect["purpose"] == "promote":
         found = [ruled(rules, tag) for tag in expect["tags"]]
@@ -1058,7 +1058,7 @@ class Group:
         )
 
     def enough(self, rule, tag):
-        """policy.md, "Environments": a tag needs the quorum of its own environment. `--quorum` can raise it."""
+        """promote-to.md, "Use environments": a tag needs the quorum of its own environment. `--quorum` can raise it."""
         return min(self.n, max(rule.bar(tag), self.raised))
 
     def versions(self, rule, n=None):
@@ -1282,7 +1282,7 @@ def decide(case):
     rules = pol.of(case["repository"])
     if not rules:
         return answer("refused", note="no-rule")
-    # policy.md, "Several images in one repository": the tag selects the image. Without a tag, the target in the votes
+    # policy.md, "Platforms": the tag selects the image. Without a tag, the target in the votes
     # selects it.
     tags = [*expect["tags"], *filter(None, [expect.get("tag")])]
     named = [r for r in rules if any(r is ruled(rules, tag)[0] for tag in tags)]
