@@ -1,5 +1,6 @@
-//! What the script that builds images in CI takes from caches, and gives them, by a real Nix. The clients of Attic and
-//! Cachix are stand-ins in `actions/stubs/bin/`, for caches that are folders.
+//! The build script of the CI jobs with binary caches and a real Nix.
+//!
+//! The clients of Attic and Cachix are stand-ins in `actions/stubs/bin/`, whose caches are folders.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -26,7 +27,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// An image, and what it is built with, which is another one each time.
+/// An image that contains the output of a tool. This output is random, so it shows whether the tool came from a cache.
 const FLAKE: &str = r#"{
   outputs = _: {
     app-image = derivation {
@@ -59,7 +60,7 @@ impl Machine {
         self.folder.path().join(name)
     }
 
-    /// Builds on a machine that has built nothing yet: the image, and the log.
+    /// Builds with an empty Nix store. Returns the content of the image, and the log.
     fn build(&self, app: &str, caches: &[(&str, &str)]) -> (String, String) {
         for folder in ["nix", "source/result"] {
             let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.path(folder)).output().unwrap();
@@ -72,7 +73,7 @@ impl Machine {
         let config =
             config.replace("substitute = false", "substitute = true\nsubstituters =\nsandbox = false");
         let stubs = Path::new(ROOT).join("tests/peers/actions/stubs");
-        // The stand-in for Nix is there, too.
+        // The folder of the stand-ins also has one for Nix, so the real Nix comes first.
         let programs = [self.nix.parent().unwrap().to_owned(), stubs.join("bin")];
         let path = std::env::var_os("PATH").unwrap();
         let programs =
@@ -93,7 +94,7 @@ impl Machine {
         (fs::read_to_string(self.path("source/result")).unwrap(), combined_output(&output))
     }
 
-    /// Whether a cache of Attic has the image, by the line of `docs/upgrade.md` for jobs that must not end without it.
+    /// Whether an Attic cache has the image. It runs the command that `docs/upgrade.md` advises for this check.
     fn is_kept(&self, attic: &str) -> bool {
         let page = fs::read_to_string(Path::new(ROOT).join("docs/upgrade.md")).unwrap();
         let line =
@@ -141,14 +142,14 @@ fn reuse_cached_build(nix: &Path) {
         let left: Vec<_> = left.filter(|name| name.to_string_lossy().starts_with("tmp.")).collect();
         assert!(left.is_empty(), "{left:?}");
     }
-    // Who may only read gives nothing.
+    // A job without a token uploads nothing, so it builds the image each time.
     let public = [("CACHIX_NAME", "acme")];
     for _ in 0..2 {
         let (_, output) = machine.build("three", &public);
         assert!(output.contains("-tool' from 'file:") && output.contains("-app.drv'..."), "{output}");
     }
 
-    // Who only gives takes nothing.
+    // A job that only uploads takes nothing from the cache.
     let gives = [("TAKE", ""), ("ATTIC_ENDPOINT", &attic), ("ATTIC_TOKEN", "to.ken")];
     let (first, output) = machine.build("four", &gives);
     assert!(output.contains("-app' to 'file:"), "{output}");
