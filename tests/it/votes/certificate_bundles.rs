@@ -40,6 +40,8 @@ use sigstore_types::{DerCertificate, DerPublicKey, KindVersion};
 use x509_cert::Certificate;
 use x509_cert::der::{Decode as _, Encode as _};
 
+use super::recorded_bundles::{TestTrust, verify_and_record};
+
 const IMAGE_NAME: &str = "ghcr.io/acme/app";
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
 const SAN: &str = "https://github.com/acme/app/.github/workflows/build.yml@refs/heads/main";
@@ -114,7 +116,7 @@ impl SigningFixture {
         keyless_root(&[&self.new], &[&self.old], &[&self.tsa], fulcios)
     }
 
-    fn trust(&self) -> SigstoreTrust {
+    fn trust(&self) -> TestTrust {
         load_trust(&self.trusted_root(&[&self.fulcio]), TransparencyRequirement::default())
     }
 
@@ -222,9 +224,8 @@ fn ed25519_key() -> KeyPair {
     KeyPair::load(&KeySource::File(file), "").unwrap()
 }
 
-fn load_trust(root: &Value, transparency: TransparencyRequirement) -> SigstoreTrust {
-    quorate::init().unwrap();
-    SigstoreTrust::new(root.to_string().as_bytes(), transparency).unwrap()
+fn load_trust(root: &Value, transparency: TransparencyRequirement) -> TestTrust {
+    TestTrust::new(&root.to_string(), transparency)
 }
 
 fn matcher(san: &str) -> CertificateMatcher {
@@ -237,10 +238,9 @@ fn github_signer() -> AcceptedSigner {
 
 fn verify_bundle(
     bundle: &Value,
-    may_sign: &[(&AcceptedSigner, &SigstoreTrust)],
+    may_sign: &[(&AcceptedSigner, &TestTrust)],
 ) -> Result<Attestation, (Reason, String)> {
-    let bundle = Bundle::parse(bundle.to_string().as_bytes())?;
-    verify_attestation(&bundle, may_sign.iter().copied()).map_err(|r| (r.reason, r.detail))
+    verify_and_record(bundle.to_string().as_bytes(), may_sign)
 }
 
 /// Collects wrong results, and reports them all at the end.
@@ -689,7 +689,7 @@ fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
     };
     let read = |root: &str, named: &[(&str, &str)]| {
         let named = named.iter().map(|(log, operator)| ((*log).to_owned(), (*operator).to_owned()));
-        SigstoreTrust::with_operators(root.as_bytes(), two_logs(), &LogOperators::new(2, named.collect()))
+        TestTrust::with_operators(root, two_logs(), &LogOperators::new(2, named.collect()))
     };
     let apart = run_by(json!("acme.test"), json!("sigstore.dev"));
     let both = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::Both);
@@ -714,10 +714,10 @@ fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
         (root.to_string(), &[]),
         (apart.clone(), &[(old, "acme.test")]),
     ] {
-        let refused = read(&root, named).unwrap_err().to_string();
+        let refused = read(&root, named).unwrap_err();
         assert!(refused.contains("logs of 1 known operators, but the policy requires 2"), "{refused}");
         // Without operators, `logs` counts every log.
-        let alone = SigstoreTrust::new(root.as_bytes(), two_logs()).unwrap();
+        let alone = TestTrust::new(&root, two_logs());
         table.compare("two logs", verify_bundle(&both, &[(&github_signer(), &alone)]), Ok(()));
     }
     // A third log of another operator does not help if it lacks the signature.
@@ -875,7 +875,7 @@ fn a_trust_may_want_witnesses() {
     let job = github_signer();
     let good = fixture.signed_bundle(&payload(b"one"), SigningServicesUsed::New);
     let mut table = Mismatches::default();
-    let mut row = |what: &str, bundle: &Value, trust: &SigstoreTrust, expected| {
+    let mut row = |what: &str, bundle: &Value, trust: &TestTrust, expected| {
         table.compare(what, verify_bundle(bundle, &[(&job, trust)]), expected);
     };
     let all: Vec<&String> = keys.iter().collect();
@@ -1095,11 +1095,8 @@ fn no_field_of_a_bundle_can_be_changed() {
                 _ => b'A',
             };
             let Ok(changed) = String::from_utf8(bytes) else { continue };
-            let Ok(bundle) = Bundle::parse(with_field(&good, place, changed.into()).to_string().as_bytes())
-            else {
-                continue;
-            };
-            if let Ok(found) = verify_attestation(&bundle, [(&github_signer(), &trust)]) {
+            let bundle = with_field(&good, place, changed.into());
+            if let Ok(found) = verify_bundle(&bundle, &[(&github_signer(), &trust)]) {
                 assert_eq!(found.statement(), genuine.statement(), "{place}");
                 assert_eq!(found.signer(), genuine.signer(), "{place}");
                 if !place.ends_with("/logId/keyId") {
@@ -1169,7 +1166,7 @@ fn policy(lines: &str) -> Policy {
 #[test]
 fn a_certificate_must_be_of_a_job_on_what_was_built() {
     let (fixture, judged) = (SigningFixture::new(), JudgedImage::new());
-    let trusts = NamedTrusts::from_default_trust(fixture.trust());
+    let trusts = NamedTrusts::from_default_trust(fixture.trust().sigstore);
     let cell = |lines: &str, change: &dyn Fn(&mut BuildPredicate), job: &Value| {
         let mut statement = judged.statement();
         change(&mut statement.build);
@@ -1250,7 +1247,7 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
 #[test]
 fn a_statement_that_contradicts_its_certificate_is_no_dissent() {
     let (fixture, judged) = (SigningFixture::new(), JudgedImage::new());
-    let trusts = NamedTrusts::from_default_trust(fixture.trust());
+    let trusts = NamedTrusts::from_default_trust(fixture.trust().sigstore);
     let (pair, _) = KeyPair::generate().unwrap();
     let spare = format!(
         "[[builder]]\nname = \"spare\"\noperator = \"Spare\"\nkey = '''{}'''",

@@ -8,6 +8,7 @@ mod lasting_dissent;
 mod library;
 mod many_votes;
 mod moved_project;
+mod recorded_bundles;
 mod transparency;
 pub(crate) mod tuf_trusted_root;
 pub(crate) mod vote_repositories;

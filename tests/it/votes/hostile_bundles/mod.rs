@@ -13,10 +13,9 @@ use std::time::{Duration, SystemTime};
 use base64::engine::DecodePaddingMode;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig, STANDARD, URL_SAFE};
 use base64::{Engine as _, alphabet};
-use quorate::attestation::verify::verify_attestation;
 use quorate::attestation::{
-    AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey,
-    SigstoreTrust, Statement, StatementClaim,
+    AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey, Statement,
+    StatementClaim, TransparencyRequirement,
 };
 use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::edge::sigstore::service::Service as ServiceClient;
@@ -31,6 +30,8 @@ use quorate_bed::{RekorV2, Tsa, trusted_root};
 use quorate_verify::attestation::envelope;
 use serde_json::{Value, json};
 
+use super::recorded_bundles::{TestTrust, verify_and_record};
+
 const IMAGE_NAME: &str = "ghcr.io/acme/app";
 
 /// Two logs and two timestamp authorities, of which one each is trusted, and two builders.
@@ -42,7 +43,7 @@ struct SigningFixture {
     service: ServiceClient,
     garnix: KeyPair,
     stranger: KeyPair,
-    trust: SigstoreTrust,
+    trust: TestTrust,
 }
 
 /// A signature with its payload and message.
@@ -138,16 +139,14 @@ impl SigningFixture {
         self.verify_with_trust(bytes, &self.trust)
     }
 
-    fn verify_with_trust(&self, bytes: &[u8], trust: &SigstoreTrust) -> Result<Attestation, Reason> {
-        let bundle = Bundle::parse(bytes).map_err(|(reason, _)| reason)?;
-        verify_attestation(&bundle, [(&AcceptedSigner::Key(self.garnix.public().clone()), trust)])
-            .map_err(|rejection| rejection.reason)
+    fn verify_with_trust(&self, bytes: &[u8], trust: &TestTrust) -> Result<Attestation, Reason> {
+        let signer = AcceptedSigner::Key(self.garnix.public().clone());
+        verify_and_record(bytes, &[(&signer, trust)]).map_err(|(reason, _)| reason)
     }
 }
 
-fn load_trust(root: &Value) -> SigstoreTrust {
-    quorate::init().unwrap();
-    SigstoreTrust::from_json(root.to_string().as_bytes()).unwrap()
+fn load_trust(root: &Value) -> TestTrust {
+    TestTrust::new(&root.to_string(), TransparencyRequirement::default())
 }
 
 fn statement(about: &[u8]) -> Statement {

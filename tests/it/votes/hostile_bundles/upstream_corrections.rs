@@ -4,8 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate::attestation::verify::verify_attestation;
-use quorate::attestation::{AcceptedSigner, Bundle, PublicKey, SigstoreTrust, TransparencyRequirement};
+use quorate::attestation::{AcceptedSigner, Bundle, PublicKey, TransparencyRequirement};
 use quorate::reason::Reason;
 use quorate_bed::{leaf_hash, trusted_root};
 use quorate_verify::attestation::envelope;
@@ -16,6 +15,7 @@ use super::{
     ENTRY, PROOF, SigningFixture, edited_bundle, load_trust, payload, set_field, text_at, with_field,
     with_flipped_bit,
 };
+use crate::votes::recorded_bundles::{TestTrust, verify_and_record};
 
 #[test]
 fn a_trusted_log_cannot_sign_under_the_name_of_another() {
@@ -154,18 +154,17 @@ fn a_vote_whose_ed25519_signature_has_a_point_of_small_order_is_refused() {
     let key = PublicKey::from_ed25519(&ED25519_BASE).unwrap();
     let signer = AcceptedSigner::Key(key.clone());
     let root = trusted_root(&[], &[&fixture.tsa]).to_string();
-    let verify = |nonce: u8, trust: &SigstoreTrust| {
+    let verify = |nonce: u8, trust: &TestTrust| {
         let signature = sign_with_nonce(nonce, &envelope::pre_auth_encoding(&payload(b"one")));
         let stamp = fixture.timestamp(&fixture.tsa, &signature);
         let stamp = STANDARD.decode(text_at(&stamp, "/signedTimestamp")).unwrap();
         let sealed = envelope::build_envelope(payload(b"one"), signature);
         let json = Bundle::from_key_signature(sealed, &key, Vec::new(), vec![stamp]).to_json().unwrap();
-        let bundle = Bundle::parse(json.as_bytes()).unwrap();
-        verify_attestation(&bundle, [(&signer, trust)]).map(drop).map_err(|rejection| rejection.reason)
+        verify_and_record(json.as_bytes(), &[(&signer, trust)]).map(drop).map_err(|(reason, _)| reason)
     };
 
     for transparency in [TransparencyRequirement::Timestamp, TransparencyRequirement::None] {
-        let trust = SigstoreTrust::new(root.as_bytes(), transparency).unwrap();
+        let trust = TestTrust::new(&root, transparency);
         assert_eq!([verify(1, &trust), verify(0, &trust)], [Ok(()), Err(Reason::SignerUnknown)]);
     }
 }
