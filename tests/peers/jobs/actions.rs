@@ -952,7 +952,7 @@ fn check_with_workflow_parser(node: &Path, modules: &Path) {
     let folders = [".github", ".forgejo", "examples", "tests/peers/actions"];
     let mut all = folders.map(|folder| files_below(&Path::new(ROOT).join(folder))).concat();
     all.retain(|file| file.extension().is_some_and(|extension| extension == "yml"));
-    all.retain(|file| !file.ends_with("gitlab-ci.yml"));
+    all.retain(|file| !file.ends_with("gitlab-ci.yml") && !file.ends_with("dependabot.yml"));
     assert!(all.len() > 20, "{all:?}");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("release.yml");
@@ -1015,6 +1015,7 @@ fn check_with_schemas(check: &Path) {
     run_successfully(
         schema_command(check, "github-workflows").args(workflows).args(below(".github/workflows", ".yml")),
     );
+    run_successfully(schema_command(check, "dependabot").arg(".github/dependabot.yml"));
 
     let folder = tempfile::tempdir().unwrap();
     let text = fs::read_to_string(Path::new(ROOT).join(GITLAB_TEMPLATE)).unwrap();

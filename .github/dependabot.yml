@@ -1,0 +1,33 @@
+# The peers of the tests are not listed. tests/peers/README.md states results for their exact versions.
+version: 2
+
+updates:
+  - package-ecosystem: cargo
+    directories: [/, /fuzz]
+    schedule:
+      interval: weekly
+    # The delay gives registries time to remove a malicious release.
+    cooldown:
+      default-days: 7
+    # Released functions name types of dependencies, so a maintainer must decide on each incompatible version.
+    versioning-strategy: lockfile-only
+    groups:
+      crates:
+        patterns: ["*"]
+    ignore:
+      # These are pinned (CONTRIBUTING.md). `.ci/newest-sigstore` looks for corrections in later versions.
+      - dependency-name: sigstore-*
+      # A new version of a compressor may change the digests of images.
+      - dependency-name: zlib-rs
+      - dependency-name: zstd*
+
+  # The gate refuses a new commit of an action until .github/actions/PINS.md lists it.
+  - package-ecosystem: github-actions
+    directories: [/, /.github/actions/*]
+    schedule:
+      interval: monthly
+    cooldown:
+      default-days: 7
+    groups:
+      actions:
+        patterns: ["*"]
