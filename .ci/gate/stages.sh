@@ -23,8 +23,8 @@ check_toolchain() {
 }
 
 check_scripts() {
-    shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run,site} examples/rebuilder/rebuild \
-        crates/init/src/templates/build-image .github/actions/build/build.sh \
+    shellcheck --external-sources --check-sourced .ci/{dist,fuzz,newest-sigstore,packages,page,publish,run,site} \
+        examples/rebuilder/rebuild crates/init/src/templates/build-image .github/actions/build/build.sh \
         tests/peers/causes/build tests/peers/cluster/{cluster,cluster-node,control-plane}
 }
 
