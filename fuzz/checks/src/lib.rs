@@ -1,5 +1,5 @@
-//! What is fuzzed: every parser that reads what a stranger wrote. Each target says whether it took
-//! its input, and panics where something holds that must never hold.
+//! The checks of the fuzz targets. Each returns whether a parser accepted the input, and panics if a property is
+//! violated.
 //!
 //! `tests/it/interface/fuzz.rs` runs all of them on the seeds, with the toolchain of the project.
 //!
@@ -8,12 +8,15 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a finding is a panic")]
 
 mod diagnosis;
+mod names;
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 pub use diagnosis::{dockerfile, file_formats, image_causes};
+pub use names::version;
 use quorate_cluster::containerd::ContainerdConfig;
+use quorate_cluster::file::ClusterSettings;
 use quorate_cluster::kept::KeptVotes;
 use quorate_cluster::kubeconfig::{KubeconfigFile, select_context};
 use quorate_cluster::object;
@@ -39,11 +42,12 @@ use quorate_verify::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
 
 const KEY: &str = include_str!("../../data/builder.pub");
 const TRUSTED_ROOT: &[u8] = include_bytes!("../../data/trusted_root.json");
-/// Whose log of releases is believed.
+/// The trusted log of releases.
 const LOG_POLICY: &str =
     "log log.example/app+60b23fbf+AXfGyOYo4mUTIrs8Fp5UAOrxfFWOatKQhFMPUKNjlB6q\nquorum none";
 /// The statement of the seed `bundle/genuine.json`, as it was signed.
 const SIGNED_STATEMENT: &[u8] = include_bytes!("../../data/statement.json");
+const THREE_BUILDERS: &str = include_str!("../../seeds/policy/three-builders.toml");
 
 fn trusted_signer() -> &'static (AcceptedSigner, SigstoreTrust) {
     static TRUSTED: OnceLock<(AcceptedSigner, SigstoreTrust)> = OnceLock::new();
@@ -52,7 +56,7 @@ fn trusted_signer() -> &'static (AcceptedSigner, SigstoreTrust) {
     })
 }
 
-/// A bundle. Whatever is done to a genuine one, nothing is proven but what was signed.
+/// A bundle. No change to a valid bundle proves anything but the signed statement.
 pub fn bundle(bytes: &[u8]) -> bool {
     let (signer, trust) = trusted_signer();
     let Ok(bundle) = Bundle::parse(bytes) else { return false };
@@ -62,7 +66,7 @@ pub fn bundle(bytes: &[u8]) -> bool {
     true
 }
 
-/// The payload of an envelope. What is read is written and read as the same.
+/// The payload of an envelope. A parsed statement survives writing and parsing again.
 pub fn statement(bytes: &[u8]) -> bool {
     let Ok(statement) = Statement::parse(bytes) else { return false };
     let written = statement.to_payload().unwrap();
@@ -70,21 +74,20 @@ pub fn statement(bytes: &[u8]) -> bool {
     true
 }
 
-/// The payload of an envelope of another type. It is about one manifest, made of one commit.
+/// The payload of an envelope of another predicate type. It names one manifest and one commit.
 pub fn provenance(bytes: &[u8]) -> bool {
     let Ok(said) = Provenance::parse(bytes) else { return false };
     let text = std::str::from_utf8(bytes).unwrap();
     assert!(Provenance::TYPES.contains(&said.predicate_type));
     assert!(!said.builder.is_empty() && !said.builder.contains(char::is_control), "{:?}", said.builder);
-    // Where nothing is escaped, what it says is there as it was written.
+    // Without escapes, the text must contain the parsed values literally.
     assert!(
         text.contains('\\') || text.contains(said.commit.as_str()) && text.contains(&said.manifest.to_hex())
     );
     true
 }
 
-/// An entry of a log, or a tile of them, and what `monitor` takes besides: its state, which is written and read as
-/// the same, and the files of others.
+/// A log entry, a tile of entries, or another input of `monitor`. Its state survives writing and parsing again.
 pub fn monitor(bytes: &[u8]) -> bool {
     let state = MonitorState::parse(bytes);
     if let Ok(state) = &state {
@@ -106,7 +109,7 @@ pub fn monitor(bytes: &[u8]) -> bool {
     entries.into_iter().chain([bytes]).any(|one| entry::parse_log_entry(one).is_some()) || state.is_ok()
 }
 
-/// What a certificate says of its holder.
+/// The identity in a certificate.
 pub fn certificate(bytes: &[u8]) -> bool {
     CertificateIdentity::from_der(bytes).is_ok()
 }
@@ -116,7 +119,7 @@ pub fn image_json(bytes: &[u8]) -> bool {
     quorate_image::nix::image::derive_image_config(bytes).is_ok()
 }
 
-/// What build jobs leave about `r.example/app:1`. Whatever they say, no image of another repository is meant.
+/// The files that build jobs leave for `r.example/app:1`. They never select an image of another repository.
 pub fn handover(bytes: &[u8]) -> bool {
     let repository: Repository = "r.example/app".parse().unwrap();
     let tag: Tag = "1".parse().unwrap();
@@ -132,7 +135,7 @@ pub fn handover(bytes: &[u8]) -> bool {
     metadata || PushedImageId::parse(bytes.to_vec()).is_ok() || taken.iter().any(Result::is_ok)
 }
 
-/// A docker archive. It is the same in whatever pieces it comes.
+/// A docker archive. The result does not depend on how the bytes are split.
 pub fn docker_archive(bytes: &[u8]) -> bool {
     reads_same_in_pieces(bytes, |pieces| {
         let mut reader = ArchiveReader::default();
@@ -141,7 +144,7 @@ pub fn docker_archive(bytes: &[u8]) -> bool {
     })
 }
 
-/// A layer. It is the same in whatever pieces it comes.
+/// A layer. The result does not depend on how the bytes are split.
 pub fn layer(bytes: &[u8]) -> bool {
     reads_same_in_pieces(bytes, |pieces| {
         let mut programs = ElfMachineScanner::default();
@@ -160,7 +163,7 @@ fn reads_same_in_pieces<T: PartialEq + std::fmt::Debug>(
     whole.is_some()
 }
 
-/// An image index. Its bytes are kept, and one that is put together of what it has is read back.
+/// An image index. Its bytes are kept. An index that is assembled from its entries parses to the same entries.
 pub fn index(bytes: &[u8]) -> bool {
     let Ok(index) = ImageIndex::parse(bytes.to_vec()) else { return false };
     assert_eq!((index.bytes(), index.digest()), (bytes, Digest::of(bytes)));
@@ -171,7 +174,7 @@ pub fn index(bytes: &[u8]) -> bool {
     true
 }
 
-/// A manifest. Its bytes are kept. What a cluster keeps is a line and a manifest.
+/// A manifest, whose bytes are kept, or the kept votes of a cluster.
 pub fn manifest(bytes: &[u8]) -> bool {
     for kept in KeptVotes::parse_concatenated(bytes) {
         assert_eq!(KeptVotes::parse(&kept.to_bytes().unwrap()).unwrap(), kept);
@@ -186,8 +189,7 @@ pub fn config(bytes: &[u8]) -> bool {
     ImageConfig::parse(bytes).is_ok_and(|config| config.digest == Digest::of(bytes))
 }
 
-/// Manifests of Kubernetes, and questions about them. With a digest behind each image they read as before, but
-/// for that.
+/// Kubernetes objects, admission requests and kubeconfigs. Pinning the images of objects only appends digests.
 pub fn objects(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
     let _ = object::parse_objects(text);
@@ -217,10 +219,6 @@ pub fn objects(bytes: &[u8]) -> bool {
 /// Each file that a policy names has a key of its own. No accepted rule needs more operators than the policy has.
 pub fn policy(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
-    let key = |path: &str| {
-        let key = PublicKey::from_ed25519(Digest::of(path.as_bytes()).as_bytes());
-        key.map(|key| key.to_pem().into_bytes()).map_err(|error| error.to_string())
-    };
     let _ = ContainerdConfig::parse(text);
     let file = |path: &str| BTreeMap::from([(path.to_owned(), text.to_owned())]);
     let home: ForgeRepository = "https://github.com/acme/app".parse().unwrap();
@@ -230,11 +228,32 @@ pub fn policy(bytes: &[u8]) -> bool {
     if let Ok(installables) = text.parse::<Installables>() {
         assert_eq!(installables.to_string().parse(), Ok(installables));
     }
-    let Ok(policy) = Policy::parse(text, key) else { return false };
+    let Ok(policy) = Policy::parse(text, derive_key) else { return false };
     for rule in policy.image_rules() {
         let quorum =
             rule.required_quorum(&quorate_verify::policy::VerdictPurpose::Verify).quorum.get() as usize;
         assert!(quorum <= rule.voices, "{quorum} of {}", rule.voices);
+    }
+    true
+}
+
+fn derive_key(path: &str) -> Result<Vec<u8>, String> {
+    let key = PublicKey::from_ed25519(Digest::of(path.as_bytes()).as_bytes());
+    key.map(|key| key.to_pem().into_bytes()).map_err(|error| error.to_string())
+}
+
+/// A cluster file. The webhook and the nodes read the same mode from it, and no mirror has a mirror.
+pub fn cluster_file(bytes: &[u8]) -> bool {
+    static POLICY: OnceLock<Policy> = OnceLock::new();
+    let policy = POLICY.get_or_init(|| Policy::parse(THREE_BUILDERS, derive_key).unwrap());
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    let Ok(settings) = ClusterSettings::parse(text, policy) else { return false };
+
+    assert_eq!(ClusterSettings::parse_node_mode(text).unwrap(), settings.mode_on_nodes());
+    let mirrors = settings.mirrors();
+    for repository in ["ghcr.io/acme/app", "docker.io/library/nginx"] {
+        let mirror = mirrors.find_mirror(&repository.parse().unwrap());
+        assert_eq!(mirror.and_then(|mirror| mirrors.find_mirror(&mirror)), None);
     }
     true
 }

@@ -11,9 +11,10 @@ use quorate_fuzz_checks as targets;
 
 type Target = fn(&[u8]) -> bool;
 
-const TARGETS: [(&str, Target); 18] = [
+const TARGETS: [(&str, Target); 20] = [
     ("bundle", targets::bundle),
     ("certificate", targets::certificate),
+    ("cluster_file", targets::cluster_file),
     ("config", targets::config),
     ("docker_archive", targets::docker_archive),
     ("dockerfile", targets::dockerfile),
@@ -30,25 +31,35 @@ const TARGETS: [(&str, Target); 18] = [
     ("policy", targets::policy),
     ("provenance", targets::provenance),
     ("statement", targets::statement),
+    ("version", targets::version),
 ];
+
+/// The targets that have only seeds. `fuzz/README.md` describes how to add a corpus.
+const WITHOUT_CORPUS: [&str; 2] = ["cluster_file", "version"];
+
+fn targets_with_corpus() -> impl Iterator<Item = (&'static str, Target)> {
+    TARGETS.into_iter().filter(|(name, _)| !WITHOUT_CORPUS.contains(name))
+}
 
 #[test]
 fn targets_accept_valid_seeds_and_survive_changed_ones() {
     quorate::init().unwrap();
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
-    let names = |folder: &str| {
+    let names = |folder: &str, suffix: &str| {
         let mut names: Vec<_> = fs::read_dir(fuzz.join(folder))
             .unwrap()
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .filter(|name| name.ends_with(suffix))
             .map(|name| name.split('.').next().unwrap().to_owned())
             .collect();
         names.sort();
         names
     };
-    let known: Vec<_> = TARGETS.iter().map(|(name, _)| *name).collect();
-    for folder in ["seeds", "corpus", "fuzz_targets"] {
-        assert_eq!(names(folder), known, "{folder}");
+    for folder in ["seeds", "fuzz_targets"] {
+        assert_eq!(names(folder, ""), TARGETS.map(|(name, _)| name), "{folder}");
     }
+    // A run of the fuzzer leaves a folder next to each archive.
+    assert_eq!(names("corpus", ".tar.gz"), targets_with_corpus().map(|(name, _)| name).collect::<Vec<_>>());
     for (name, target) in TARGETS {
         let seeds = fs::read_dir(fuzz.join("seeds").join(name)).unwrap();
         let seeds: Vec<_> = seeds.map(|entry| fs::read(entry.unwrap().path()).unwrap()).collect();
@@ -69,7 +80,7 @@ fn targets_accept_valid_seeds_and_survive_changed_ones() {
 fn targets_survive_their_corpora() {
     quorate::init().unwrap();
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus");
-    for (name, target) in TARGETS {
+    for (name, target) in targets_with_corpus() {
         let archive = fs::File::open(corpus.join(format!("{name}.tar.gz"))).unwrap();
         let mut tar = Vec::new();
         GzDecoder::new(archive).read_to_end(&mut tar).unwrap();

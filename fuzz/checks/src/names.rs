@@ -1,0 +1,34 @@
+//! The readers of versions, and of the names that contain them.
+
+use quorate_init::ImageVariant;
+use quorate_types::oci::Tag;
+use quorate_verify::policy::model::version::{
+    GitTagTemplate, ReleaseVersion, list_versions_in_candidate_tag,
+};
+
+/// A version, a git ref or an image tag.
+///
+/// Each version in it survives printing and parsing again, and precedes its final release if it is a pre-release.
+pub fn version(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    let _ = ImageVariant::in_suffixed_tag(text);
+
+    let mut versions = Vec::from_iter(ReleaseVersion::parse(text));
+    versions.extend(GitTagTemplate::default().parse_version(text));
+    if let Some((start, version)) = ReleaseVersion::find_in_name(text) {
+        assert!(text[start..].starts_with(&version.to_string()), "{version} is not at {start}");
+        versions.push(version);
+    }
+    if let Ok(tag) = text.parse::<Tag>() {
+        versions.extend(ReleaseVersion::from_tag(&tag));
+        versions.extend(list_versions_in_candidate_tag(&tag));
+    }
+
+    for version in &versions {
+        assert_eq!(ReleaseVersion::parse(&version.to_string()).as_ref(), Some(version));
+        let release = version.to_final_release();
+        assert!(!release.is_prerelease(), "{release}");
+        assert_eq!(*version < release, version.is_prerelease(), "{version} and {release}");
+    }
+    !versions.is_empty()
+}
